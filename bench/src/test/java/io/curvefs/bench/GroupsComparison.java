@@ -114,6 +114,7 @@ public final class GroupsComparison {
   private static InodeId create(NamespaceClient names, InodeId parent, FileType type, String name)
       throws IOException {
     return names
+        .names()
         .create(
             Create.newBuilder()
                 .setParent(parent.value())

@@ -130,6 +130,7 @@ class BackupTest {
   private static InodeId create(NamespaceClient names, InodeId parent, String name, FileType type) {
     try {
       return names
+          .names()
           .create(
               Create.newBuilder()
                   .setParent(parent.value())
@@ -157,7 +158,7 @@ class BackupTest {
         int file = first + random.nextInt(FILES / MOVERS) * MOVERS;
         int to = random.nextInt(DIRECTORIES);
         ByteString name = ByteString.copyFromUtf8("f" + file);
-        names.rename(directories.get(places[file]), name, directories.get(to), name);
+        names.names().rename(directories.get(places[file]), name, directories.get(to), name);
         places[file] = to;
         changes.incrementAndGet();
       }

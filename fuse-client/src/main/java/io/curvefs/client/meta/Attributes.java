@@ -6,6 +6,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An inode as stat(2) shows it, at one version.
@@ -84,7 +85,8 @@ public record Attributes(
 
   /** The same without a name. */
   Attributes removed() {
-    return with(0, length, mtimeSeconds, mtimeNanos, ctimeSeconds, ctimeNanos, allocated);
+    Timestamp mtime = Timestamp.newBuilder().setSeconds(mtimeSeconds).setNanos(mtimeNanos).build();
+    return with(0, length, allocated, mtime, null, SetAttributes.getDefaultInstance());
   }
 
   /**
@@ -99,64 +101,36 @@ public record Attributes(
         changed.getSeconds() != ctimeSeconds
             ? changed.getSeconds() > ctimeSeconds
             : changed.getNanos() > ctimeNanos;
-    return with(set)
-        .with(
-            nlink,
-            newLength,
-            mtime.getSeconds(),
-            mtime.getNanos(),
-            later ? changed.getSeconds() : ctimeSeconds,
-            later ? changed.getNanos() : ctimeNanos,
-            allocated > 0 ? allocated : newLength);
+    return with(
+        nlink,
+        newLength,
+        allocated > 0 ? allocated : newLength,
+        mtime,
+        later ? changed : null,
+        set);
   }
 
-  private Attributes with(SetAttributes set) {
+  private Attributes with(
+      int newNlink,
+      long newLength,
+      long newAllocated,
+      Timestamp mtime,
+      @Nullable Timestamp ctime,
+      SetAttributes set) {
     return new Attributes(
         id,
         type,
         set.hasMode() ? set.getMode() : mode,
         set.hasUid() ? set.getUid() : uid,
         set.hasGid() ? set.getGid() : gid,
-        nlink,
-        length,
-        set.hasAtime() ? set.getAtime().getSeconds() : atimeSeconds,
-        set.hasAtime() ? set.getAtime().getNanos() : atimeNanos,
-        mtimeSeconds,
-        mtimeNanos,
-        ctimeSeconds,
-        ctimeNanos,
-        rdev,
-        symlinkTarget,
-        parent,
-        version,
-        dataVersion,
-        allocated,
-        poolSet,
-        born);
-  }
-
-  private Attributes with(
-      int newNlink,
-      long newLength,
-      long newMtimeSeconds,
-      int newMtimeNanos,
-      long newCtimeSeconds,
-      int newCtimeNanos,
-      long newAllocated) {
-    return new Attributes(
-        id,
-        type,
-        mode,
-        uid,
-        gid,
         newNlink,
         newLength,
-        atimeSeconds,
-        atimeNanos,
-        newMtimeSeconds,
-        newMtimeNanos,
-        newCtimeSeconds,
-        newCtimeNanos,
+        set.hasAtime() ? set.getAtime().getSeconds() : atimeSeconds,
+        set.hasAtime() ? set.getAtime().getNanos() : atimeNanos,
+        mtime.getSeconds(),
+        mtime.getNanos(),
+        ctime != null ? ctime.getSeconds() : ctimeSeconds,
+        ctime != null ? ctime.getNanos() : ctimeNanos,
         rdev,
         symlinkTarget,
         parent,

@@ -17,7 +17,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Changes what names stand for, and sees to it that this mount knows at once. Thread-safe. */
-final class NameChanges {
+public final class NameChanges {
   private final MetaClient meta;
   private final MetaChanges changes;
   private final MetadataCache cache;
@@ -65,7 +65,7 @@ final class NameChanges {
     return Dentry.newBuilder().setChild(inode.getId()).setType(inode.getType()).build();
   }
 
-  Attributes create(Create.Builder create) throws RefusedException {
+  public Attributes create(Create.Builder create) throws RefusedException {
     InodeId parent = new InodeId(create.getParent());
     return created(
         create,
@@ -111,8 +111,8 @@ final class NameChanges {
         });
   }
 
-  /** See {@link NamespaceClient#createOpen}. */
-  Attributes createOpen(Create.Builder create) throws RefusedException {
+  /** The new file is held open until {@link NamespaceClient#close}. */
+  public Attributes createOpen(Create.Builder create) throws RefusedException {
     return created(
         create, meta.createOpen(new InodeId(create.getParent()), mutation().setCreate(create)));
   }
@@ -141,7 +141,7 @@ final class NameChanges {
     cache.expire(lost.child());
   }
 
-  void unlink(InodeId parent, ByteString name) throws RefusedException {
+  public void unlink(InodeId parent, ByteString name) throws RefusedException {
     MetadataCache.Found known = name(parent, name);
     Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
     MetaChanges.Changed changed =
@@ -159,7 +159,7 @@ final class NameChanges {
     }
   }
 
-  void removeDirectory(InodeId parent, ByteString name) throws RefusedException {
+  public void removeDirectory(InodeId parent, ByteString name) throws RefusedException {
     MetadataCache.Found known = name(parent, name);
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
     MetaChanges.Changed changed =
@@ -171,7 +171,7 @@ final class NameChanges {
     }
   }
 
-  Attributes link(InodeId inode, InodeId parent, ByteString name) throws RefusedException {
+  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws RefusedException {
     Link.Builder link =
         Link.newBuilder().setInode(inode.value()).setParent(parent.value()).setName(name);
     MetaChanges.Changed changed =
@@ -181,13 +181,17 @@ final class NameChanges {
     return cache.made(changed);
   }
 
-  void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+  public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws RefusedException {
     rename(parent, name, newParent, newName, mutation()::setRename);
   }
 
-  /** See {@link NamespaceClient#renameToNew}. */
-  void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+  /**
+   * Renames unless the new name is taken.
+   *
+   * @throws RefusedException EEXIST if it is; EINVAL when the metaserver is too old to see to that
+   */
+  public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws RefusedException {
     try {
       rename(parent, name, newParent, newName, mutation()::setRenameToNew);

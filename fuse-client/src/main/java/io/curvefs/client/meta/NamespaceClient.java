@@ -9,7 +9,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.CommitExtents;
-import io.curvefs.proto.Create;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.MutateRequest;
@@ -267,40 +266,8 @@ public final class NamespaceClient {
 
   // ---- changing ----
 
-  public Attributes create(Create.Builder create) throws RefusedException {
-    return names.create(create);
-  }
-
-  /** The new file is held open until {@link #close}. */
-  public Attributes createOpen(Create.Builder create) throws RefusedException {
-    return names.createOpen(create);
-  }
-
-  public void unlink(InodeId parent, ByteString name) throws RefusedException {
-    names.unlink(parent, name);
-  }
-
-  public void removeDirectory(InodeId parent, ByteString name) throws RefusedException {
-    names.removeDirectory(parent, name);
-  }
-
-  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws RefusedException {
-    return names.link(inode, parent, name);
-  }
-
-  public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
-      throws RefusedException {
-    names.rename(parent, name, newParent, newName);
-  }
-
-  /**
-   * Renames unless the new name is taken.
-   *
-   * @throws RefusedException EEXIST if it is; EINVAL when the metaserver is too old to see to that
-   */
-  public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
-      throws RefusedException {
-    names.renameToNew(parent, name, newParent, newName);
+  public NameChanges names() {
+    return names;
   }
 
   private static MutateRequest.Builder mutation() {

@@ -68,16 +68,6 @@ final class DirectoryStream {
     }
   }
 
-  /** Takes names until it is full. */
-  @FunctionalInterface
-  interface Visitor {
-    /**
-     * @param next offset of the name behind this one
-     * @return false when it could not take this one
-     */
-    boolean visit(ByteString name, InodeId inode, FileType type, long next);
-  }
-
   DirectoryStream(
       NamespaceClient namespace, SiblingReadAhead siblings, InodeId directory, InodeId parent) {
     this.siblings = siblings;
@@ -85,10 +75,6 @@ final class DirectoryStream {
     this.directory = directory;
     this.parent = parent;
     this.listing = namespace.beginListing();
-  }
-
-  InodeId directory() {
-    return directory;
   }
 
   /**
@@ -102,7 +88,7 @@ final class DirectoryStream {
     begun = now;
   }
 
-  synchronized void read(long offset, Visitor visitor) throws RefusedException {
+  synchronized void read(long offset, OpenDirectories.NameVisitor visitor) throws RefusedException {
     long at = offset;
     if (at == 0) {
       boolean isNew =

@@ -22,6 +22,7 @@ import org.jspecify.annotations.Nullable;
 final class OpenFiles {
   private final NamespaceClient namespace;
   private final Contents data;
+  private final SeenVersions seen;
   private final long readAheadBytesMax;
   private final Handles<FileHandle> handles = new Handles<>();
   private volatile @Nullable OpenListener listener;
@@ -77,11 +78,6 @@ final class OpenFiles {
       this.failuresReported = data.failures();
     }
 
-    /** True once: whoever opened the file has heard that it is open. */
-    boolean beginsToBeUsed() {
-      return !used.get() && used.compareAndSet(false, true);
-    }
-
     /** True once: for the first read. */
     boolean beginsToRead() {
       return !read.get() && read.compareAndSet(false, true);
@@ -135,7 +131,8 @@ final class OpenFiles {
     }
   }
 
-  OpenFiles(NamespaceClient namespace, Contents data, long readAheadBytesMax) {
+  OpenFiles(NamespaceClient namespace, Contents data, SeenVersions seen, long readAheadBytesMax) {
+    this.seen = seen;
     this.namespace = namespace;
     this.data = data;
     this.readAheadBytesMax = readAheadBytesMax;
@@ -177,6 +174,15 @@ final class OpenFiles {
               + " is another file since the metadata was put back from a copy: open it anew");
     }
     return found;
+  }
+
+  /** As {@link #get}, for a request that shows that whoever opened the file has heard so. */
+  FileHandle use(long handle) throws RefusedException {
+    FileHandle open = get(handle);
+    if (!open.used.get() && open.used.compareAndSet(false, true)) {
+      seen.used(open.data.inode(), open.version);
+    }
+    return open;
   }
 
   /** The file's bytes, when it is open here, or has some that are not committed. */

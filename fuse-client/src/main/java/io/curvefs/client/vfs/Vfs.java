@@ -18,12 +18,10 @@ import io.curvefs.proto.Create;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetXattr;
 import io.curvefs.slice.Layout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
-import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,9 +36,6 @@ public final class Vfs {
   /** NAME_MAX of Linux. */
   private static final int NAME_BYTES_MAX = 255;
 
-  /** Tries to make a file longer that other mounts change all the time. */
-  private static final int ALLOCATIONS_MAX = 100;
-
   /** Tries to find a file that other mounts replace all the time. */
   private static final int LOOKUPS_MAX = 100;
 
@@ -48,7 +43,8 @@ public final class Vfs {
   private final OpenFiles files;
   private final LookedUpFiles lookedUp;
   private final UnopenedFiles unopened;
-  private final Handles<DirectoryStream> directories = new Handles<>();
+  private final OpenDirectories directories;
+  private final FileSpace space;
   private final SiblingReadAhead siblings;
   private final SeenVersions seen;
   private final Xattrs xattrs;
@@ -64,13 +60,15 @@ public final class Vfs {
       ControlAttributes control,
       VfsOptions options) {
     this.namespace = namespace;
-    this.files = new OpenFiles(namespace, data, options.readAheadBytesMax());
+    this.files = new OpenFiles(namespace, data, seen.versions, options.readAheadBytesMax());
     this.lookedUp = new LookedUpFiles(namespace);
     this.unopened = new UnopenedFiles(files, this::openUnasked);
     this.siblings = data.siblings();
     this.seen = seen.versions;
     this.xattrs = new Xattrs(namespace, control, options);
     this.options = options;
+    this.directories = new OpenDirectories(namespace, siblings, files, this.seen, options.root());
+    this.space = new FileSpace(namespace, files, this.seen, options);
   }
 
   /** What the asking side has seen of the files; made before the data path, which reports to it. */
@@ -104,12 +102,6 @@ public final class Vfs {
 
   public InodeId root() {
     return options.root();
-  }
-
-  private void requireWritable() throws RefusedException {
-    if (options.readOnly()) {
-      throw new RefusedException(Refusal.EROFS);
-    }
   }
 
   // ---- names and attributes ----
@@ -181,15 +173,17 @@ public final class Vfs {
   public Attributes make(
       Caller caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
       throws RefusedException {
-    requireWritable();
-    return namespace.create(create(caller, parent, name, type, mode).setRdev(rdev));
+    options.requireWritable();
+    return namespace.names().create(create(caller, parent, name, type, mode).setRdev(rdev));
   }
 
   public Attributes symlink(Caller caller, InodeId parent, ByteString name, ByteString target)
       throws RefusedException {
-    requireWritable();
-    return namespace.create(
-        create(caller, parent, name, FileType.SYMLINK, SYMLINK_MODE).setSymlinkTarget(target));
+    options.requireWritable();
+    return namespace
+        .names()
+        .create(
+            create(caller, parent, name, FileType.SYMLINK, SYMLINK_MODE).setSymlinkTarget(target));
   }
 
   private static Create.Builder create(
@@ -204,13 +198,13 @@ public final class Vfs {
   }
 
   public void unlink(InodeId parent, ByteString name) throws RefusedException {
-    requireWritable();
-    namespace.unlink(parent, name);
+    options.requireWritable();
+    namespace.names().unlink(parent, name);
   }
 
   public void removeDirectory(InodeId parent, ByteString name) throws RefusedException {
-    requireWritable();
-    namespace.removeDirectory(parent, name);
+    options.requireWritable();
+    namespace.names().removeDirectory(parent, name);
   }
 
   /**
@@ -219,21 +213,23 @@ public final class Vfs {
    */
   public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws IOException {
-    requireWritable();
-    if (files.mayHaveUncommitted()) {
-      drain(namespace.child(parent, name));
-    }
-    namespace.rename(parent, name, newParent, newName);
+    options.requireWritable();
+    drain(parent, name);
+    namespace.names().rename(parent, name, newParent, newName);
   }
 
   /** The same unless the new name is taken: renameat2(2) with RENAME_NOREPLACE. */
   public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws IOException {
-    requireWritable();
+    options.requireWritable();
+    drain(parent, name);
+    namespace.names().renameToNew(parent, name, newParent, newName);
+  }
+
+  private void drain(InodeId parent, ByteString name) throws IOException {
     if (files.mayHaveUncommitted()) {
       drain(namespace.child(parent, name));
     }
-    namespace.renameToNew(parent, name, newParent, newName);
   }
 
   private void drain(InodeId inode) throws IOException {
@@ -245,11 +241,11 @@ public final class Vfs {
 
   /** As with {@link #rename}, what was written is committed first. */
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws IOException {
-    requireWritable();
+    options.requireWritable();
     if (files.mayHaveUncommitted()) {
       drain(inode);
     }
-    return namespace.link(inode, parent, name);
+    return namespace.names().link(inode, parent, name);
   }
 
   /**
@@ -259,7 +255,7 @@ public final class Vfs {
    * @return as they are at the metaserver, or will be
    */
   public Attributes setAttributes(SetAttributes.Builder set) throws IOException {
-    requireWritable();
+    options.requireWritable();
     InodeId inode = new InodeId(set.getInode());
     if (!set.hasLength()) {
       FileContent open = files.find(inode);
@@ -354,7 +350,7 @@ public final class Vfs {
    */
   public Opened open(InodeId inode, Access access, int thread) throws RefusedException {
     if (access != Access.READ) {
-      requireWritable();
+      options.requireWritable();
     }
     NamespaceClient.Opened opened =
         access == Access.READ ? namespace.openKnown(inode) : namespace.open(inode);
@@ -373,9 +369,9 @@ public final class Vfs {
   /** Creates a file and opens it: one request. */
   public Opened createOpen(Caller caller, InodeId parent, ByteString name, int mode)
       throws RefusedException {
-    requireWritable();
+    options.requireWritable();
     Attributes attributes =
-        namespace.createOpen(create(caller, parent, name, FileType.REGULAR, mode));
+        namespace.names().createOpen(create(caller, parent, name, FileType.REGULAR, mode));
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
     long handle = files.add(new NamespaceClient.Opened(attributes, empty, LeaseClock.nanos()));
     seen.shown(attributes);
@@ -387,19 +383,11 @@ public final class Vfs {
     return files.get(handle).data.inode();
   }
 
-  private OpenFiles.FileHandle use(long handle) throws RefusedException {
-    OpenFiles.FileHandle open = files.get(handle);
-    if (open.beginsToBeUsed()) {
-      seen.used(open.data.inode(), open.version);
-    }
-    return open;
-  }
-
   /**
    * @return bytes read into dst; fewer than fit only at the end of the file
    */
   public int read(long handle, long offset, ByteBuffer dst) throws IOException {
-    OpenFiles.FileHandle open = use(handle);
+    OpenFiles.FileHandle open = files.use(handle);
     if (options.readAheadBytesMax() > 0 && open.beginsToRead()) {
       siblings.begun(open.data.inode());
     }
@@ -485,7 +473,7 @@ public final class Vfs {
    * of a mapped file: it takes any count for success, and msync(2) would hide the loss.
    */
   public void writeWhole(long handle, long offset, ByteBuffer src) throws IOException {
-    OpenFiles.FileHandle open = use(handle);
+    OpenFiles.FileHandle open = files.use(handle);
     open.reportFailure();
     if (offset + src.remaining() > Layout.FILE_BYTES_MAX) {
       throw new RefusedException(Refusal.EFBIG);
@@ -508,192 +496,38 @@ public final class Vfs {
         : file.withUncommitted(() -> namespace.freshAttributes(inode)).length();
   }
 
-  /**
-   * posix_fallocate(3), and fallocate(2) without a mode or with FALLOC_FL_KEEP_SIZE.
-   *
-   * @throws RefusedException EOPNOTSUPP where space would have to be set aside
-   */
-  public void allocate(long handle, long offset, long length, boolean keepLength)
-      throws IOException {
-    OpenFiles.FileHandle open = use(handle);
-    requireWritable();
-    requireRange(offset, length);
-    if (!open.data.hasRoomForAll()) {
-      throw new RefusedException(Refusal.EOPNOTSUPP);
-    }
-    InodeId inode = open.data.inode();
-    if (keepLength || attributes(inode).length() >= offset + length) {
-      return;
-    }
-    SetAttributes.Builder set =
-        SetAttributes.newBuilder().setInode(inode.value()).setLength(offset + length);
-    for (int tries = 0; ; tries++) {
-      try {
-        Attributes after = open.data.setAttributes(set, () -> lengthened(set));
-        if (set.hasBasedOn()) {
-          seen.changedHere(inode, after.dataVersion());
-          open.data.changed();
-        }
-        return;
-      } catch (RefusedException e) {
-        if (e.refusal() != Refusal.CHANGED || tries == ALLOCATIONS_MAX) {
-          throw e;
-        }
-      }
-    }
-  }
-
-  /** Changes one version only: another mount may make the file longer meanwhile. */
-  private Attributes lengthened(SetAttributes.Builder set) throws RefusedException {
-    Attributes now = namespace.freshAttributes(new InodeId(set.getInode()));
-    if (now.length() >= set.getLength()) {
-      set.clearBasedOn();
-      return now;
-    }
-    return namespace.setAttributes(set.setBasedOn(now.dataVersion()));
-  }
-
-  private static void requireRange(long offset, long length) throws RefusedException {
-    if (offset < 0 || length <= 0) {
-      throw new RefusedException(Refusal.EINVAL);
-    }
-    if (offset > Layout.FILE_BYTES_MAX - length) {
-      throw new RefusedException(Refusal.EFBIG);
-    }
-  }
-
-  /** fallocate(2) with FALLOC_FL_PUNCH_HOLE and FALLOC_FL_KEEP_SIZE. */
-  public void punchHole(long handle, long offset, long length) throws IOException {
-    OpenFiles.FileHandle open = use(handle);
-    requireWritable();
-    open.reportFailure();
-    requireRange(offset, length);
-    open.data
-        .punchHole(offset, length)
-        .ifPresent(after -> seen.changedHere(after.id(), after.dataVersion()));
-  }
-
   /** fsync(2). */
   public void flush(long handle) throws IOException {
-    use(handle).flush();
+    files.use(handle).flush();
   }
 
   /** What close(2) waits for. */
   public void closing(long handle) throws IOException {
-    use(handle).closing();
+    files.use(handle).closing();
   }
 
   public void release(long handle) throws IOException {
-    use(handle);
+    files.use(handle);
     files.release(handle);
-  }
-
-  // ---- directories ----
-
-  public long openDirectory(InodeId directory) throws RefusedException {
-    Attributes attributes = namespace.attributes(directory);
-    if (!attributes.isDirectory()) {
-      throw new RefusedException(Refusal.ENOTDIR);
-    }
-    boolean top = directory.equals(options.root()) || attributes.parent() == 0;
-    InodeId parent = top ? directory : new InodeId(attributes.parent());
-    DirectoryStream stream = new DirectoryStream(namespace, siblings, directory, parent);
-    stream.begin(); // here the asking side can still look the name up again
-    return directories.add(stream);
-  }
-
-  /** Takes names until it is full. */
-  @FunctionalInterface
-  public interface DirectoryVisitor {
-    /**
-     * @param next offset to go on from behind this name
-     * @return false when there was no room for this one
-     */
-    boolean visit(ByteString name, InodeId inode, FileType type, long next);
-  }
-
-  /**
-   * Walks on through a directory.
-   *
-   * @param offset 0 to begin (anew), else what a name brought as {@code next}
-   */
-  public void readDirectory(long handle, long offset, DirectoryVisitor visitor)
-      throws RefusedException {
-    directories.get(handle).read(offset, visitor::visit);
-  }
-
-  /** Takes names with their attributes until it is full. */
-  @FunctionalInterface
-  public interface EntryVisitor {
-    /**
-     * As {@link DirectoryVisitor#visit}.
-     *
-     * @param attributes as {@link #attributes} would answer; null: it is to be asked
-     */
-    boolean visit(
-        ByteString name, InodeId inode, FileType type, long next, @Nullable Attributes attributes);
-  }
-
-  /** As {@link #readDirectory}, for who will want the attributes too. */
-  public void readDirectoryWithAttributes(long handle, long offset, EntryVisitor visitor)
-      throws RefusedException {
-    DirectoryStream stream = directories.get(handle);
-    stream.read(
-        offset,
-        (name, inode, type, next) -> {
-          Attributes attributes = attributes(stream, name, inode);
-          boolean taken = visitor.visit(name, inode, type, next, attributes);
-          if (taken && attributes != null) {
-            seen.shown(attributes);
-          }
-          return taken;
-        });
-  }
-
-  /** As {@link #attributes(InodeId)}, beside a name that a listing has brought. */
-  private @Nullable Attributes attributes(DirectoryStream stream, ByteString name, InodeId inode) {
-    FileContent open = files.find(inode); // before: else it may be closed with another length since
-    Attributes listed = stream.attributes(name, inode);
-    if (listed == null || open == null) {
-      return listed;
-    }
-    try {
-      return attributes(inode);
-    } catch (RefusedException e) {
-      return null; // whoever looks closer is told why
-    }
-  }
-
-  public void releaseDirectory(long handle) throws RefusedException {
-    directories.remove(handle);
   }
 
   // ---- the rest ----
 
+  public OpenDirectories directories() {
+    return directories;
+  }
+
+  public Xattrs xattrs() {
+    return xattrs;
+  }
+
+  public FileSpace space() {
+    return space;
+  }
+
   /** How full the file system is where a file, or what is created in a directory, goes. */
   public MetaClient.Usage usage(InodeId inode) throws RefusedException {
     return namespace.usage(inode);
-  }
-
-  public ByteString xattr(ControlAttributes.Asker asker, InodeId inode, ByteString name)
-      throws IOException {
-    return xattrs.get(asker, inode, name);
-  }
-
-  /** Those that the asker may see. */
-  public List<ByteString> xattrNames(ControlAttributes.Asker asker, InodeId inode)
-      throws RefusedException {
-    return xattrs.list(asker, inode);
-  }
-
-  public void setXattr(ControlAttributes.Asker asker, SetXattr.Builder set) throws IOException {
-    xattrs.set(asker, set);
-  }
-
-  public void removeXattr(ControlAttributes.Asker asker, InodeId inode, ByteString name)
-      throws RefusedException {
-    requireWritable();
-    xattrs.remove(asker, inode, name);
   }
 
   /** Forgets everything cached here, and that the asking side may keep anything. */
@@ -709,6 +543,6 @@ public final class Vfs {
 
   /** Open files and directories. */
   public int openHandles() {
-    return files.count() + directories.size();
+    return files.count() + directories.count();
   }
 }

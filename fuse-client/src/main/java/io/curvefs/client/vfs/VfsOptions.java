@@ -1,5 +1,7 @@
 package io.curvefs.client.vfs;
 
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 
 /**
@@ -9,4 +11,10 @@ import io.curvefs.id.InodeId;
  * @param readOnly refuse every change
  * @param readAheadBytesMax how far a sequential read may be run ahead of
  */
-public record VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {}
+public record VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
+  void requireWritable() throws RefusedException {
+    if (readOnly) {
+      throw new RefusedException(Refusal.EROFS);
+    }
+  }
+}

@@ -16,7 +16,7 @@ import java.util.List;
  * here: the kernel asks for security.capability before every write, and {@code ls} for ACLs of
  * every file, which must not cost a request each. Thread-safe.
  */
-final class Xattrs {
+public final class Xattrs {
   private static final ByteString USER = ByteString.copyFromUtf8("user.");
   private static final ByteString TRUSTED = ByteString.copyFromUtf8("trusted.");
   private static final ByteString CONTROL = ByteString.copyFromUtf8(ControlAttributes.PREFIX);
@@ -45,7 +45,8 @@ final class Xattrs {
     return name.startsWith(USER) || name.startsWith(TRUSTED);
   }
 
-  ByteString get(ControlAttributes.Asker asker, InodeId inode, ByteString name) throws IOException {
+  public ByteString get(ControlAttributes.Asker asker, InodeId inode, ByteString name)
+      throws IOException {
     if (name.equals(POOL_SET)) {
       String poolSet = namespace.attributes(inode).poolSet();
       if (poolSet.isEmpty()) {
@@ -72,13 +73,14 @@ final class Xattrs {
   /**
    * Names that only root may read are for root, as xattr(7) wants it: the kernel leaves them in.
    */
-  List<ByteString> list(ControlAttributes.Asker asker, InodeId inode) throws RefusedException {
+  public List<ByteString> list(ControlAttributes.Asker asker, InodeId inode)
+      throws RefusedException {
     return namespace.meta().xattrNames(inode).stream()
         .filter(name -> asker.uid() == 0 || !name.startsWith(TRUSTED))
         .toList();
   }
 
-  void set(ControlAttributes.Asker asker, SetXattr.Builder set) throws IOException {
+  public void set(ControlAttributes.Asker asker, SetXattr.Builder set) throws IOException {
     InodeId inode = new InodeId(set.getInode());
     if (set.getName().equals(POOL_SET)) {
       setPoolSet(asker, inode, set.getValue());
@@ -90,9 +92,7 @@ final class Xattrs {
       }
       return;
     }
-    if (options.readOnly()) {
-      throw new RefusedException(Refusal.EROFS);
-    }
+    options.requireWritable();
     if (!isStored(set.getName())) {
       throw new RefusedException(Refusal.EOPNOTSUPP);
     }
@@ -102,9 +102,7 @@ final class Xattrs {
   /** The kernel has seen that the asker may write; in a sticky directory that is anybody. */
   private void setPoolSet(ControlAttributes.Asker asker, InodeId inode, ByteString name)
       throws RefusedException {
-    if (options.readOnly()) {
-      throw new RefusedException(Refusal.EROFS);
-    }
+    options.requireWritable();
     Attributes directory = namespace.attributes(inode);
     if (directory.isSticky() && asker.uid() != 0 && asker.uid() != directory.uid()) {
       throw new RefusedException(Refusal.EPERM);
@@ -113,8 +111,9 @@ final class Xattrs {
         SetAttributes.newBuilder().setInode(inode.value()).setPoolSet(name.toStringUtf8()));
   }
 
-  void remove(ControlAttributes.Asker asker, InodeId inode, ByteString name)
+  public void remove(ControlAttributes.Asker asker, InodeId inode, ByteString name)
       throws RefusedException {
+    options.requireWritable();
     if (name.equals(POOL_SET)) {
       setPoolSet(asker, inode, ByteString.EMPTY);
       return;

@@ -49,6 +49,7 @@ class UnansweredTest {
     space = meta.space();
     file =
         new NamespaceClient(meta, IMPATIENT)
+            .names()
             .create(
                 Create.newBuilder()
                     .setParent(InodeId.ROOT.value())

@@ -128,17 +128,18 @@ class ReadPathTest {
 
   private static List<InodeId> list(Vfs vfs) throws IOException {
     List<InodeId> found = new ArrayList<>();
-    long handle = vfs.openDirectory(vfs.lookup(InodeId.ROOT, name("d")));
-    vfs.readDirectory(
-        handle,
-        0,
-        (file, inode, type, next) -> {
-          if (type == FileType.REGULAR) {
-            found.add(inode);
-          }
-          return true;
-        });
-    vfs.releaseDirectory(handle);
+    long handle = vfs.directories().open(vfs.lookup(InodeId.ROOT, name("d")));
+    vfs.directories()
+        .read(
+            handle,
+            0,
+            (file, inode, type, next) -> {
+              if (type == FileType.REGULAR) {
+                found.add(inode);
+              }
+              return true;
+            });
+    vfs.directories().release(handle);
     return found;
   }
 

@@ -4,127 +4,27 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.data.FileData;
-import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.testing.Crowd;
-import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
-import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Random;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
-import java.util.stream.IntStream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(120)
-class VfsTest {
-  private static final Caller CALLER = new Caller(1000, 1000);
-
-  /** Entries of a directory that is listed in several requests. */
-  private static final int PAGES_AND_MORE = MetaClient.LIST_PAGE + 200;
-
-  private static LocalCluster cluster;
-  private static int number;
-
-  private LocalMount mount;
-  private Vfs vfs;
-  private InodeId root;
-  private String fileSystem;
-
-  @BeforeAll
-  static void startCluster(@TempDir Path directory) throws IOException {
-    cluster = LocalCluster.start(directory, 1, 3);
-  }
-
-  @AfterAll
-  static void stopCluster() {
-    cluster.close();
-  }
-
-  @BeforeEach
-  void mount() throws IOException {
-    fileSystem = "fs" + ++number;
-    cluster.createFileSystem(fileSystem);
-    mount = new LocalMount(cluster, fileSystem);
-    vfs = mount.vfs;
-    root = vfs.root();
-  }
-
-  @AfterEach
-  void unmount() throws IOException {
-    assertThat(vfs.openHandles()).isZero();
-    mount.close();
-  }
-
-  private static ByteString name(String text) {
-    return ByteString.copyFromUtf8(text);
-  }
-
-  private static ByteBuffer random(long seed, int bytes) {
-    byte[] content = new byte[bytes];
-    new Random(seed).nextBytes(content);
-    return ByteBuffer.wrap(content);
-  }
-
-  private static Refusal refusal(ThrowingCallable call) {
-    try {
-      call.call();
-    } catch (RefusedException e) {
-      return e.refusal();
-    } catch (Throwable e) {
-      throw new AssertionError(e);
-    }
-    return null;
-  }
-
-  private void write(InodeId parent, String file, ByteBuffer content) throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, parent, name(file), 0644);
-    vfs.write(opened.handle(), 0, content);
-    vfs.flush(opened.handle());
-    vfs.release(opened.handle());
-  }
-
-  private static ByteBuffer read(Vfs vfs, InodeId inode, long offset, int length)
-      throws IOException {
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.READ);
-    try {
-      ByteBuffer dst = ByteBuffer.allocate(length);
-      while (dst.hasRemaining()) {
-        int count = vfs.read(opened.handle(), offset + dst.position(), dst);
-        if (count == 0) {
-          break;
-        }
-      }
-      return dst.flip();
-    } finally {
-      vfs.release(opened.handle());
-    }
-  }
-
+class VfsTest extends OnLocalMount {
   @Test
   void somebody_else_who_ends_reading_a_file_does_not_end_what_is_being_written() throws Exception {
     Vfs.Opened writing = vfs.createOpen(CALLER, root, name("f"), 0644);
@@ -328,144 +228,6 @@ class VfsTest {
     ByteBuffer expected = ByteBuffer.allocate(3_000).put(random(4, 5 << 20).limit(1_000));
     assertThat(read(vfs, inode, 0, 10_000)).isEqualTo(expected.clear());
     assertThat(vfs.usage(root).bytes()).isEqualTo(3_000);
-  }
-
-  @Test
-  void a_large_directory_is_listed_in_pages_and_its_stats_ask_nothing() throws Exception {
-    int count = PAGES_AND_MORE;
-    Crowd.make(count, i -> vfs.make(CALLER, root, name("file-" + i), FileType.REGULAR, 0644, 0));
-    mount.dropCaches();
-    double before = mount.requests("LIST_DIRECTORY");
-    long handle = vfs.openDirectory(root);
-    double others = mount.requests("LOOKUP") + mount.requests("GET_INODES");
-    List<ByteString> names = new ArrayList<>();
-    long[] next = {0};
-    long last = -1;
-    while (next[0] != last) {
-      last = next[0];
-      int[] room = {100};
-      vfs.readDirectory(
-          handle,
-          last,
-          (entry, inode, type, behind) -> {
-            if (room[0]-- == 0) {
-              return false;
-            }
-            names.add(entry);
-            next[0] = behind;
-            return true;
-          });
-    }
-    vfs.releaseDirectory(handle);
-
-    assertThat(names).hasSize(count + 2).doesNotHaveDuplicates();
-    assertThat(mount.requests("LIST_DIRECTORY") - before)
-        .isEqualTo(Math.ceil(count / (double) MetaClient.LIST_PAGE));
-    for (ByteString entry : names.subList(2, names.size())) {
-      Attributes attributes = vfs.attributes(vfs.lookup(root, entry));
-      assertThat(attributes.mode()).isEqualTo(0644);
-    }
-    assertThat(mount.requests("LOOKUP") + mount.requests("GET_INODES") - others).isZero();
-  }
-
-  /** Up to so many names from an offset on, with the offset behind each. */
-  private Map<ByteString, Long> list(long handle, long offset, int room) throws RefusedException {
-    Map<ByteString, Long> behind = new LinkedHashMap<>();
-    vfs.readDirectory(
-        handle,
-        offset,
-        (entry, inode, type, next) ->
-            behind.size() < room && behind.putIfAbsent(entry, next) == null);
-    return behind;
-  }
-
-  /** Offsets behind all names, taken at the walk's beginning. */
-  private Map<ByteString, Long> listAll(long handle) throws RefusedException {
-    Map<ByteString, Long> all = new LinkedHashMap<>();
-    long at = 0;
-    while (true) {
-      Map<ByteString, Long> some = list(handle, at, 100);
-      if (some.isEmpty()) {
-        return all;
-      }
-      all.putAll(some);
-      at = all.values().stream().mapToLong(Long::longValue).max().orElseThrow();
-    }
-  }
-
-  private void makeNumbered(int count) throws Exception {
-    Crowd.make(count, i -> vfs.make(CALLER, root, numbered(i), FileType.REGULAR, 0644, 0));
-  }
-
-  private static ByteString numbered(int number) {
-    return name("f-%06d".formatted(number));
-  }
-
-  @Test
-  void an_offset_of_an_open_directory_leads_to_the_same_place_whatever_is_removed_and_added()
-      throws Exception {
-    makeNumbered(PAGES_AND_MORE);
-    long handle = vfs.openDirectory(root);
-    Map<ByteString, Long> behind = listAll(handle);
-    assertThat(behind).hasSize(PAGES_AND_MORE + 2);
-
-    Set<Integer> removed = new HashSet<>();
-    Random random = new Random(7);
-    for (int i = 0; i < 250; i++) {
-      removed.add(i);
-      removed.add(random.nextInt(PAGES_AND_MORE));
-    }
-    List<Integer> changed = List.copyOf(removed);
-    Crowd.make(
-        changed.size(),
-        i -> {
-          int number = changed.get(i);
-          vfs.unlink(root, numbered(number));
-          vfs.make(CALLER, root, name("f-%06d-new".formatted(number)), FileType.REGULAR, 0644, 0);
-        });
-
-    List<Integer> seeks =
-        new ArrayList<>(List.of(1_000, 0, PAGES_AND_MORE - 2, 2_047, 2_048, 249, 2_100));
-    for (int i = 0; i < 20; i++) {
-      seeks.add(random.nextInt(PAGES_AND_MORE - 1));
-    }
-    for (int number : seeks) {
-      List<ByteString> next =
-          IntStream.range(number + 1, PAGES_AND_MORE)
-              .filter(i -> !removed.contains(i))
-              .limit(150)
-              .mapToObj(VfsTest::numbered)
-              .toList();
-      assertThat(list(handle, behind.get(numbered(number)), 150).keySet())
-          .as("names behind number %s", number)
-          .containsExactlyElementsOf(next);
-    }
-    vfs.releaseDirectory(handle);
-  }
-
-  @Test
-  void a_directory_that_is_emptied_while_it_is_read_shows_every_name_once() throws Exception {
-    makeNumbered(PAGES_AND_MORE);
-    double before = mount.requests("LIST_DIRECTORY");
-    long handle = vfs.openDirectory(root);
-    long at = list(handle, 0, 2).values().stream().mapToLong(Long::longValue).max().orElseThrow();
-    List<ByteString> names = new ArrayList<>();
-    while (true) {
-      Map<ByteString, Long> some = list(handle, at, 100);
-      if (some.isEmpty()) {
-        break;
-      }
-      List<ByteString> found = List.copyOf(some.keySet());
-      Crowd.make(found.size(), i -> vfs.unlink(root, found.get(i)));
-      names.addAll(found);
-      at = some.values().stream().mapToLong(Long::longValue).max().orElseThrow();
-    }
-
-    assertThat(names).hasSize(PAGES_AND_MORE).doesNotHaveDuplicates();
-    assertThat(mount.requests("LIST_DIRECTORY") - before)
-        .isEqualTo(Math.ceil(PAGES_AND_MORE / (double) MetaClient.LIST_PAGE));
-    assertThat(list(handle, 0, 10)).as("after rewinddir").hasSize(2);
-    vfs.releaseDirectory(handle);
   }
 
   @Test
@@ -710,8 +472,8 @@ class VfsTest {
     InodeId inode = vfs.lookup(root, name("f"));
     Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
     vfs.write(opened.handle(), 1_000_000, random(4, 10)); // before the hole, in order
-    vfs.punchHole(opened.handle(), 1_000_000, 3_000_001);
-    vfs.punchHole(opened.handle(), 4_900_000, 1 << 30);
+    vfs.space().punchHole(opened.handle(), 1_000_000, 3_000_001);
+    vfs.space().punchHole(opened.handle(), 4_900_000, 1 << 30);
     vfs.release(opened.handle());
     java.util.Arrays.fill(content, 1_000_000, 4_000_001, (byte) 0);
     java.util.Arrays.fill(content, 4_900_000, 5_000_000, (byte) 0);
@@ -719,29 +481,6 @@ class VfsTest {
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       assertThat(read(other.vfs, inode, 0, 6_000_000)).isEqualTo(ByteBuffer.wrap(content));
     }
-  }
-
-  @Test
-  void a_directory_that_another_mount_has_removed_is_stale_and_not_empty() throws IOException {
-    InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
-    write(directory, "f", random(1, 10));
-    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      other.vfs.unlink(directory, name("f"));
-      other.vfs.removeDirectory(root, name("d"));
-    }
-    assertThat(refusal(() -> vfs.openDirectory(directory))).isEqualTo(Refusal.ESTALE);
-    assertThat(refusal(() -> vfs.unlink(directory, name("f")))).isEqualTo(Refusal.ESTALE);
-  }
-
-  @Test
-  void a_directory_that_was_removed_here_lists_as_empty_to_who_works_in_it() throws IOException {
-    InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
-    vfs.removeDirectory(root, name("d"));
-    long handle = vfs.openDirectory(directory);
-    List<String> names = new ArrayList<>();
-    vfs.readDirectory(handle, 0, (name, inode, type, next) -> names.add(name.toStringUtf8()));
-    vfs.releaseDirectory(handle);
-    assertThat(names).containsExactly(".", "..");
   }
 
   @Test
@@ -790,11 +529,11 @@ class VfsTest {
     Vfs.Opened opened = vfs.createOpen(CALLER, root, name("f"), 0644);
     InodeId file = vfs.inodeOf(opened.handle());
     vfs.write(opened.handle(), 0, random(1, 100));
-    vfs.allocate(opened.handle(), 0, 1L << 40, true);
+    vfs.space().allocate(opened.handle(), 0, 1L << 40, true);
     assertThat(vfs.attributes(file).length()).isEqualTo(100);
-    vfs.allocate(opened.handle(), 50, 1L << 40, false);
+    vfs.space().allocate(opened.handle(), 50, 1L << 40, false);
     assertThat(vfs.attributes(file).length()).isEqualTo(50 + (1L << 40));
-    vfs.allocate(opened.handle(), 0, 10, false);
+    vfs.space().allocate(opened.handle(), 0, 10, false);
     assertThat(vfs.attributes(file).length()).isEqualTo(50 + (1L << 40));
     vfs.release(opened.handle());
     assertThat(read(vfs, file, 0, 200)).isEqualTo(extended(random(1, 100), 200));

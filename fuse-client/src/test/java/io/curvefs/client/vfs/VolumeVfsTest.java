@@ -374,12 +374,13 @@ class VolumeVfsTest {
   }
 
   private void setPoolSet(InodeId inode, String poolSet) throws IOException {
-    vfs.setXattr(
-        null,
-        SetXattr.newBuilder()
-            .setInode(inode.value())
-            .setName(name("curvefs.poolset"))
-            .setValue(name(poolSet)));
+    vfs.xattrs()
+        .set(
+            null,
+            SetXattr.newBuilder()
+                .setInode(inode.value())
+                .setName(name("curvefs.poolset"))
+                .setValue(name(poolSet)));
   }
 
   @Test
@@ -401,7 +402,8 @@ class VolumeVfsTest {
     InodeId file = vfs.inodeOf(opened.handle());
     vfs.release(opened.handle());
     assertThat(volumesOf(file)).containsExactly(2);
-    assertThat(vfs.xattr(null, below, name("curvefs.poolset")).toStringUtf8()).isEqualTo("ssd");
+    assertThat(vfs.xattrs().get(null, below, name("curvefs.poolset")).toStringUtf8())
+        .isEqualTo("ssd");
 
     assertThatThrownBy(() -> setPoolSet(fast, "tape")).isInstanceOf(RefusedException.class);
     assertThatThrownBy(() -> setPoolSet(file, "hdd"))
@@ -564,7 +566,7 @@ class VolumeVfsTest {
     byte[] content = random(9, 300_000);
     InodeId inode = write("f", content);
     long handle = vfs.open(inode, Vfs.Access.WRITE).handle();
-    vfs.punchHole(handle, 10_000, 200_000);
+    vfs.space().punchHole(handle, 10_000, 200_000);
     vfs.release(handle);
     Arrays.fill(content, 10_000, 210_000, (byte) 0);
     assertSame(read(vfs, inode, 400_000), content, "this mount");

@@ -594,7 +594,7 @@ class WritebackVfsTest {
     awaitUploaded();
     mount.vfs.setAttributes(set(cut).setLength(1_000_000));
     Vfs.Opened opened = mount.vfs.open(holed, Vfs.Access.WRITE);
-    mount.vfs.punchHole(opened.handle(), 0, 5_000_000);
+    mount.vfs.space().punchHole(opened.handle(), 0, 5_000_000);
     mount.vfs.release(opened.handle());
 
     crashBackTo(before);

@@ -2,12 +2,8 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.accesslog.AccessRecord;
-import io.curvefs.client.fuse.jnr.Callbacks.Five;
-import io.curvefs.client.fuse.jnr.Callbacks.Four;
+import io.curvefs.client.fuse.jnr.Callbacks.Native;
 import io.curvefs.client.fuse.jnr.Callbacks.Place;
-import io.curvefs.client.fuse.jnr.Callbacks.Six;
-import io.curvefs.client.fuse.jnr.Callbacks.Three;
-import io.curvefs.client.fuse.jnr.Callbacks.Two;
 import io.curvefs.error.Refusal;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
@@ -32,86 +28,39 @@ final class AccessTrace {
     this.clock = clock;
   }
 
-  /** What is to be noted before the answer, with which libfuse frees the request. */
-  private record Begun(Instant time, long nanos, long uid, long gid, long pid) {}
-
   /** This thread answers its request with an errno. */
   void failed(int code) {
     errno.get()[0] = code;
   }
 
-  private Begun begin(long request) {
-    errno.get()[0] = 0;
-    long context = libFuse.fuse_req_ctx(request); // struct fuse_ctx: uid, gid, pid
-    return new Begun(
-        clock.instant(),
-        System.nanoTime(),
-        Integer.toUnsignedLong(Memory.getInt(context)),
-        Integer.toUnsignedLong(Memory.getInt(context + 4)),
-        Integer.toUnsignedLong(Memory.getInt(context + 8)));
-  }
-
-  private void end(Place place, Begun begun, long inode, String details) {
-    int code = errno.get()[0];
-    log.add(
-        new AccessRecord(
-            begun.time,
-            begun.uid,
-            begun.gid,
-            begun.pid,
-            place.name().toLowerCase(Locale.ROOT),
-            inode,
-            details,
-            code == 0 ? AccessRecord.OK : Refusal.ofCode(code).name(),
-            (System.nanoTime() - begun.nanos) / 1000));
-  }
-
-  Two traced(Place place, Two inner) {
-    return (request, b) -> {
-      Begun begun = begin(request);
-      inner.call(request, b);
-      end(place, begun, b, "");
-    };
-  }
-
-  Three traced(Place place, Three inner) {
-    return (request, b, c) -> {
-      Begun begun = begin(request);
-      inner.call(request, b, c);
-      end(place, begun, b, details(place, c, 0, 0));
-    };
-  }
-
-  Four traced(Place place, Four inner) {
-    return (request, b, c, d) -> {
-      Begun begun = begin(request);
-      inner.call(request, b, c, d);
-      if (place == Place.SYMLINK) { // the only one whose directory does not come first
-        end(place, begun, c, name(d) + " to " + name(b));
-      } else {
-        end(place, begun, b, details(place, c, d, 0));
-      }
-    };
-  }
-
-  Five traced(Place place, Five inner) {
-    return (request, b, c, d, e) -> {
-      Begun begun = begin(request);
-      inner.call(request, b, c, d, e);
-      end(place, begun, b, details(place, c, d, e));
-    };
-  }
-
-  Six traced(Place place, Six inner) {
+  Native traced(Place place, Native inner) {
     return (request, b, c, d, e, f) -> {
-      Begun begun = begin(request);
+      errno.get()[0] = 0;
+      // Before the answer, with which libfuse frees the request. struct fuse_ctx: uid, gid, pid
+      long context = libFuse.fuse_req_ctx(request);
+      long uid = Integer.toUnsignedLong(Memory.getInt(context));
+      long gid = Integer.toUnsignedLong(Memory.getInt(context + 4));
+      long pid = Integer.toUnsignedLong(Memory.getInt(context + 8));
+      Instant time = clock.instant();
+      long begun = System.nanoTime();
       inner.call(request, b, c, d, e, f);
-      end(place, begun, b, details(place, c, d, e));
+      int code = errno.get()[0];
+      log.add(
+          new AccessRecord(
+              time,
+              uid,
+              gid,
+              pid,
+              place.name().toLowerCase(Locale.ROOT),
+              place == Place.SYMLINK ? c : b, // the only one whose directory does not come first
+              details(place, b, c, d, e),
+              code == 0 ? AccessRecord.OK : Refusal.ofCode(code).name(),
+              (System.nanoTime() - begun) / 1000));
     };
   }
 
-  /** From the arguments behind request and inode, whose memory is there until we return. */
-  private static String details(Place place, long c, long d, long e) {
+  /** From the arguments behind the request, whose memory is there until we return. */
+  private static String details(Place place, long b, long c, long d, long e) {
     return switch (place) {
       case LOOKUP, UNLINK, RMDIR, GETXATTR, REMOVEXATTR -> name(c);
       case MKNOD, MKDIR, CREATE -> name(c) + ", mode " + Integer.toOctalString((int) d);
@@ -121,8 +70,7 @@ final class AccessTrace {
       case WRITE -> d + " B at " + e;
       case SETXATTR -> name(c) + ", " + e + " B";
       case FALLOCATE -> e + " B at " + d + ", mode " + c;
-      case SYMLINK ->
-          throw new IllegalStateException("the arguments of symlink have another order");
+      case SYMLINK -> name(d) + " to " + name(b);
       case GETATTR,
           SETATTR,
           READLINK,

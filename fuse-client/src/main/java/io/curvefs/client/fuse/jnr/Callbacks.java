@@ -1,7 +1,11 @@
 package io.curvefs.client.fuse.jnr;
 
+import java.io.IOException;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import jnr.ffi.Pointer;
 import jnr.ffi.Runtime;
 import jnr.ffi.annotations.Delegate;
@@ -17,80 +21,106 @@ final class Callbacks {
   /** Number of a callback in the table. */
   enum Place {
     LOOKUP(2),
-    GETATTR(4),
-    SETATTR(5),
-    READLINK(6),
+    GETATTR(4, Subject.NAMED_INODE),
+    SETATTR(5, Subject.NAMED_INODE),
+    READLINK(6, Subject.NAMED_INODE),
     MKNOD(7),
     MKDIR(8),
     UNLINK(9),
     RMDIR(10),
     SYMLINK(11),
     RENAME(12),
-    LINK(13),
-    OPEN(14),
+    LINK(13, Subject.NAMED_INODE),
+    OPEN(14, Subject.NAMED_INODE),
     READ(15),
     WRITE(16),
     FLUSH(17),
     RELEASE(18),
     FSYNC(19),
-    OPENDIR(20),
+    OPENDIR(20, Subject.NAMED_INODE),
     READDIR(21),
     RELEASEDIR(22),
     FSYNCDIR(23),
     STATFS(24),
     SETXATTR(25),
-    GETXATTR(26),
-    LISTXATTR(27),
-    REMOVEXATTR(28),
+    GETXATTR(26, Subject.NAMED_INODE),
+    LISTXATTR(27, Subject.NAMED_INODE),
+    REMOVEXATTR(28, Subject.NAMED_INODE),
     CREATE(30),
     FALLOCATE(40);
 
     private final int index;
+    private final Subject subject;
 
     Place(int index) {
-      this.index = index;
+      this(index, Subject.OTHER);
     }
+
+    Place(int index, Subject subject) {
+      this.index = index;
+      this.subject = subject;
+    }
+
+    /** See {@link Subject#NAMED_INODE}. */
+    boolean isOnNamed() {
+      return subject == Subject.NAMED_INODE;
+    }
+  }
+
+  /** What a request is about. */
+  private enum Subject {
+    /**
+     * An inode that the kernel knows by a name. Another host may have given that name to a new one:
+     * an ESTALE has the kernel look it up again, while ENOENT would reach the program although
+     * there always was one.
+     */
+    NAMED_INODE,
+    OTHER
   }
 
   private static final int COUNT = 41;
   static final int BYTES = COUNT * 8;
 
-  /** Callbacks by number of arguments. */
-  public interface Two {
+  /** What libfuse calls. Arguments that a callback does not have are whatever is in registers. */
+  public interface Native {
     @Delegate
-    void call(long a, long b);
+    void call(long request, long b, long c, long d, long e, long f);
   }
 
-  public interface Three {
-    @Delegate
-    void call(long a, long b, long c);
+  /** Operations by number of arguments; each answers its request, or fails. */
+  interface Two {
+    void call(long request, long b) throws IOException;
   }
 
-  public interface Four {
-    @Delegate
-    void call(long a, long b, long c, long d);
+  interface Three {
+    void call(long request, long b, long c) throws IOException;
   }
 
-  public interface Five {
-    @Delegate
-    void call(long a, long b, long c, long d, long e);
+  interface Four {
+    void call(long request, long b, long c, long d) throws IOException;
   }
 
-  public interface Six {
-    @Delegate
-    void call(long a, long b, long c, long d, long e, long f);
+  interface Five {
+    void call(long request, long b, long c, long d, long e) throws IOException;
+  }
+
+  interface Six {
+    void call(long request, long b, long c, long d, long e, long f) throws IOException;
   }
 
   private final long address = Memory.allocate(BYTES);
+  private final Requests requests;
   private final @Nullable AccessTrace trace;
+  private final Map<Place, Native> callbacks = new EnumMap<>(Place.class);
 
-  /** Native functions live as long as these objects do. */
-  private final List<Object> held = new ArrayList<>();
+  /** Native functions live as long as these objects and their callbacks do. */
+  private final List<Pointer> functions = new ArrayList<>();
 
   /**
    * @param trace notes each call; null: none is noted
    */
-  Callbacks(@Nullable AccessTrace trace) {
+  Callbacks(Requests requests, @Nullable AccessTrace trace) {
+    this.requests = requests;
     this.trace = trace;
   }
 
@@ -98,31 +128,34 @@ final class Callbacks {
     return address;
   }
 
-  void set(Place place, Two callback) {
-    set(place, Two.class, trace == null ? callback : trace.traced(place, callback));
+  Native get(Place place) {
+    return Objects.requireNonNull(callbacks.get(place));
   }
 
-  void set(Place place, Three callback) {
-    set(place, Three.class, trace == null ? callback : trace.traced(place, callback));
+  void set(Place place, Two operation) {
+    set(place, (a, b, c, d, e, f) -> operation.call(a, b));
   }
 
-  void set(Place place, Four callback) {
-    set(place, Four.class, trace == null ? callback : trace.traced(place, callback));
+  void set(Place place, Three operation) {
+    set(place, (a, b, c, d, e, f) -> operation.call(a, b, c));
   }
 
-  void set(Place place, Five callback) {
-    set(place, Five.class, trace == null ? callback : trace.traced(place, callback));
+  void set(Place place, Four operation) {
+    set(place, (a, b, c, d, e, f) -> operation.call(a, b, c, d));
   }
 
-  void set(Place place, Six callback) {
-    set(place, Six.class, trace == null ? callback : trace.traced(place, callback));
+  void set(Place place, Five operation) {
+    set(place, (a, b, c, d, e, f) -> operation.call(a, b, c, d, e));
   }
 
-  private <T> void set(Place place, Class<T> type, T callback) {
+  void set(Place place, Six operation) {
+    Native plain =
+        (a, b, c, d, e, f) -> requests.run(place, a, () -> operation.call(a, b, c, d, e, f));
+    Native callback = trace == null ? plain : trace.traced(place, plain);
     Pointer function =
-        Runtime.getSystemRuntime().getClosureManager().getClosurePointer(type, callback);
-    held.add(callback);
-    held.add(function);
+        Runtime.getSystemRuntime().getClosureManager().getClosurePointer(Native.class, callback);
+    callbacks.put(place, callback);
+    functions.add(function);
     Memory.putLong(address + place.index * 8L, function.address());
   }
 }

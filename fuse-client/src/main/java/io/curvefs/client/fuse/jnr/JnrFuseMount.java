@@ -63,7 +63,7 @@ public final class JnrFuseMount {
     this.libFuse = load();
     AccessTrace trace =
         accessLog == null ? null : new AccessTrace(accessLog, libFuse, InstantSource.system());
-    this.callbacks = new Callbacks(trace);
+
     Replies replies =
         new Replies(
             libFuse,
@@ -92,7 +92,8 @@ public final class JnrFuseMount {
             : new LocalFiles(libFuse, libFuse.fuse_chan_fd(channel), metrics);
     this.threads = new RequestThreads(options.threads(), this::serve, LAST_MAX);
     Requests requests = new Requests(vfs.root(), replies, metrics, threads);
-    new XattrOperations(vfs, replies, requests).install(callbacks);
+    this.callbacks = new Callbacks(requests, trace);
+    new XattrOperations(vfs.xattrs(), replies, requests).install(callbacks);
     new Operations(
             vfs,
             replies,

@@ -132,24 +132,18 @@ final class Operations {
 
   // ---- names ----
 
-  private void lookup(long request, long parent, long nameAddress) {
-    requests.run(
-        Place.LOOKUP,
-        request,
-        () -> {
-          Attributes found;
-          try {
-            found =
-                find(requests.inode(parent), Requests.name(nameAddress), replies.thread(request));
-          } catch (RefusedException e) {
-            if (e.refusal() != Refusal.ENOENT) {
-              throw e;
-            }
-            replies.absent(request);
-            return;
-          }
-          replies.entry(request, found);
-        });
+  private void lookup(long request, long parent, long nameAddress) throws IOException {
+    Attributes found;
+    try {
+      found = find(requests.inode(parent), Requests.name(nameAddress), replies.thread(request));
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.ENOENT) {
+        throw e;
+      }
+      replies.absent(request);
+      return;
+    }
+    replies.entry(request, found);
   }
 
   private Attributes find(InodeId parent, ByteString name, int thread) throws RefusedException {
@@ -174,117 +168,80 @@ final class Operations {
     return found;
   }
 
-  private void mknod(long request, long parent, long nameAddress, long mode, long device) {
-    requests.run(
-        Place.MKNOD,
+  private void mknod(long request, long parent, long nameAddress, long mode, long device)
+      throws IOException {
+    replies.entry(
         request,
-        () ->
-            replies.entry(
-                request,
-                vfs.make(
-                    replies.caller(request),
-                    requests.inode(parent),
-                    Requests.name(nameAddress),
-                    StatLayout.typeOf((int) mode),
-                    StatLayout.permissions((int) mode),
-                    (int) device)));
+        vfs.make(
+            replies.caller(request),
+            requests.inode(parent),
+            Requests.name(nameAddress),
+            StatLayout.typeOf((int) mode),
+            StatLayout.permissions((int) mode),
+            (int) device));
   }
 
-  private void mkdir(long request, long parent, long nameAddress, long mode) {
-    requests.run(
-        Place.MKDIR,
+  private void mkdir(long request, long parent, long nameAddress, long mode) throws IOException {
+    replies.entry(
         request,
-        () ->
-            replies.entry(
-                request,
-                vfs.make(
-                    replies.caller(request),
-                    requests.inode(parent),
-                    Requests.name(nameAddress),
-                    FileType.DIRECTORY,
-                    StatLayout.permissions((int) mode),
-                    0)));
+        vfs.make(
+            replies.caller(request),
+            requests.inode(parent),
+            Requests.name(nameAddress),
+            FileType.DIRECTORY,
+            StatLayout.permissions((int) mode),
+            0));
   }
 
-  private void symlink(long request, long target, long parent, long nameAddress) {
-    requests.run(
-        Place.SYMLINK,
+  private void symlink(long request, long target, long parent, long nameAddress)
+      throws IOException {
+    replies.entry(
         request,
-        () ->
-            replies.entry(
-                request,
-                vfs.symlink(
-                    replies.caller(request),
-                    requests.inode(parent),
-                    Requests.name(nameAddress),
-                    Requests.name(target))));
+        vfs.symlink(
+            replies.caller(request),
+            requests.inode(parent),
+            Requests.name(nameAddress),
+            Requests.name(target)));
   }
 
-  private void link(long request, long inode, long newParent, long newName) {
-    requests.runOnNamed(
-        Place.LINK,
-        request,
-        () -> {
-          vfs.link(requests.inode(inode), requests.inode(newParent), Requests.name(newName));
-          // The kernel takes the length from it, so what is not committed has to be in it.
-          replies.entry(request, attributes(requests.inode(inode)));
-        });
+  private void link(long request, long inode, long newParent, long newName) throws IOException {
+    vfs.link(requests.inode(inode), requests.inode(newParent), Requests.name(newName));
+    // The kernel takes the length from it, so what is not committed has to be in it.
+    replies.entry(request, attributes(requests.inode(inode)));
   }
 
-  private void unlink(long request, long parent, long nameAddress) {
-    requests.run(
-        Place.UNLINK,
-        request,
-        () -> {
-          vfs.unlink(requests.inode(parent), Requests.name(nameAddress));
-          replies.done(request);
-        });
+  private void unlink(long request, long parent, long nameAddress) throws IOException {
+    vfs.unlink(requests.inode(parent), Requests.name(nameAddress));
+    replies.done(request);
   }
 
-  private void rmdir(long request, long parent, long nameAddress) {
-    requests.run(
-        Place.RMDIR,
-        request,
-        () -> {
-          vfs.removeDirectory(requests.inode(parent), Requests.name(nameAddress));
-          replies.done(request);
-        });
+  private void rmdir(long request, long parent, long nameAddress) throws IOException {
+    vfs.removeDirectory(requests.inode(parent), Requests.name(nameAddress));
+    replies.done(request);
   }
 
-  private void rename(long request, long parent, long nameAddress, long newParent, long newName) {
-    requests.run(
-        Place.RENAME,
-        request,
-        () -> {
-          InodeId from = requests.inode(parent);
-          InodeId to = requests.inode(newParent);
-          switch (newer.renameFlags()) {
-            case 0 -> vfs.rename(from, Requests.name(nameAddress), to, Requests.name(newName));
-            case NO_REPLACE ->
-                vfs.renameToNew(from, Requests.name(nameAddress), to, Requests.name(newName));
-            default -> throw new RefusedException(Refusal.EINVAL);
-          }
-          replies.done(request);
-        });
+  private void rename(long request, long parent, long nameAddress, long newParent, long newName)
+      throws IOException {
+    InodeId from = requests.inode(parent);
+    InodeId to = requests.inode(newParent);
+    switch (newer.renameFlags()) {
+      case 0 -> vfs.rename(from, Requests.name(nameAddress), to, Requests.name(newName));
+      case NO_REPLACE ->
+          vfs.renameToNew(from, Requests.name(nameAddress), to, Requests.name(newName));
+      default -> throw new RefusedException(Refusal.EINVAL);
+    }
+    replies.done(request);
   }
 
-  private void readlink(long request, long inode) {
-    requests.runOnNamed(
-        Place.READLINK,
-        request,
-        () ->
-            replies.link(
-                request,
-                vfs.readLink(requests.inode(inode), replies.thread(request)).toByteArray()));
+  private void readlink(long request, long inode) throws IOException {
+    replies.link(
+        request, vfs.readLink(requests.inode(inode), replies.thread(request)).toByteArray());
   }
 
   // ---- attributes ----
 
-  private void getattr(long request, long inode, long fileInfo) {
-    requests.runOnNamed(
-        Place.GETATTR,
-        request,
-        () -> replies.attributes(request, attributes(requests.inode(inode))));
+  private void getattr(long request, long inode, long fileInfo) throws IOException {
+    replies.attributes(request, attributes(requests.inode(inode)));
   }
 
   /** Attributes as they are now; pages of older content are gone when somebody sees them. */
@@ -296,68 +253,55 @@ final class Operations {
     return found;
   }
 
-  private void setattr(long request, long inode, long stat, long toSet, long fileInfo) {
-    requests.runOnNamed(
-        Place.SETATTR,
-        request,
-        () -> {
-          long id = requests.inode(inode).value();
-          SetAttributes.Builder set = StatLayout.read(id, stat, (int) toSet, clock.now());
-          // What a new owner means for setuid and setgid is left to us. With nothing to set the
-          // kernel asks for just that, before a write or an fallocate.
-          if (newer.endsPrivileges() || set.hasUid() || set.hasGid() || toSet == 0) {
-            vfs.endPrivileges(set, replies.asker(request));
-          }
-          vfs.setAttributes(set);
-          replies.attributes(request, vfs.attributes(requests.inode(inode)));
-        });
+  private void setattr(long request, long inode, long stat, long toSet, long fileInfo)
+      throws IOException {
+    long id = requests.inode(inode).value();
+    SetAttributes.Builder set = StatLayout.read(id, stat, (int) toSet, clock.now());
+    // What a new owner means for setuid and setgid is left to us. With nothing to set the
+    // kernel asks for just that, before a write or an fallocate.
+    if (newer.endsPrivileges() || set.hasUid() || set.hasGid() || toSet == 0) {
+      vfs.endPrivileges(set, replies.asker(request));
+    }
+    vfs.setAttributes(set);
+    replies.attributes(request, vfs.attributes(requests.inode(inode)));
   }
 
-  private void statfs(long request, long inode) {
-    requests.run(
-        Place.STATFS,
-        request,
-        () -> {
-          MetaClient.Usage usage = vfs.usage(requests.inode(inode));
-          long total = usage.bytesMax() == 0 ? TOTAL_BYTES : usage.bytesMax();
-          replies.usage(request, total, usage.bytes(), TOTAL_FILES, usage.inodes());
-        });
+  private void statfs(long request, long inode) throws IOException {
+    MetaClient.Usage usage = vfs.usage(requests.inode(inode));
+    long total = usage.bytesMax() == 0 ? TOTAL_BYTES : usage.bytesMax();
+    replies.usage(request, total, usage.bytes(), TOTAL_FILES, usage.inodes());
   }
 
   // ---- files ----
 
-  void create(long request, long parent, long nameAddress, long mode, long fileInfo) {
-    requests.run(
-        Place.CREATE,
-        request,
-        () -> {
-          Vfs.Opened opened;
-          try {
-            opened =
-                vfs.createOpen(
-                    replies.caller(request),
-                    requests.inode(parent),
-                    Requests.name(nameAddress),
-                    StatLayout.permissions((int) mode));
-          } catch (RefusedException e) {
-            if (e.refusal() != Refusal.EEXIST || (Replies.flags(fileInfo) & EXCLUSIVE) != 0) {
-              throw e;
-            }
-            // Another host was faster: the kernel looks again, and opens what there is.
-            vfs.forgetName(requests.inode(parent), Requests.name(nameAddress));
-            throw new RefusedException(Refusal.ESTALE);
-          }
-          long handle = opened.handle();
-          boolean stands = false;
-          try {
-            Attributes attributes = vfs.attributes(vfs.inodeOf(handle));
-            stands = replies.created(request, fileInfo, handle, attributes);
-          } finally {
-            if (!stands) {
-              takeBack(Place.CREATE, () -> vfs.release(handle));
-            }
-          }
-        });
+  private void create(long request, long parent, long nameAddress, long mode, long fileInfo)
+      throws IOException {
+    Vfs.Opened opened;
+    try {
+      opened =
+          vfs.createOpen(
+              replies.caller(request),
+              requests.inode(parent),
+              Requests.name(nameAddress),
+              StatLayout.permissions((int) mode));
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.EEXIST || (Replies.flags(fileInfo) & EXCLUSIVE) != 0) {
+        throw e;
+      }
+      // Another host was faster: the kernel looks again, and opens what there is.
+      vfs.forgetName(requests.inode(parent), Requests.name(nameAddress));
+      throw new RefusedException(Refusal.ESTALE);
+    }
+    long handle = opened.handle();
+    boolean stands = false;
+    try {
+      Attributes attributes = vfs.attributes(vfs.inodeOf(handle));
+      stands = replies.created(request, fileInfo, handle, attributes);
+    } finally {
+      if (!stands) {
+        takeBack(Place.CREATE, () -> vfs.release(handle));
+      }
+    }
   }
 
   private static Vfs.Access access(int flags) {
@@ -367,135 +311,103 @@ final class Operations {
     return (flags & APPEND) != 0 ? Vfs.Access.APPEND : Vfs.Access.WRITE;
   }
 
-  void open(long request, long inode, long fileInfo) {
-    requests.runOnNamed(
-        Place.OPEN,
-        request,
-        () -> {
-          if (noOpen) {
-            replies.notThere(request); // and the kernel does not ask again
-            return;
-          }
-          int thread = replies.thread(request);
-          Vfs.Access access = access(Replies.flags(fileInfo));
-          if (access == Vfs.Access.APPEND && requests.isWalking(thread)) {
-            access = Vfs.Access.WRITE; // the kernel walks once more, not twice; see write()
-          }
-          Vfs.Opened opened = vfs.open(requests.inode(inode), access, thread);
-          if (opened.lengthChanged()) {
-            invalidator.forgetAttributes(inode);
-          }
-          long handle = opened.handle();
-          boolean stands = false;
-          int local = localFiles == null ? 0 : localFiles.open(inode, () -> vfs.localCopy(handle));
-          try {
-            stands =
-                access == Vfs.Access.READ
-                    ? replies.openedToRead(request, fileInfo, handle, opened.keepPages(), local)
-                    : replies.opened(request, fileInfo, handle, opened.keepPages());
-          } finally {
-            if (!stands) {
-              takeBack(Place.OPEN, () -> close(inode, handle));
-            }
-          }
-        });
+  private void open(long request, long inode, long fileInfo) throws IOException {
+    if (noOpen) {
+      replies.notThere(request); // and the kernel does not ask again
+      return;
+    }
+    int thread = replies.thread(request);
+    Vfs.Access access = access(Replies.flags(fileInfo));
+    if (access == Vfs.Access.APPEND && requests.isWalking(thread)) {
+      access = Vfs.Access.WRITE; // the kernel walks once more, not twice; see write()
+    }
+    Vfs.Opened opened = vfs.open(requests.inode(inode), access, thread);
+    if (opened.lengthChanged()) {
+      invalidator.forgetAttributes(inode);
+    }
+    long handle = opened.handle();
+    boolean stands = false;
+    int local = localFiles == null ? 0 : localFiles.open(inode, () -> vfs.localCopy(handle));
+    try {
+      stands =
+          access == Vfs.Access.READ
+              ? replies.openedToRead(request, fileInfo, handle, opened.keepPages(), local)
+              : replies.opened(request, fileInfo, handle, opened.keepPages());
+    } finally {
+      if (!stands) {
+        takeBack(Place.OPEN, () -> close(inode, handle));
+      }
+    }
   }
 
-  private void read(long request, long inode, long size, long offset, long fileInfo) {
-    requests.run(
-        Place.READ,
-        request,
-        () -> {
-          ByteBuffer data = replies.dataBuffer();
-          data.limit((int) Math.min(size, data.capacity()));
-          if (noOpen) {
-            vfs.readUnopened(requests.inode(inode), offset, data);
-          } else {
-            vfs.read(Replies.handle(fileInfo), offset, data);
-          }
-          metrics.read(data.position());
-          replies.data(request);
-        });
+  private void read(long request, long inode, long size, long offset, long fileInfo)
+      throws IOException {
+    ByteBuffer data = replies.dataBuffer();
+    data.limit((int) Math.min(size, data.capacity()));
+    if (noOpen) {
+      vfs.readUnopened(requests.inode(inode), offset, data);
+    } else {
+      vfs.read(Replies.handle(fileInfo), offset, data);
+    }
+    metrics.read(data.position());
+    replies.data(request);
   }
 
-  private void write(long request, long inode, long buffer, long size, long offset, long fileInfo) {
-    requests.run(
-        Place.WRITE,
-        request,
-        () -> {
-          long handle = Replies.handle(fileInfo);
-          ByteBuffer data = Memory.buffer(buffer, (int) size);
-          if (newer.endsPrivileges()
-              && vfs.endPrivileges(requests.inode(inode), replies.asker(request))) {
-            invalidator.forgetAttributes(inode);
-          }
-          int written = (int) size;
-          if (Replies.isOfMappedFile(fileInfo)) {
-            vfs.writeWhole(handle, offset, data);
-          } else {
-            boolean appends = (Replies.flags(fileInfo) & APPEND) != 0;
-            long at = appends ? vfs.endToAppendTo(handle, offset) : offset;
-            written = vfs.write(handle, at, data);
-            if (at != offset) {
-              pages.stale(requests.inode(inode)); // the kernel has them in the wrong place
-            }
-          }
-          metrics.written(written);
-          replies.written(request, written);
-        });
+  private void write(long request, long inode, long buffer, long size, long offset, long fileInfo)
+      throws IOException {
+    long handle = Replies.handle(fileInfo);
+    ByteBuffer data = Memory.buffer(buffer, (int) size);
+    if (newer.endsPrivileges()
+        && vfs.endPrivileges(requests.inode(inode), replies.asker(request))) {
+      invalidator.forgetAttributes(inode);
+    }
+    int written = (int) size;
+    if (Replies.isOfMappedFile(fileInfo)) {
+      vfs.writeWhole(handle, offset, data);
+    } else {
+      boolean appends = (Replies.flags(fileInfo) & APPEND) != 0;
+      long at = appends ? vfs.endToAppendTo(handle, offset) : offset;
+      written = vfs.write(handle, at, data);
+      if (at != offset) {
+        pages.stale(requests.inode(inode)); // the kernel has them in the wrong place
+      }
+    }
+    metrics.written(written);
+    replies.written(request, written);
   }
 
-  private void flush(long request, long inode, long fileInfo) {
-    requests.run(
-        Place.FLUSH,
-        request,
-        () -> {
-          if (noOpen) {
-            replies.notThere(request);
-            return;
-          }
-          vfs.closing(Replies.handle(fileInfo));
-          replies.done(request);
-        });
+  private void flush(long request, long inode, long fileInfo) throws IOException {
+    if (noOpen) {
+      replies.notThere(request);
+      return;
+    }
+    vfs.closing(Replies.handle(fileInfo));
+    replies.done(request);
   }
 
-  private void fsync(long request, long inode, long dataOnly, long fileInfo) {
-    requests.run(
-        Place.FSYNC,
-        request,
-        () -> {
-          if (!noOpen) {
-            vfs.flush(Replies.handle(fileInfo));
-          }
-          replies.done(request);
-        });
+  private void fsync(long request, long inode, long dataOnly, long fileInfo) throws IOException {
+    if (!noOpen) {
+      vfs.flush(Replies.handle(fileInfo));
+    }
+    replies.done(request);
   }
 
   /** Who is told that this is not supported may write zeros instead (posix_fallocate(3)). */
   private void fallocate(
-      long request, long inode, long mode, long offset, long length, long fileInfo) {
-    requests.run(
-        Place.FALLOCATE,
-        request,
-        () -> {
-          long handle = Replies.handle(fileInfo);
-          switch ((int) mode) {
-            case 0, KEEP_SIZE -> vfs.allocate(handle, offset, length, mode == KEEP_SIZE);
-            case PUNCH_HOLE | KEEP_SIZE -> vfs.punchHole(handle, offset, length);
-            default -> throw new RefusedException(Refusal.EOPNOTSUPP);
-          }
-          replies.done(request);
-        });
+      long request, long inode, long mode, long offset, long length, long fileInfo)
+      throws IOException {
+    long handle = Replies.handle(fileInfo);
+    switch ((int) mode) {
+      case 0, KEEP_SIZE -> vfs.space().allocate(handle, offset, length, mode == KEEP_SIZE);
+      case PUNCH_HOLE | KEEP_SIZE -> vfs.space().punchHole(handle, offset, length);
+      default -> throw new RefusedException(Refusal.EOPNOTSUPP);
+    }
+    replies.done(request);
   }
 
-  private void release(long request, long inode, long fileInfo) {
-    requests.run(
-        Place.RELEASE,
-        request,
-        () -> {
-          close(inode, Replies.handle(fileInfo));
-          replies.done(request);
-        });
+  private void release(long request, long inode, long fileInfo) throws IOException {
+    close(inode, Replies.handle(fileInfo));
+    replies.done(request);
   }
 
   private void close(long inode, long handle) throws IOException {
@@ -507,57 +419,45 @@ final class Operations {
 
   // ---- directories ----
 
-  void opendir(long request, long inode, long fileInfo) {
-    requests.runOnNamed(
-        Place.OPENDIR,
-        request,
-        () -> {
-          long handle = vfs.openDirectory(requests.inode(inode));
-          if (!replies.opened(request, fileInfo, handle, false)) {
-            takeBack(Place.OPENDIR, () -> vfs.releaseDirectory(handle));
-          }
-        });
+  private void opendir(long request, long inode, long fileInfo) throws IOException {
+    long handle = vfs.directories().open(requests.inode(inode));
+    if (!replies.opened(request, fileInfo, handle, false)) {
+      takeBack(Place.OPENDIR, () -> vfs.directories().release(handle));
+    }
   }
 
-  private void readdir(long request, long inode, long size, long offset, long fileInfo) {
-    requests.run(
-        Place.READDIR,
-        request,
-        () -> {
-          ByteBuffer data = replies.dataBuffer().order(ByteOrder.nativeOrder());
-          data.limit((int) Math.min(size, data.capacity()));
-          long handle = Replies.handle(fileInfo);
-          if (newer.wantsAttributes()) {
-            vfs.readDirectoryWithAttributes(
-                handle,
-                offset,
-                (name, child, type, next, attributes) ->
-                    replies.name(data, name, child, type, next, attributes));
-            if (noOpen) {
-              pages.await();
-            }
-          } else {
-            vfs.readDirectory(
-                handle,
-                offset,
-                (name, child, type, next) -> DirentLayout.put(data, name, child, type, next));
-          }
-          replies.data(request);
-        });
+  private void readdir(long request, long inode, long size, long offset, long fileInfo)
+      throws IOException {
+    ByteBuffer data = replies.dataBuffer().order(ByteOrder.nativeOrder());
+    data.limit((int) Math.min(size, data.capacity()));
+    long handle = Replies.handle(fileInfo);
+    if (newer.wantsAttributes()) {
+      vfs.directories()
+          .readWithAttributes(
+              handle,
+              offset,
+              (name, child, type, next, attributes) ->
+                  replies.name(data, name, child, type, next, attributes));
+      if (noOpen) {
+        pages.await();
+      }
+    } else {
+      vfs.directories()
+          .read(
+              handle,
+              offset,
+              (name, child, type, next) -> DirentLayout.put(data, name, child, type, next));
+    }
+    replies.data(request);
   }
 
-  private void releasedir(long request, long inode, long fileInfo) {
-    requests.run(
-        Place.RELEASEDIR,
-        request,
-        () -> {
-          vfs.releaseDirectory(Replies.handle(fileInfo));
-          replies.done(request);
-        });
+  private void releasedir(long request, long inode, long fileInfo) throws IOException {
+    vfs.directories().release(Replies.handle(fileInfo));
+    replies.done(request);
   }
 
   /** Names are in the raft log before any operation on them is answered. */
-  private void fsyncdir(long request, long inode, long dataOnly, long fileInfo) {
-    requests.run(Place.FSYNCDIR, request, () -> replies.done(request));
+  private void fsyncdir(long request, long inode, long dataOnly, long fileInfo) throws IOException {
+    replies.done(request);
   }
 }

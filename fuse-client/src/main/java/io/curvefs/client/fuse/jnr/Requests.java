@@ -6,7 +6,6 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.fuse.jnr.Callbacks.Place;
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Duration;
@@ -56,35 +55,20 @@ final class Requests {
     threads.begun();
     try {
       work.run();
-    } catch (
-        Throwable
-            failure) { // nothing may be thrown into libfuse, and each request needs its answer
-      if (failure instanceof RefusedException e && e.refusal() == Refusal.ESTALE) {
+    } catch (Throwable failure) {
+      // Nothing may be thrown into libfuse, and each request needs its answer.
+      int errno = Errnos.of(operation, failure);
+      if (errno == Refusal.ENOENT.code() && operation.isOnNamed()) {
+        errno = Refusal.ESTALE.code();
+      }
+      if (errno == Refusal.ESTALE.code()) {
         walking.put(replies.thread(request), true);
       }
-      replies.error(request, Errnos.of(operation, failure));
+      replies.error(request, errno);
     } finally {
       threads.ended();
       metrics.done(operation, System.nanoTime() - begun);
     }
-  }
-
-  /**
-   * Carries out a request about an inode that the kernel knows by a name. Another host may have
-   * given that name to a new one: an ESTALE has the kernel look it up again, while ENOENT would
-   * reach the program although there always was one.
-   */
-  void runOnNamed(Place operation, long request, Work work) {
-    run(
-        operation,
-        request,
-        () -> {
-          try {
-            work.run();
-          } catch (RefusedException e) {
-            throw e.refusal() == Refusal.ENOENT ? new RefusedException(Refusal.ESTALE) : e;
-          }
-        });
   }
 
   /** Whether a thread was answered with ESTALE a moment ago. */

@@ -2,10 +2,11 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.fuse.jnr.Callbacks.Place;
-import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.Xattrs;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.proto.SetXattr;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 
@@ -16,12 +17,12 @@ final class XattrOperations {
 
   private static final int XATTR_REPLACE = 2;
 
-  private final Vfs vfs;
+  private final Xattrs xattrs;
   private final Replies replies;
   private final Requests requests;
 
-  XattrOperations(Vfs vfs, Replies replies, Requests requests) {
-    this.vfs = vfs;
+  XattrOperations(Xattrs xattrs, Replies replies, Requests requests) {
+    this.xattrs = xattrs;
     this.replies = replies;
     this.requests = requests;
   }
@@ -35,53 +36,37 @@ final class XattrOperations {
 
   /** Warmups that are asked for so have an ENOENT of their own. */
   private void setxattr(
-      long request, long inode, long nameAddress, long value, long size, long flags) {
-    requests.run(
-        Place.SETXATTR,
-        request,
-        () -> {
-          ByteString bytes =
-              size == 0 ? ByteString.EMPTY : ByteString.copyFrom(Memory.buffer(value, (int) size));
-          vfs.setXattr(
-              replies.asker(request),
-              SetXattr.newBuilder()
-                  .setInode(requests.inode(inode).value())
-                  .setName(Requests.name(nameAddress))
-                  .setValue(bytes)
-                  .setMustBeNew((flags & XATTR_CREATE) != 0)
-                  .setMustExist((flags & XATTR_REPLACE) != 0));
-          replies.done(request);
-        });
+      long request, long inode, long nameAddress, long value, long size, long flags)
+      throws IOException {
+    ByteString bytes =
+        size == 0 ? ByteString.EMPTY : ByteString.copyFrom(Memory.buffer(value, (int) size));
+    xattrs.set(
+        replies.asker(request),
+        SetXattr.newBuilder()
+            .setInode(requests.inode(inode).value())
+            .setName(Requests.name(nameAddress))
+            .setValue(bytes)
+            .setMustBeNew((flags & XATTR_CREATE) != 0)
+            .setMustExist((flags & XATTR_REPLACE) != 0));
+    replies.done(request);
   }
 
-  private void getxattr(long request, long inode, long nameAddress, long size) {
-    requests.runOnNamed(
-        Place.GETXATTR,
+  private void getxattr(long request, long inode, long nameAddress, long size) throws IOException {
+    replyXattr(
         request,
-        () ->
-            replyXattr(
-                request,
-                size,
-                List.of(
-                    vfs.xattr(
-                        replies.asker(request),
-                        requests.inode(inode),
-                        Requests.name(nameAddress)))));
+        size,
+        List.of(
+            xattrs.get(replies.asker(request), requests.inode(inode), Requests.name(nameAddress))));
   }
 
-  private void listxattr(long request, long inode, long size) {
-    requests.runOnNamed(
-        Place.LISTXATTR,
+  private void listxattr(long request, long inode, long size) throws IOException {
+    ByteString nul = ByteString.copyFrom(new byte[1]);
+    replyXattr(
         request,
-        () -> {
-          ByteString nul = ByteString.copyFrom(new byte[1]);
-          replyXattr(
-              request,
-              size,
-              vfs.xattrNames(replies.asker(request), requests.inode(inode)).stream()
-                  .map(name -> name.concat(nul))
-                  .toList());
-        });
+        size,
+        xattrs.list(replies.asker(request), requests.inode(inode)).stream()
+            .map(name -> name.concat(nul))
+            .toList());
   }
 
   /** As getxattr(2): the size when asked with size 0, ERANGE when it does not fit. */
@@ -99,14 +84,8 @@ final class XattrOperations {
     replies.data(request);
   }
 
-  private void removexattr(long request, long inode, long nameAddress) {
-    requests.runOnNamed(
-        Place.REMOVEXATTR,
-        request,
-        () -> {
-          vfs.removeXattr(
-              replies.asker(request), requests.inode(inode), Requests.name(nameAddress));
-          replies.done(request);
-        });
+  private void removexattr(long request, long inode, long nameAddress) throws IOException {
+    xattrs.remove(replies.asker(request), requests.inode(inode), Requests.name(nameAddress));
+    replies.done(request);
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.fuse.jnr.Callbacks.Place;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.Caller;
@@ -40,7 +41,7 @@ class OperationsTest {
   /** What libfuse was told, in order. */
   private final List<String> answers = new ArrayList<>();
 
-  private Operations operations;
+  private Callbacks callbacks;
   private Answer answerToOpen = () -> GONE;
 
   /** What libfuse returns to a reply. */
@@ -67,22 +68,22 @@ class OperationsTest {
   void wire() {
     Replies replies = new Replies(libFuse(), 1, 1, 0, errno -> {});
     FuseMetrics metrics = new FuseMetrics(new SimpleMeterRegistry());
-    operations =
-        new Operations(
+    Requests requests =
+        new Requests(
+            mount.vfs.root(), replies, metrics, new RequestThreads(1, () -> true, Duration.ZERO));
+    callbacks = new Callbacks(requests, null);
+    new Operations(
             mount.vfs,
             replies,
             metrics,
-            new Requests(
-                mount.vfs.root(),
-                replies,
-                metrics,
-                new RequestThreads(1, () -> true, Duration.ZERO)),
+            requests,
             WallClock.SYSTEM,
             inode -> {},
             new PageInvalidator(inode -> {}),
             false,
             null,
-            new NewerRequests());
+            new NewerRequests())
+        .install(callbacks);
   }
 
   /** A libfuse whose kernel answers replies to opens as the test says. */
@@ -108,7 +109,11 @@ class OperationsTest {
 
   private void create(String file) {
     Memory.putString(name, file.getBytes(StandardCharsets.UTF_8));
-    operations.create(REQUEST, root, name, 0644, fileInfo);
+    callbacks.get(Place.CREATE).call(REQUEST, root, name, 0644, fileInfo, 0);
+  }
+
+  private void open(Place place, long inode) {
+    callbacks.get(place).call(REQUEST, inode, fileInfo, 0, 0, 0);
   }
 
   private long file(String file) throws IOException {
@@ -128,8 +133,8 @@ class OperationsTest {
   @Test
   void an_open_whose_caller_is_gone_is_ended_again() throws IOException {
     create("a");
-    operations.open(REQUEST, file("b"), fileInfo);
-    operations.opendir(REQUEST, root, fileInfo);
+    open(Place.OPEN, file("b"));
+    open(Place.OPENDIR, root);
 
     assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_buf", "fuse_reply_open");
     assertThat(mount.vfs.openHandles()).isZero();
@@ -140,13 +145,13 @@ class OperationsTest {
     long file = file("c");
     answerToOpen = this::releasedBefore;
     create("d");
-    operations.open(REQUEST, file, fileInfo);
+    open(Place.OPEN, file);
     answerToOpen =
         () -> {
-          mount.vfs.releaseDirectory(Replies.handle(fileInfo));
+          mount.vfs.directories().release(Replies.handle(fileInfo));
           return GONE;
         };
-    operations.opendir(REQUEST, root, fileInfo);
+    open(Place.OPENDIR, root);
 
     assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_buf", "fuse_reply_open");
     assertThat(mount.vfs.openHandles()).isZero();

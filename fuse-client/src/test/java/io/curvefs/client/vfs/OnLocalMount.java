@@ -1,0 +1,106 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.Random;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Gives each test a new file system in a bucket, mounted within this JVM. */
+abstract class OnLocalMount {
+  static final Caller CALLER = new Caller(1000, 1000);
+
+  /** Entries of a directory that is listed in several requests. */
+  static final int PAGES_AND_MORE = MetaClient.LIST_PAGE + 200;
+
+  static LocalCluster cluster;
+  static int number;
+
+  LocalMount mount;
+  Vfs vfs;
+  InodeId root;
+  String fileSystem;
+
+  @BeforeAll
+  static void startCluster(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 1, 3);
+  }
+
+  @AfterAll
+  static void stopCluster() {
+    cluster.close();
+  }
+
+  @BeforeEach
+  void mount() throws IOException {
+    fileSystem = "fs" + ++number;
+    cluster.createFileSystem(fileSystem);
+    mount = new LocalMount(cluster, fileSystem);
+    vfs = mount.vfs;
+    root = vfs.root();
+  }
+
+  @AfterEach
+  void unmount() throws IOException {
+    assertThat(vfs.openHandles()).isZero();
+    mount.close();
+  }
+
+  static ByteString name(String text) {
+    return ByteString.copyFromUtf8(text);
+  }
+
+  static ByteBuffer random(long seed, int bytes) {
+    byte[] content = new byte[bytes];
+    new Random(seed).nextBytes(content);
+    return ByteBuffer.wrap(content);
+  }
+
+  static Refusal refusal(ThrowingCallable call) {
+    try {
+      call.call();
+    } catch (RefusedException e) {
+      return e.refusal();
+    } catch (Throwable e) {
+      throw new AssertionError(e);
+    }
+    return null;
+  }
+
+  void write(InodeId parent, String file, ByteBuffer content) throws IOException {
+    Vfs.Opened opened = vfs.createOpen(CALLER, parent, name(file), 0644);
+    vfs.write(opened.handle(), 0, content);
+    vfs.flush(opened.handle());
+    vfs.release(opened.handle());
+  }
+
+  static ByteBuffer read(Vfs vfs, InodeId inode, long offset, int length) throws IOException {
+    Vfs.Opened opened = vfs.open(inode, Vfs.Access.READ);
+    try {
+      ByteBuffer dst = ByteBuffer.allocate(length);
+      while (dst.hasRemaining()) {
+        int count = vfs.read(opened.handle(), offset + dst.position(), dst);
+        if (count == 0) {
+          break;
+        }
+      }
+      return dst.flip();
+    } finally {
+      vfs.release(opened.handle());
+    }
+  }
+}

@@ -1,0 +1,191 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.testing.Crowd;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Listings and positions in them. */
+@Timeout(120)
+class OpenDirectoriesTest extends OnLocalMount {
+  @Test
+  void a_large_directory_is_listed_in_pages_and_its_stats_ask_nothing() throws Exception {
+    int count = PAGES_AND_MORE;
+    Crowd.make(count, i -> vfs.make(CALLER, root, name("file-" + i), FileType.REGULAR, 0644, 0));
+    mount.dropCaches();
+    double before = mount.requests("LIST_DIRECTORY");
+    long handle = vfs.directories().open(root);
+    double others = mount.requests("LOOKUP") + mount.requests("GET_INODES");
+    List<ByteString> names = new ArrayList<>();
+    long[] next = {0};
+    long last = -1;
+    while (next[0] != last) {
+      last = next[0];
+      int[] room = {100};
+      vfs.directories()
+          .read(
+              handle,
+              last,
+              (entry, inode, type, behind) -> {
+                if (room[0]-- == 0) {
+                  return false;
+                }
+                names.add(entry);
+                next[0] = behind;
+                return true;
+              });
+    }
+    vfs.directories().release(handle);
+
+    assertThat(names).hasSize(count + 2).doesNotHaveDuplicates();
+    assertThat(mount.requests("LIST_DIRECTORY") - before)
+        .isEqualTo(Math.ceil(count / (double) MetaClient.LIST_PAGE));
+    for (ByteString entry : names.subList(2, names.size())) {
+      Attributes attributes = vfs.attributes(vfs.lookup(root, entry));
+      assertThat(attributes.mode()).isEqualTo(0644);
+    }
+    assertThat(mount.requests("LOOKUP") + mount.requests("GET_INODES") - others).isZero();
+  }
+
+  /** Up to so many names from an offset on, with the offset behind each. */
+  private Map<ByteString, Long> list(long handle, long offset, int room) throws RefusedException {
+    Map<ByteString, Long> behind = new LinkedHashMap<>();
+    vfs.directories()
+        .read(
+            handle,
+            offset,
+            (entry, inode, type, next) ->
+                behind.size() < room && behind.putIfAbsent(entry, next) == null);
+    return behind;
+  }
+
+  /** Offsets behind all names, taken at the walk's beginning. */
+  private Map<ByteString, Long> listAll(long handle) throws RefusedException {
+    Map<ByteString, Long> all = new LinkedHashMap<>();
+    long at = 0;
+    while (true) {
+      Map<ByteString, Long> some = list(handle, at, 100);
+      if (some.isEmpty()) {
+        return all;
+      }
+      all.putAll(some);
+      at = all.values().stream().mapToLong(Long::longValue).max().orElseThrow();
+    }
+  }
+
+  private void makeNumbered(int count) throws Exception {
+    Crowd.make(count, i -> vfs.make(CALLER, root, numbered(i), FileType.REGULAR, 0644, 0));
+  }
+
+  private static ByteString numbered(int number) {
+    return name("f-%06d".formatted(number));
+  }
+
+  @Test
+  void an_offset_of_an_open_directory_leads_to_the_same_place_whatever_is_removed_and_added()
+      throws Exception {
+    makeNumbered(PAGES_AND_MORE);
+    long handle = vfs.directories().open(root);
+    Map<ByteString, Long> behind = listAll(handle);
+    assertThat(behind).hasSize(PAGES_AND_MORE + 2);
+
+    Set<Integer> removed = new HashSet<>();
+    Random random = new Random(7);
+    for (int i = 0; i < 250; i++) {
+      removed.add(i);
+      removed.add(random.nextInt(PAGES_AND_MORE));
+    }
+    List<Integer> changed = List.copyOf(removed);
+    Crowd.make(
+        changed.size(),
+        i -> {
+          int number = changed.get(i);
+          vfs.unlink(root, numbered(number));
+          vfs.make(CALLER, root, name("f-%06d-new".formatted(number)), FileType.REGULAR, 0644, 0);
+        });
+
+    List<Integer> seeks =
+        new ArrayList<>(List.of(1_000, 0, PAGES_AND_MORE - 2, 2_047, 2_048, 249, 2_100));
+    for (int i = 0; i < 20; i++) {
+      seeks.add(random.nextInt(PAGES_AND_MORE - 1));
+    }
+    for (int number : seeks) {
+      List<ByteString> next =
+          IntStream.range(number + 1, PAGES_AND_MORE)
+              .filter(i -> !removed.contains(i))
+              .limit(150)
+              .mapToObj(OpenDirectoriesTest::numbered)
+              .toList();
+      assertThat(list(handle, behind.get(numbered(number)), 150).keySet())
+          .as("names behind number %s", number)
+          .containsExactlyElementsOf(next);
+    }
+    vfs.directories().release(handle);
+  }
+
+  @Test
+  void a_directory_that_is_emptied_while_it_is_read_shows_every_name_once() throws Exception {
+    makeNumbered(PAGES_AND_MORE);
+    double before = mount.requests("LIST_DIRECTORY");
+    long handle = vfs.directories().open(root);
+    long at = list(handle, 0, 2).values().stream().mapToLong(Long::longValue).max().orElseThrow();
+    List<ByteString> names = new ArrayList<>();
+    while (true) {
+      Map<ByteString, Long> some = list(handle, at, 100);
+      if (some.isEmpty()) {
+        break;
+      }
+      List<ByteString> found = List.copyOf(some.keySet());
+      Crowd.make(found.size(), i -> vfs.unlink(root, found.get(i)));
+      names.addAll(found);
+      at = some.values().stream().mapToLong(Long::longValue).max().orElseThrow();
+    }
+
+    assertThat(names).hasSize(PAGES_AND_MORE).doesNotHaveDuplicates();
+    assertThat(mount.requests("LIST_DIRECTORY") - before)
+        .isEqualTo(Math.ceil(PAGES_AND_MORE / (double) MetaClient.LIST_PAGE));
+    assertThat(list(handle, 0, 10)).as("after rewinddir").hasSize(2);
+    vfs.directories().release(handle);
+  }
+
+  @Test
+  void a_directory_that_another_mount_has_removed_is_stale_and_not_empty() throws IOException {
+    InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
+    write(directory, "f", random(1, 10));
+    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
+      other.vfs.unlink(directory, name("f"));
+      other.vfs.removeDirectory(root, name("d"));
+    }
+    assertThat(refusal(() -> vfs.directories().open(directory))).isEqualTo(Refusal.ESTALE);
+    assertThat(refusal(() -> vfs.unlink(directory, name("f")))).isEqualTo(Refusal.ESTALE);
+  }
+
+  @Test
+  void a_directory_that_was_removed_here_lists_as_empty_to_who_works_in_it() throws IOException {
+    InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
+    vfs.removeDirectory(root, name("d"));
+    long handle = vfs.directories().open(directory);
+    List<String> names = new ArrayList<>();
+    vfs.directories().read(handle, 0, (name, inode, type, next) -> names.add(name.toStringUtf8()));
+    vfs.directories().release(handle);
+    assertThat(names).containsExactly(".", "..");
+  }
+}
