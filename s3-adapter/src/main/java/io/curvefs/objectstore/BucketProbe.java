@@ -42,8 +42,8 @@ public final class BucketProbe {
 
   private static void verify(ObjectStore store, String key, byte[] content)
       throws ObjectStoreException {
-    requireSame(key, content, 0, read(store, key, 0, PROBE_BYTES));
-    requireSame(key, content, 100, read(store, key, 100, 1000));
+    requireSame(store, key, content, 0, PROBE_BYTES);
+    requireSame(store, key, content, 100, 1000);
     if (store.list(key, null, 1).objects().isEmpty()) {
       throw new ObjectStoreException(
           Kind.REJECTED,
@@ -53,15 +53,11 @@ public final class BucketProbe {
     }
   }
 
-  private static byte[] read(ObjectStore store, String key, int offset, int length)
+  private static void requireSame(
+      ObjectStore store, String key, byte[] content, int offset, int length)
       throws ObjectStoreException {
     byte[] found = new byte[length];
     store.get(key, PROBE_BYTES, offset, length, List.of(ByteBuffer.wrap(found)));
-    return found;
-  }
-
-  private static void requireSame(String key, byte[] content, int offset, byte[] found)
-      throws ObjectStoreException {
     if (!ByteBuffer.wrap(content, offset, found.length).equals(ByteBuffer.wrap(found))) {
       throw new ObjectStoreException(
           Kind.CORRUPT,

@@ -43,7 +43,9 @@ public interface ObjectStore extends AutoCloseable {
       throw ObjectStoreException.interrupted("writing '" + key + "'", e);
     } catch (ExecutionException e) {
       if (e.getCause() instanceof ObjectStoreException refusal) {
-        throw refusal.seenByCaller();
+        // Anew, for the stack of this thread.
+        throw new ObjectStoreException(
+            refusal.kind(), String.valueOf(refusal.getMessage()), refusal);
       }
       throw new IllegalStateException("writing '" + key + "' failed unexpectedly", e.getCause());
     }

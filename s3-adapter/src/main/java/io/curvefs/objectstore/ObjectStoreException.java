@@ -51,12 +51,4 @@ public final class ObjectStoreException extends IOException {
   public Kind kind() {
     return kind;
   }
-
-  /**
-   * The same refusal with the stack of the calling thread, for a failure that happened on another
-   * one.
-   */
-  ObjectStoreException seenByCaller() {
-    return new ObjectStoreException(kind, String.valueOf(getMessage()), this);
-  }
 }

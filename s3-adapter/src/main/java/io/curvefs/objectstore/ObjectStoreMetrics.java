@@ -2,6 +2,7 @@ package io.curvefs.objectstore;
 
 import java.util.EnumMap;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
@@ -21,19 +22,10 @@ public final class ObjectStoreMetrics {
     HEAD
   }
 
-  /** How many attempts of one verb have ended, and the time they took together. */
-  private static final class Ended {
-    final LongAdder attempts = new LongAdder();
-    final LongAdder nanos = new LongAdder();
-  }
+  /** How many attempts of one verb have begun and ended, and the time the latter took together. */
+  private record Attempts(LongAdder begun, LongAdder ended, LongAdder nanos) {}
 
-  private final Map<Verb, Ended> ended = new EnumMap<>(Verb.class);
-
-  private final LongAdder puts = new LongAdder();
-  private final LongAdder gets = new LongAdder();
-  private final LongAdder deletes = new LongAdder();
-  private final LongAdder lists = new LongAdder();
-  private final LongAdder heads = new LongAdder();
+  private final Map<Verb, Attempts> attempts = new EnumMap<>(Verb.class);
   private final LongAdder retries = new LongAdder();
   private final LongAdder errors = new LongAdder();
   private final LongAdder bytesSent = new LongAdder();
@@ -45,41 +37,28 @@ public final class ObjectStoreMetrics {
 
   public ObjectStoreMetrics() {
     for (Verb verb : Verb.values()) {
-      ended.put(verb, new Ended());
+      attempts.put(verb, new Attempts(new LongAdder(), new LongAdder(), new LongAdder()));
     }
   }
 
   /** One attempt begins. */
   public void request(Verb verb) {
-    LongAdder counter =
-        switch (verb) {
-          case PUT -> puts;
-          case GET -> gets;
-          case DELETE -> deletes;
-          case LIST -> lists;
-          case HEAD -> heads;
-        };
-    counter.increment();
+    of(verb).begun.increment();
   }
 
   /** An attempt ended, well or not, so long after its first byte was sent. */
   public void ended(Verb verb, long nanos) {
-    Ended all = of(verb);
-    all.attempts.increment();
-    all.nanos.add(nanos);
+    of(verb).ended.increment();
+    of(verb).nanos.add(nanos);
   }
 
-  private Ended of(Verb verb) {
-    Ended all = ended.get(verb);
-    if (all == null) {
-      throw new IllegalStateException("the constructor has put every verb");
-    }
-    return all;
+  private Attempts of(Verb verb) {
+    return Objects.requireNonNull(attempts.get(verb));
   }
 
   /** Attempts that have ended. */
   public long attemptsEnded(Verb verb) {
-    return of(verb).attempts.sum();
+    return of(verb).ended.sum();
   }
 
   /** The time that the attempts which have ended took together. */
@@ -136,11 +115,11 @@ public final class ObjectStoreMetrics {
   /** All counters, each exact, not necessarily of the same instant. */
   public Snapshot snapshot() {
     return new Snapshot(
-        puts.sum(),
-        gets.sum(),
-        deletes.sum(),
-        lists.sum(),
-        heads.sum(),
+        of(Verb.PUT).begun.sum(),
+        of(Verb.GET).begun.sum(),
+        of(Verb.DELETE).begun.sum(),
+        of(Verb.LIST).begun.sum(),
+        of(Verb.HEAD).begun.sum(),
         retries.sum(),
         errors.sum(),
         bytesSent.sum(),

@@ -3,7 +3,6 @@ package io.curvefs.objectstore.aws;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.aws.S3Clients.Clients;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
@@ -69,10 +68,8 @@ final class BatchDelete {
 
   /** Returns the keys that are left, or nothing if the store refuses batches. */
   private Optional<List<String>> tryBatch(List<String> keys, Duration timeLeft) {
-    List<ObjectIdentifier> objects = new ArrayList<>(keys.size());
-    for (String key : keys) {
-      objects.add(ObjectIdentifier.builder().key(key).build());
-    }
+    List<ObjectIdentifier> objects =
+        keys.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();
     Delete batch = Delete.builder().objects(objects).quiet(true).build();
     Clients now = clients.now();
     try {

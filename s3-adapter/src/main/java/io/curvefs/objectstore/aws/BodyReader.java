@@ -12,22 +12,8 @@ import org.jspecify.annotations.Nullable;
  * Moves the body of one GET into the caller's buffers and accepts it only if it is exactly what was
  * asked for. May run several times for one call, each time from the first byte.
  */
-final class BodyReader {
-
-  private final int objectLength;
-  private final int offset;
-  private final int length;
-  private final List<ByteBuffer> into;
-  private final ObjectStoreMetrics metrics;
-
-  BodyReader(
-      int objectLength, int offset, int length, List<ByteBuffer> into, ObjectStoreMetrics metrics) {
-    this.objectLength = objectLength;
-    this.offset = offset;
-    this.length = length;
-    this.into = into;
-    this.metrics = metrics;
-  }
+record BodyReader(
+    int objectLength, int offset, int length, List<ByteBuffer> into, ObjectStoreMetrics metrics) {
 
   boolean whole() {
     return length == objectLength;

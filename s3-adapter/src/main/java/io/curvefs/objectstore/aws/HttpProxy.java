@@ -5,8 +5,6 @@ import java.net.URI;
 import java.net.URLDecoder;
 import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
-import java.util.Arrays;
-import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.regex.Pattern;
@@ -74,10 +72,9 @@ record HttpProxy(URI address, String user, String password) {
       throw new IllegalArgumentException(
           "the environment's " + name + " names no host as http://proxy:3128 does");
     }
-    int port = uri.getPort() > 0 ? uri.getPort() : "https".equals(uri.getScheme()) ? 443 : 80;
     String[] login = String.valueOf(uri.getRawUserInfo()).split(":", 2);
     return new HttpProxy(
-        URI.create(uri.getScheme() + "://" + uri.getHost() + ":" + port),
+        URI.create(uri.getScheme() + "://" + uri.getHost() + ":" + BucketUrl.portOf(uri)),
         uri.getRawUserInfo() == null ? "" : decoded(login[0]),
         login.length < 2 ? "" : decoded(login[1]));
   }
@@ -113,16 +110,16 @@ record HttpProxy(URI address, String user, String password) {
    */
   static boolean isDirect(URI url, String without) {
     String host = unbracketed(url.getHost().toLowerCase(Locale.ROOT));
-    int port = url.getPort() > 0 ? url.getPort() : "https".equals(url.getScheme()) ? 443 : 80;
-    byte[] address = address(host);
+    InetAddress address = address(host);
     return host.equals("localhost")
-        || (address != null && isLoopback(address))
+        || (address != null && address.isLoopbackAddress())
         || BETWEEN
             .splitAsStream(without.toLowerCase(Locale.ROOT))
-            .anyMatch(entry -> covers(entry, host, address, port));
+            .anyMatch(entry -> covers(entry, host, address, BucketUrl.portOf(url)));
   }
 
-  private static boolean covers(String entry, String host, byte @Nullable [] address, int port) {
+  private static boolean covers(
+      String entry, String host, @Nullable InetAddress address, int port) {
     var withPort = WITH_PORT.matcher(entry);
     if (withPort.matches()) {
       return withPort.group(2).equals(Integer.toString(port))
@@ -131,10 +128,11 @@ record HttpProxy(URI address, String user, String password) {
     if (entry.equals("*")) {
       return true;
     }
-    List<String> network = Arrays.asList(unbracketed(entry).split("/", 2));
-    byte[] base = address(network.get(0));
+    String[] network = unbracketed(entry).split("/", 2);
+    InetAddress base = address(network[0]);
     if (base != null) {
-      return address != null && shareBits(base, address, network.size() == 1 ? "" : network.get(1));
+      String bits = network.length == 1 ? "" : network[1];
+      return address != null && shareBits(base.getAddress(), address.getAddress(), bits);
     }
     String name = entry.startsWith("*") ? entry.substring(1) : entry;
     if (name.endsWith("*")) { // as Java's properties allow it: 10.1.*
@@ -166,20 +164,12 @@ record HttpProxy(URI address, String user, String password) {
     return host.startsWith("[") ? host.replaceAll("[\\[\\]]", "") : host;
   }
 
-  /** The bytes of an address; null for a name. */
-  private static byte @Nullable [] address(String text) {
+  /** Null for a name, which is not resolved. */
+  private static @Nullable InetAddress address(String text) {
     try {
-      return ADDRESS.matcher(text).matches() ? InetAddress.getByName(text).getAddress() : null;
+      return ADDRESS.matcher(text).matches() ? InetAddress.getByName(text) : null;
     } catch (UnknownHostException e) {
       return null;
-    }
-  }
-
-  private static boolean isLoopback(byte[] address) {
-    try {
-      return InetAddress.getByAddress(address).isLoopbackAddress();
-    } catch (UnknownHostException e) {
-      throw new IllegalStateException(e); // these are the bytes of an address
     }
   }
 }

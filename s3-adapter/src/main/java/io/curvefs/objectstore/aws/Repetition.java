@@ -46,14 +46,6 @@ final class Repetition {
   private @Nullable ObjectStoreException last;
 
   /**
-   * @param bound of the whole call
-   * @param chance random numbers from 0 to 1
-   */
-  Repetition(Duration bound, LongSupplier nanoClock, DoubleSupplier chance) {
-    this(bound, bound, nanoClock, chance);
-  }
-
-  /**
    * @param bound of failing
    * @param whole bound of the whole call, with attempts that go on because bytes move
    * @param chance random numbers from 0 to 1

@@ -4,8 +4,8 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -54,8 +54,7 @@ final class S3Clients {
   private final Credentials credentials = new Credentials();
 
   /** Those of former places too, which may be in use; a bucket seldom moves. */
-  @GuardedBy("this")
-  private final List<Clients> all = new ArrayList<>();
+  private final List<Clients> all = new CopyOnWriteArrayList<>();
 
   @GuardedBy("this")
   private boolean closed;
@@ -110,21 +109,15 @@ final class S3Clients {
 
   /** Ends connections that are silent or take too long. To be called often. */
   void look() {
-    List<Clients> opened;
-    synchronized (this) {
-      opened = List.copyOf(all);
-    }
-    opened.forEach(clients -> clients.connections.look());
+    all.forEach(clients -> clients.connections.look());
   }
 
   /** Ends the clients, their connections and what the default credential chain has started. */
   void close() {
-    List<Clients> opened;
     synchronized (this) {
       closed = true;
-      opened = List.copyOf(all);
     }
-    for (Clients clients : opened) {
+    for (Clients clients : all) {
       clients.connections.close();
       clients.sdk.close();
     }

@@ -76,13 +76,8 @@ final class S3Failures {
    * one tells.
    */
   static boolean refusesBatchDelete(AwsServiceException answer) {
-    if (isOverload(answer.statusCode(), code(answer))) {
-      return false;
-    }
-    return switch (answer.statusCode()) {
-      case 400, 405, 411, 501 -> true;
-      default -> false;
-    };
+    int status = answer.statusCode();
+    return !isOverload(status, code(answer)) && Set.of(400, 405, 411, 501).contains(status);
   }
 
   /**
@@ -115,28 +110,28 @@ final class S3Failures {
     String code = code(answer);
     int status = answer.statusCode();
     if (code.equals("NoSuchBucket")) {
-      return failure(
+      return new ObjectStoreException(
           Kind.NO_SUCH_BUCKET,
           "bucket '%s' does not exist at %s: create it, or name another with --bucket"
               .formatted(location().bucket(), place()),
           answer);
     }
     if (code.equals("RequestTimeTooSkewed")) {
-      return failure(
+      return new ObjectStoreException(
           Kind.ACCESS_DENIED,
           "access to bucket '%s' denied (RequestTimeTooSkewed): set the clock of this machine"
               .formatted(location().bucket()),
           answer);
     }
     if (VIRTUAL_HOST_CODES.contains(code)) {
-      return failure(
+      return new ObjectStoreException(
           Kind.REJECTED,
           "%s wants the bucket in the host name (%s): use --addressing-style virtual"
               .formatted(place(), code),
           answer);
     }
     if (status == 407) {
-      return failure(
+      return new ObjectStoreException(
           Kind.REJECTED,
           "%s: the proxy wants a user and a password, as in http_proxy=http://USER:PASSWORD@HOST:PORT"
               .formatted(place()),
@@ -146,26 +141,26 @@ final class S3Failures {
       return denied(code, answer);
     }
     if (isOverload(status, code) || answer.isThrottlingException()) {
-      return failure(
+      return new ObjectStoreException(
           Kind.OVERLOADED,
           "%s failed: %s answers %s; it is overloaded or broken, try again later"
               .formatted(doing, place(), name(code, status)),
           answer);
     }
     if (code.equals("NoSuchKey")) {
-      return failure(
+      return new ObjectStoreException(
           Kind.NOT_FOUND,
           "%s failed: no such object in bucket '%s'".formatted(doing, location().bucket()),
           answer);
     }
     if (status / 100 == 3 || code.equals("AuthorizationHeaderMalformed")) {
-      return failure(
+      return new ObjectStoreException(
           Kind.REJECTED,
           "bucket '%s' is not in region %s (%s): check --region and --endpoint"
               .formatted(location().bucket(), location().region(), name(code, status)),
           answer);
     }
-    return failure(
+    return new ObjectStoreException(
         Kind.REJECTED,
         "%s was refused by %s (%s%s): is --endpoint an S3 service and --bucket right?"
             .formatted(doing, place(), name(code, status), said(answer)),
@@ -180,7 +175,7 @@ final class S3Failures {
     }
     SSLException tls = find(cause, SSLException.class);
     if (tls != null) {
-      return failure(
+      return new ObjectStoreException(
           Kind.UNREACHABLE,
           "no secure connection to %s (%s): check that --endpoint is https and its certificate is trusted here"
               .formatted(place(), tls.getMessage()),
@@ -195,10 +190,10 @@ final class S3Failures {
       return unreachable("no connection", cause);
     }
     if (timedOut(cause)) {
-      return failure(
+      return new ObjectStoreException(
           Kind.OVERLOADED,
-          "%s failed: %s did not answer within %s; it or the network is overloaded, try again later"
-              .formatted(doing, place(), seconds()),
+          "%s failed: %s did not answer within %s s; it or the network is overloaded, try again later"
+              .formatted(doing, place(), limits.totalBound().toMillis() / 1000.0),
           cause);
     }
     IOException broken = find(cause, IOException.class);
@@ -210,7 +205,7 @@ final class S3Failures {
     if (message.contains("Unable to load credentials")) {
       for (SdkSystemSetting source : CREDENTIAL_SOURCES) {
         if (source.getStringValue().isPresent()) { // at boot it may come later than we
-          return failure(
+          return new ObjectStoreException(
               Kind.UNREACHABLE,
               "no credentials from %s=%s: is what gives them there running?"
                   .formatted(source.name(), source.getStringValue().get()),
@@ -219,7 +214,8 @@ final class S3Failures {
       }
       return denied("no credentials found", cause);
     }
-    return failure(Kind.REJECTED, "%s failed: %s".formatted(doing, firstSentence(message)), cause);
+    return new ObjectStoreException(
+        Kind.REJECTED, "%s failed: %s".formatted(doing, firstSentence(message)), cause);
   }
 
   private S3Location location() {
@@ -237,7 +233,7 @@ final class S3Failures {
   }
 
   private ObjectStoreException denied(String reason, Throwable cause) {
-    return failure(
+    return new ObjectStoreException(
         Kind.ACCESS_DENIED,
         "access to bucket '%s' denied (%s): check --access-key/--secret-key or the AWS credential chain"
             .formatted(
@@ -246,7 +242,7 @@ final class S3Failures {
   }
 
   private ObjectStoreException unreachable(String why, Throwable cause) {
-    return failure(
+    return new ObjectStoreException(
         Kind.UNREACHABLE,
         "no S3 endpoint answers at %s (%s): check --endpoint%s"
             .formatted(place(), why, through("").isEmpty() ? "" : ", http_proxy and no_proxy"),
@@ -265,10 +261,6 @@ final class S3Failures {
     String text = String.valueOf(message).strip();
     int end = text.indexOf(". ");
     return (end < 0 ? text : text.substring(0, end)).lines().findFirst().orElse("");
-  }
-
-  private String seconds() {
-    return limits.totalBound().toMillis() / 1000.0 + " s";
   }
 
   private static String code(AwsServiceException answer) {
@@ -292,10 +284,6 @@ final class S3Failures {
         || status == 429
         || status == 408
         || code.equals("RequestTimeout");
-  }
-
-  private static ObjectStoreException failure(Kind kind, String message, Throwable cause) {
-    return new ObjectStoreException(kind, message, cause);
   }
 
   private static <T extends Throwable> @Nullable T find(Throwable failure, Class<T> type) {

@@ -41,12 +41,8 @@ public record S3Limits(
         || stallTimeout.toMillis() < 1
         || totalBound.compareTo(stallTimeout) < 0) {
       throw new IllegalArgumentException(
-          "timeouts must be positive and the total bound no less than a stall, not connect "
-              + connectTimeout
-              + ", stall "
-              + stallTimeout
-              + ", total "
-              + totalBound);
+          "timeouts must be positive and the total bound no less than a stall, not connect %s, stall %s, total %s"
+              .formatted(connectTimeout, stallTimeout, totalBound));
     }
   }
 
@@ -63,12 +59,6 @@ public record S3Limits(
         min(connectTimeout, bound),
         min(stallTimeout, bound),
         bound);
-  }
-
-  /** The same with another bound for silence. */
-  public S3Limits withStallTimeout(Duration stall) {
-    return new S3Limits(
-        concurrentPutsMax, concurrentReadsMax, min(connectTimeout, stall), stall, totalBound);
   }
 
   private static Duration min(Duration a, Duration b) {

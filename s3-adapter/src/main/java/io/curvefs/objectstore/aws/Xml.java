@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.aws;
 
 import java.io.ByteArrayInputStream;
+import java.util.function.BiConsumer;
 import javax.xml.stream.XMLInputFactory;
 import javax.xml.stream.XMLStreamException;
 import javax.xml.stream.XMLStreamReader;
@@ -9,17 +10,13 @@ import javax.xml.stream.XMLStreamReader;
 final class Xml {
   private Xml() {}
 
-  /** Hears of each element as it ends, after all that are in it. */
-  interface Listener {
-    void ended(String name, String text);
-  }
-
   /**
    * Walks through a document. What came before an error has been told.
    *
+   * @param listener hears name and text of each element as it ends, after all that are in it
    * @throws XMLStreamException when it is none, or breaks off
    */
-  static void walk(byte[] document, Listener listener) throws XMLStreamException {
+  static void walk(byte[] document, BiConsumer<String, String> listener) throws XMLStreamException {
     XMLInputFactory factory = XMLInputFactory.newDefaultFactory();
     factory.setProperty(XMLInputFactory.SUPPORT_DTD, false);
     factory.setProperty(XMLInputFactory.IS_SUPPORTING_EXTERNAL_ENTITIES, false);
@@ -30,7 +27,7 @@ final class Xml {
       if (reader.isCharacters()) {
         text.append(reader.getText());
       } else if (reader.isEndElement()) {
-        listener.ended(reader.getLocalName(), text.toString());
+        listener.accept(reader.getLocalName(), text.toString());
         text.setLength(0);
       } else if (reader.isStartElement()) {
         text.setLength(0);

@@ -21,7 +21,7 @@ class RepetitionTest {
   private long now = 12345;
   private double chance;
   private final Repetition repetition =
-      new Repetition(Duration.ofSeconds(60), () -> now, () -> chance);
+      new Repetition(Duration.ofSeconds(60), Duration.ofSeconds(60), () -> now, () -> chance);
 
   private static ObjectStoreException failure(Kind kind) {
     return new ObjectStoreException(kind, kind.name());

@@ -18,6 +18,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
@@ -85,8 +86,7 @@ class S3FaultsTest {
     S3Location direct = server.location("bucket");
     S3Location damaged =
         new S3Location("bucket", proxy.endpoint(), direct.region(), direct.credentials());
-    return S3ObjectStore.open(
-        damaged, S3Limits.DEFAULTS.withTotalBound(bound).withStallTimeout(stall));
+    return S3ObjectStore.open(damaged, limits(stall, bound));
   }
 
   private static boolean hangs(Fault fault) {
@@ -367,5 +367,12 @@ class S3FaultsTest {
     }
     assertThat(failure.get()).hasMessageContaining("interrupted while reading 'block'");
     assertThat(interrupted).isTrue();
+  }
+
+  private static S3Limits limits(Duration stall, Duration bound) {
+    S3Limits usual = S3Limits.DEFAULTS;
+    Duration connect = Collections.min(List.of(usual.connectTimeout(), stall));
+    return new S3Limits(
+        usual.concurrentPutsMax(), usual.concurrentReadsMax(), connect, stall, bound);
   }
 }
