@@ -4,19 +4,21 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheUnit;
 import io.curvefs.cache.Hold;
+import io.curvefs.cache.TierCounters;
 import io.curvefs.cache.WholeFile;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.LongAdder;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,6 +34,7 @@ final class BlockWriter {
   private final HangWatch hangs;
   private final DirectoryRoom room;
   private final UUID namespace;
+  private final TierCounters counters;
 
   /** Taken for reading while a file is written or deleted, for writing while all are deleted. */
   private final ReadWriteLock deletingAll = new ReentrantReadWriteLock();
@@ -39,15 +42,14 @@ final class BlockWriter {
   /** Grows when all is deleted: what was offered before is not written any more. */
   private volatile long generation;
 
-  final LongAdder evictions = new LongAdder();
-  final LongAdder bytesStored = new LongAdder();
-
   BlockWriter(
       DiskTierOptions options,
       CacheDirectory directory,
       DiskIndex index,
       HangWatch hangs,
-      DirectoryRoom room) {
+      DirectoryRoom room,
+      TierCounters counters) {
+    this.counters = counters;
     this.directory = directory;
     this.index = index;
     this.hangs = hangs;
@@ -67,6 +69,16 @@ final class BlockWriter {
     }
   }
 
+  /** Writes or deletes files, but not while all are deleted. */
+  private boolean changing(HangWatch.Question<Boolean, IOException> change) throws IOException {
+    deletingAll.readLock().lock();
+    try {
+      return change.ask();
+    } finally {
+      deletingAll.readLock().unlock();
+    }
+  }
+
   /** To be handed to {@link #write}. */
   long generation() {
     return generation;
@@ -79,12 +91,7 @@ final class BlockWriter {
    * @return whether the block is there now
    */
   boolean write(BlockId id, PagedBytes content, long offeredIn) throws IOException {
-    deletingAll.readLock().lock();
-    try {
-      return offeredIn == generation && put(id, content, null);
-    } finally {
-      deletingAll.readLock().unlock();
-    }
+    return changing(() -> offeredIn == generation && put(id, content, null));
   }
 
   /**
@@ -93,13 +100,8 @@ final class BlockWriter {
    * @throws CacheFullException if only blocks that are held could make room
    */
   void writeHeld(BlockId id, PagedBytes content, Hold hold) throws IOException {
-    deletingAll.readLock().lock();
-    try {
-      if (!put(id, content, hold)) {
-        throw new CacheFullException(room.whyFull(id));
-      }
-    } finally {
-      deletingAll.readLock().unlock();
+    if (!changing(() -> put(id, content, hold))) {
+      throw new CacheFullException(room.whyFull(id));
     }
   }
 
@@ -142,10 +144,7 @@ final class BlockWriter {
         return false;
       } // else another process has just completed it
     } catch (IOException e) {
-      if (room.isFull(id)) {
-        throw new CacheFullException(room.diskIsFull());
-      }
-      throw e;
+      throw room.explain(id, e);
     }
     if (!copy.has(id)) {
       return false;
@@ -170,11 +169,7 @@ final class BlockWriter {
   }
 
   private void pin(FileCopy copy) throws IOException {
-    hangs.call(
-        () -> {
-          copy.pin();
-          return true;
-        });
+    hangs.run(null, copy::pin);
     index.pinned(copy.file());
   }
 
@@ -222,34 +217,40 @@ final class BlockWriter {
    */
   boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks, boolean must)
       throws IOException {
-    deletingAll.readLock().lock();
-    try {
-      FileCopy copy = directory.copies().find(file);
-      if (copy != null && !isThere(copy)) {
-        copy = null;
-      }
-      DiskIndex.Claim claim = copy == null ? makeRoom(file, must) : DiskIndex.Claim.KNOWN;
-      if (copy == null && claim == DiskIndex.Claim.KNOWN) {
-        copy = directory.copies().find(file); // another thread was faster
-      } else if (claim == DiskIndex.Claim.GRANTED) {
-        try {
-          copy = hangs.call(() -> directory.copies().create(file));
-        } finally {
-          if (copy == null) {
-            index.unclaim(file);
-          } else {
-            index.written(file, null);
-            room.noteWritten(file);
+    return changing(
+        () -> {
+          FileCopy copy = findOrCreate(file, must);
+          if (copy != null) {
+            expect(copy, offset, blocks);
           }
-        }
-      }
-      if (copy != null) {
-        expect(copy, offset, blocks);
-      }
-      return copy != null;
-    } finally {
-      deletingAll.readLock().unlock();
+          return copy != null;
+        });
+  }
+
+  /** Null: there is no room for it. */
+  private @Nullable FileCopy findOrCreate(WholeFile file, boolean must) throws IOException {
+    FileCopy known = directory.copies().find(file);
+    if (known != null && isThere(known)) {
+      return known;
     }
+    return switch (makeRoom(file, must)) {
+      case REFUSED, EVICT_FIRST -> null;
+      case KNOWN -> directory.copies().find(file); // another thread was faster
+      case GRANTED -> createClaimed(file);
+    };
+  }
+
+  private FileCopy createClaimed(WholeFile file) throws IOException {
+    FileCopy copy;
+    try {
+      copy = hangs.call(() -> directory.copies().create(file));
+    } catch (Throwable e) {
+      index.unclaim(file);
+      throw e;
+    }
+    index.written(file, null);
+    room.noteWritten(file);
+    return copy;
   }
 
   private void expect(FileCopy copy, long offset, List<BlockId> blocks) throws IOException {
@@ -277,25 +278,21 @@ final class BlockWriter {
       boolean toBePinned = hold != null && hold.pinned();
       written = hangs.call(id, () -> directory.write(id, bytes, tail, toBePinned));
     } catch (IOException e) {
-      if (room.isFull(id)) {
-        throw new CacheFullException(room.diskIsFull());
-      }
-      throw e;
+      throw room.explain(id, e);
     } finally {
-      if (written != null) {
-        bytesStored.add(id.length());
-        index.written(id, hold);
-        if (written.pinned()) { // perhaps by another process
-          index.pinned(id);
-        }
-        if (written.plain()) {
-          index.plain(id);
-        }
-        room.noteWritten(id);
-      } else {
+      if (written == null) {
         index.unclaim(id);
       }
     }
+    counters.bytesStored.add(id.length());
+    index.written(id, hold);
+    if (written.pinned()) { // perhaps by another process
+      index.pinned(id);
+    }
+    if (written.plain()) {
+      index.plain(id);
+    }
+    room.noteWritten(id);
   }
 
   /**
@@ -329,16 +326,12 @@ final class BlockWriter {
         case KEPT -> index.pinned(next); // by another process
         case DELETED -> {
           stays = false;
-          evictions.increment();
+          counters.evictions.increment();
         }
         case ABSENT -> stays = false;
       }
     } finally {
-      if (stays) {
-        index.stays(next);
-      } else {
-        index.left(next);
-      }
+      index.deletionEnded(next, stays);
     }
     return true;
   }
@@ -359,14 +352,12 @@ final class BlockWriter {
 
   /** Deletes the block, held or not; whether it was there. */
   boolean evict(BlockId id) throws IOException {
-    deletingAll.readLock().lock();
-    try {
-      FileCopy copy = directory.copies().having(id);
-      boolean wasInFile = copy != null && takeFrom(copy, id);
-      return delete(id) || wasInFile;
-    } finally {
-      deletingAll.readLock().unlock();
-    }
+    return changing(
+        () -> {
+          FileCopy copy = directory.copies().having(id);
+          boolean wasInFile = copy != null && takeFrom(copy, id);
+          return delete(id) || wasInFile;
+        });
   }
 
   /** Deletes the file that a block has of its own; whether there was one. */
@@ -378,11 +369,7 @@ final class BlockWriter {
       stays = false;
       return was;
     } finally {
-      if (stays) {
-        index.stays(id);
-      } else {
-        index.left(id);
-      }
+      index.deletionEnded(id, stays);
     }
   }
 
@@ -402,11 +389,7 @@ final class BlockWriter {
       stays = false;
       return false;
     } finally {
-      if (stays) {
-        index.stays(copy.file());
-      } else {
-        index.left(copy.file());
-      }
+      index.deletionEnded(copy.file(), stays);
     }
   }
 
@@ -453,11 +436,11 @@ final class BlockWriter {
       generation++;
       index.clear();
       for (int shard = 0; shard < DirectoryScan.SHARDS; shard++) {
-        for (BlockId id : blocksIn(shard)) {
+        for (BlockId id : named(directory.pathOf(shard), CacheDirectory::blockNamed)) {
           hangs.call(id, () -> directory.delete(id));
         }
       }
-      for (WholeFile file : wholeFiles()) {
+      for (WholeFile file : named(directory.copies().root(), FileCopies::named)) {
         hangs.call(() -> directory.copies().delete(file));
       }
     } finally {
@@ -482,18 +465,10 @@ final class BlockWriter {
     }
   }
 
-  /** Blocks that have files of their own in a sub-directory, whoever has written them. */
-  private List<BlockId> blocksIn(int shard) throws IOException {
-    return hangs.call(() -> CacheDirectory.filesOf(directory.pathOf(shard))).stream()
-        .map(path -> CacheDirectory.blockNamed(path.getFileName().toString()))
-        .filter(Objects::nonNull)
-        .toList();
-  }
-
-  /** Files that are kept whole, whoever has made them. */
-  private List<WholeFile> wholeFiles() throws IOException {
-    return hangs.call(() -> CacheDirectory.filesOf(directory.copies().root())).stream()
-        .map(path -> FileCopies.named(path.getFileName().toString()))
+  /** What the files of a sub-directory are named after, whoever has written them. */
+  private <U> List<U> named(Path in, Function<String, @Nullable U> parse) throws IOException {
+    return hangs.call(() -> CacheDirectory.filesOf(in)).stream()
+        .map(path -> parse.apply(path.getFileName().toString()))
         .filter(Objects::nonNull)
         .toList();
   }
@@ -506,12 +481,12 @@ final class BlockWriter {
   long unpinAll() throws IOException {
     long bytes = 0;
     for (int shard = 0; shard < DirectoryScan.SHARDS; shard++) {
-      for (BlockId id : blocksIn(shard)) {
+      for (BlockId id : named(directory.pathOf(shard), CacheDirectory::blockNamed)) {
         boolean was = hangs.call(id, () -> CacheDirectory.unpin(directory.pathOf(id)));
         bytes += index.unpinned(id) || was ? id.length() : 0;
       }
     }
-    for (WholeFile file : wholeFiles()) {
+    for (WholeFile file : named(directory.copies().root(), FileCopies::named)) {
       boolean was = hangs.call(() -> directory.copies().unpin(file));
       bytes += index.unpinned(file) || was ? file.length() : 0;
     }

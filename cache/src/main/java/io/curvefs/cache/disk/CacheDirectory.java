@@ -29,7 +29,6 @@ import java.nio.file.attribute.UserPrincipal;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicLong;
@@ -88,7 +87,7 @@ final class CacheDirectory {
     this.blocks = root.resolve("blocks");
     Arrays.setAll(shards, shard -> blocks.resolve("%02x".formatted(shard)));
     this.presence = new Presence(root.resolve("mounts"), writer);
-    this.copies = new FileCopies(root.resolve("files"), namespace, newFile, writer);
+    this.copies = new FileCopies(root.resolve("files"), namespace, newFile, this::newTemporary);
   }
 
   /**
@@ -129,11 +128,8 @@ final class CacheDirectory {
       UserPrincipal self = ownerOfNewFile(directory);
       if (!is.owner().equals(self)) {
         remedy =
-            "belongs to user "
-                + is.owner().getName()
-                + ", not to "
-                + self.getName()
-                + ": choose another";
+            "belongs to user %s, not to %s: choose another"
+                .formatted(is.owner().getName(), self.getName());
       } else if (is.permissions().contains(PosixFilePermission.GROUP_WRITE)
           || is.permissions().contains(PosixFilePermission.OTHERS_WRITE)) {
         remedy = "is writable by other users: chmod 700 it, or choose another";
@@ -218,16 +214,13 @@ final class CacheDirectory {
   BlockFile open(BlockId id) throws IOException {
     Path path = pathOf(id);
     FileChannel content = FileChannel.open(path, Set.of(READ, NOFOLLOW_LINKS));
-    boolean opened = false;
     try {
       boolean plain = BlockFormat.isShort(id) && content.size() == id.length();
       ByteBuffer tail = plain ? TailAttribute.read(path, namespace, id) : null;
-      opened = true;
       return new BlockFile(content, 0, tail, plain);
-    } finally {
-      if (!opened) {
-        content.close();
-      }
+    } catch (Throwable e) {
+      content.close();
+      throw e;
     }
   }
 
@@ -245,14 +238,14 @@ final class CacheDirectory {
    */
   Written write(BlockId id, List<ByteBuffer> content, ByteBuffer tail, boolean pinned)
       throws IOException {
-    Path temporary = newTemporary(id);
+    Path shard = pathOf(shardOf(id));
+    Path temporary = newTemporary(shard);
     try {
       boolean plain;
       try {
         plain = write(temporary, id, content, tail);
       } catch (NoSuchFileException e) {
-        Files.createDirectories(
-            Objects.requireNonNull(temporary.getParent()), OWNER_ONLY_DIRECTORY); // the first
+        Files.createDirectories(shard, OWNER_ONLY_DIRECTORY); // the first
         plain = write(temporary, id, content, tail);
       }
       if (pinned) {
@@ -293,9 +286,8 @@ final class CacheDirectory {
     return has(id) || deleteUnless(id, is -> BlockFormat.canBe(id, is.size())) == Deletion.KEPT;
   }
 
-  private Path newTemporary(BlockId id) {
-    return pathOf(id)
-        .resolveSibling("." + writer + "-" + temporaries.incrementAndGet() + TEMPORARY_SUFFIX);
+  private Path newTemporary(Path in) {
+    return in.resolve("." + writer + "-" + temporaries.incrementAndGet() + TEMPORARY_SUFFIX);
   }
 
   /**
@@ -347,7 +339,7 @@ final class CacheDirectory {
   /** Ends a file's pin; whether it was there and had one. */
   static boolean unpin(Path file) throws IOException {
     try {
-      boolean was = isPinned(Files.readAttributes(file, PosixFileAttributes.class, NOFOLLOW_LINKS));
+      boolean was = isPinned(file);
       if (was) {
         Files.setPosixFilePermissions(file, NOT_PINNED);
       }
@@ -364,8 +356,13 @@ final class CacheDirectory {
 
   /** Whether the block's file is there and pinned, be it by another process. */
   boolean isPinned(BlockId id) throws IOException {
+    return isPinned(pathOf(id));
+  }
+
+  /** The same of any file. */
+  static boolean isPinned(Path file) throws IOException {
     try {
-      return isPinned(Files.readAttributes(pathOf(id), PosixFileAttributes.class, NOFOLLOW_LINKS));
+      return isPinned(Files.readAttributes(file, PosixFileAttributes.class, NOFOLLOW_LINKS));
     } catch (NoSuchFileException e) {
       return false;
     }
@@ -378,10 +375,10 @@ final class CacheDirectory {
     ABSENT
   }
 
-  /** Deletes it unless it is pinned, be it by another process. */
+  /** Deletes it unless it is pinned, be it by another process; a block, even at this moment. */
   Deletion deleteUnpinned(CacheUnit unit) throws IOException {
     if (unit instanceof BlockId id) {
-      return deleteUnpinned(id);
+      return isPinned(id) ? Deletion.KEPT : deleteUnless(id, CacheDirectory::isPinned);
     }
     WholeFile file = (WholeFile) unit;
     FileCopy copy = copies.find(file);
@@ -391,11 +388,6 @@ final class CacheDirectory {
     return copies.delete(file) ? Deletion.DELETED : Deletion.ABSENT;
   }
 
-  /** Deletes the block's file unless it is pinned, be it by another process at this moment. */
-  Deletion deleteUnpinned(BlockId id) throws IOException {
-    return isPinned(id) ? Deletion.KEPT : deleteUnless(id, CacheDirectory::isPinned);
-  }
-
   /**
    * Looks at the file under a name that only this thread knows, where nobody pins it any more, and
    * deletes it or gives it back.
@@ -403,7 +395,7 @@ final class CacheDirectory {
   private Deletion deleteUnless(BlockId id, Predicate<PosixFileAttributes> keep)
       throws IOException {
     Path path = pathOf(id);
-    Path aside = newTemporary(id);
+    Path aside = newTemporary(pathOf(shardOf(id)));
     try {
       Files.move(path, aside, ATOMIC_MOVE);
     } catch (NoSuchFileException e) {

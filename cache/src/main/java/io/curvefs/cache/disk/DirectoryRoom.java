@@ -1,6 +1,7 @@
 package io.curvefs.cache.disk;
 
 import io.curvefs.cache.BlockId;
+import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheUnit;
 import io.curvefs.cache.TierRoom;
 import java.io.IOException;
@@ -131,25 +132,22 @@ final class DirectoryRoom {
     String giveUp = ", or give some up with 'curvefs warmup evict' or 'curvefs warmup unpin'";
     int filesMax = filesMax();
     if (index.heldFiles() >= filesMax) {
-      return directory.root()
-          + " is full: all of its "
-          + filesMax
-          + " files are pinned or being warmed; mount with a larger cache_files"
-          + giveUp;
+      return "%s is full: all of its %s files are pinned or being warmed; mount with a larger cache_files%s"
+          .formatted(directory.root(), filesMax, giveUp);
     }
     if (index.heldBytes() + DiskIndex.chargedBytes(id) > share()) {
-      return directory.root()
-          + " is full: of its "
-          + share()
-          + " bytes, "
-          + index.heldBytes()
-          + " are pinned or being warmed; mount with a larger cache_size"
-          + giveUp;
+      return "%s is full: of its %s bytes, %s are pinned or being warmed; mount with a larger cache_size%s"
+          .formatted(directory.root(), share(), index.heldBytes(), giveUp);
     }
     return diskIsFull();
   }
 
-  String diskIsFull() {
+  /** What to throw for a write that has failed: a disk that is full is no fault. */
+  IOException explain(BlockId id, IOException failure) {
+    return isFull(id) ? new CacheFullException(diskIsFull()) : failure;
+  }
+
+  private String diskIsFull() {
     return "the disk of "
         + directory.root()
         + " is full but for what must stay free: free some space, or mount with a smaller"

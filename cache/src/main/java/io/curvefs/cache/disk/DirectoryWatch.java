@@ -2,6 +2,7 @@ package io.curvefs.cache.disk;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.queue.OwnThread;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.channels.ClosedByInterruptException;
@@ -78,10 +79,8 @@ final class DirectoryWatch implements AutoCloseable {
     this.room = room;
     this.hangs = hangs;
     this.onError = onError;
-    this.watching = new Thread(this::watch, "curvefs-cache-watch");
-    watching.setDaemon(true);
-    this.announcing = new Thread(this::keepAnnouncing, "curvefs-cache-presence");
-    announcing.setDaemon(true);
+    this.watching = OwnThread.daemon("curvefs-cache-watch", this::watch);
+    this.announcing = OwnThread.daemon("curvefs-cache-presence", this::keepAnnouncing);
   }
 
   void start() {
@@ -195,14 +194,11 @@ final class DirectoryWatch implements AutoCloseable {
   }
 
   private void scanNow(long nowMillis) throws IOException {
-    boolean seen = false;
     try {
       scan.look(nowMillis);
-      seen = true;
-    } finally {
-      if (!seen) {
-        unseen.set(true);
-      }
+    } catch (Throwable e) {
+      unseen.set(true);
+      throw e;
     }
   }
 

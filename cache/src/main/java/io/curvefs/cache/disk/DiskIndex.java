@@ -26,8 +26,8 @@ import org.jspecify.annotations.Nullable;
  * stays out. What is held or pinned is not in the queue.
  *
  * <p>A block's file is written or deleted by one thread at a time, from {@link #claim} to {@link
- * #written} or {@link #unclaim}, and from {@link #takeVictim} or {@link #takeOut} to {@link #left}
- * or {@link #stays}. Another one that wants to do the same waits; nobody can hold the block
+ * #written} or {@link #unclaim}, and from {@link #takeVictim} or {@link #takeOut} to {@link
+ * #deletionEnded}. Another one that wants to do the same waits; nobody can hold the block
  * meanwhile. A thread waits only when it changes no block itself, so two never wait for each other.
  */
 final class DiskIndex {
@@ -322,22 +322,14 @@ final class DiskIndex {
     changing.add(entry.id());
   }
 
-  /** Notes that the block, which was to be deleted, is not there any more. */
-  synchronized void left(CacheUnit id) {
+  /** Notes what became of a block that was to be deleted; if it stays, others go first now. */
+  synchronized void deletionEnded(CacheUnit id, boolean stays) {
     IndexEntry known = find(id);
     if (known != null) {
       known.leaving = false;
-      gone(id);
-    }
-    changed(id);
-  }
-
-  /** Notes that the block, which was to be deleted, is still there; others go first now. */
-  synchronized void stays(CacheUnit id) {
-    IndexEntry known = find(id);
-    if (known != null) {
-      known.leaving = false;
-      if (!known.isHeld() && !known.isInQueue()) {
+      if (!stays) {
+        gone(id);
+      } else if (!known.isHeld() && !known.isInQueue()) {
         known.linkBehind(ends);
       }
     }
@@ -440,10 +432,9 @@ final class DiskIndex {
   /** Ends the holds of a job, but not its pins. In time of the number of blocks it holds. */
   synchronized void release(int job) {
     JobHolds held = heldByJob.remove(job);
-    if (held == null) {
-      return;
+    if (held != null) {
+      held.entries.forEach(this::endHold);
     }
-    held.entries.forEach(this::endHold);
   }
 
   /** Ends one of the job's holds of a block, if it has any. In time of the number it holds. */
@@ -537,16 +528,11 @@ final class DiskIndex {
 
   /** Forgets what the look that began last did not see in a sub-directory that it went through. */
   synchronized void forgetUnseen(int shard) {
-    List<CacheUnit> unseen = new ArrayList<>();
-    shards
-        .get(shard)
-        .forEach(
-            (id, entry) -> {
-              if (entry.seen != looks) {
-                unseen.add(id);
-              }
-            });
-    unseen.forEach(this::gone);
+    for (IndexEntry entry : List.copyOf(shards.get(shard).values())) {
+      if (entry.seen != looks) {
+        gone(entry.id());
+      }
+    }
   }
 
   // ---- figures ----

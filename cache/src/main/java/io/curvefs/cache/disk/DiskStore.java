@@ -4,6 +4,7 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheUnit;
 import io.curvefs.cache.Hold;
+import io.curvefs.cache.TierCounters;
 import io.curvefs.cache.TierRoom;
 import io.curvefs.cache.WholeFile;
 import io.curvefs.cache.page.PagePool;
@@ -63,8 +64,7 @@ final class DiskStore implements AutoCloseable {
   private final LongAdder reads = new LongAdder();
 
   private final AtomicLong plainUses = new AtomicLong();
-  private final LongAdder drops = new LongAdder();
-  private final LongAdder errors = new LongAdder();
+  private final TierCounters counters;
 
   DiskStore(
       DiskTierOptions options,
@@ -72,7 +72,9 @@ final class DiskStore implements AutoCloseable {
       PagePool pool,
       InstantSource clock,
       LongSupplier nanoTime,
-      FreeSpace freeSpace) {
+      FreeSpace freeSpace,
+      TierCounters counters) {
+    this.counters = counters;
     this.directory = directory;
     this.namespace = options.namespace();
     this.pool = pool;
@@ -84,7 +86,7 @@ final class DiskStore implements AutoCloseable {
     this.reading = new ServiceGate("reading " + directory.root(), options.retryAfter(), clock);
     this.writing = new ServiceGate("writing " + directory.root(), options.retryAfter(), clock);
     this.room = new DirectoryRoom(options, directory, index, hangs, freeSpace);
-    this.writer = new BlockWriter(options, directory, index, hangs, room);
+    this.writer = new BlockWriter(options, directory, index, hangs, room, counters);
     this.queue =
         new WorkQueue(
             "cache directory " + directory.root(),
@@ -98,11 +100,15 @@ final class DiskStore implements AutoCloseable {
             writer,
             room,
             hangs,
-            errors::increment);
+            counters.errors::increment);
   }
 
   void start() {
     watch.start();
+  }
+
+  BlockWriter writer() {
+    return writer;
   }
 
   DirectoryWatch watch() {
@@ -116,7 +122,7 @@ final class DiskStore implements AutoCloseable {
   private boolean isHanging() {
     boolean hanging = hangs.isHanging();
     if (hanging) {
-      drops.add(queue.dropOffers());
+      counters.drops.add(queue.dropOffers());
     }
     return hanging;
   }
@@ -197,14 +203,14 @@ final class DiskStore implements AutoCloseable {
       index.gone(id);
     } catch (CorruptBlockException e) {
       reading.passed();
-      errors.increment();
+      counters.errors.increment();
       deleteDamaged(id);
     } catch (PagesExhaustedException | InterruptedIOException e) {
       throw e; // no fault of the disk
     } catch (ClosedByInterruptException e) {
       return content; // nor is this
     } catch (IOException e) {
-      errors.increment();
+      counters.errors.increment();
       reading.failed(e);
       if (isLost(id)) {
         deleteDamaged(id);
@@ -230,7 +236,7 @@ final class DiskStore implements AutoCloseable {
     try {
       writer.evict(id);
     } catch (IOException e) {
-      errors.increment();
+      counters.errors.increment();
     }
   }
 
@@ -245,7 +251,7 @@ final class DiskStore implements AutoCloseable {
     if (isHanging()
         || hangs.isHanging(id)
         || !queue.offer(content, () -> writeOffered(id, content, generation))) {
-      drops.increment();
+      counters.drops.increment();
     }
   }
 
@@ -254,32 +260,32 @@ final class DiskStore implements AutoCloseable {
       return;
     }
     if (hangs.isHanging(id) || !writing.letsThrough()) {
-      drops.increment();
+      counters.drops.increment();
       return;
     }
     try {
       if (!writer.write(id, content, generation)) {
-        drops.increment();
+        counters.drops.increment();
         requireWritable();
       }
       writing.passed();
     } catch (CacheFullException e) {
-      drops.increment();
+      counters.drops.increment();
     } catch (IOException e) {
-      errors.increment();
-      writing.failed(e);
+      writeFailed(e);
     }
     lookIfDue();
+  }
+
+  private void writeFailed(IOException why) {
+    counters.errors.increment();
+    writing.failed(why);
   }
 
   /** Where perhaps nothing was written, it is not shown that a disk works which has just failed. */
   private void requireWritable() throws IOException {
     if (writing.hasFailed()) {
-      hangs.call(
-          () -> {
-            directory.probe();
-            return true;
-          });
+      hangs.run(null, directory::probe);
     }
   }
 
@@ -321,8 +327,7 @@ final class DiskStore implements AutoCloseable {
     } catch (CacheFullException | InterruptedIOException e) {
       throw e; // this tells nothing of the disk
     } catch (IOException e) {
-      errors.increment();
-      writing.failed(e);
+      writeFailed(e);
       throw new IOException("cannot write to cache directory " + directory.root() + ": " + e, e);
     }
     lookIfDue();
@@ -342,8 +347,7 @@ final class DiskStore implements AutoCloseable {
     try {
       return isReadable() && (index.contains(id) || hasFile(id)) && writer.hold(id, hold);
     } catch (IOException e) {
-      errors.increment();
-      writing.failed(e);
+      writeFailed(e);
       return false;
     }
   }
@@ -366,8 +370,7 @@ final class DiskStore implements AutoCloseable {
     } catch (InterruptedIOException e) {
       return false;
     } catch (IOException e) {
-      errors.increment();
-      writing.failed(e);
+      writeFailed(e);
       return false;
     }
   }
@@ -429,11 +432,6 @@ final class DiskStore implements AutoCloseable {
   /** Whether the block is pinned here, be it by another process. */
   boolean isPinned(BlockId id) throws IOException {
     return isReadable() && writer.isPinned(id);
-  }
-
-  /** Pins a block that is here; false: it is not any more. */
-  boolean pin(BlockId id) throws IOException {
-    return writer.pin(id);
   }
 
   /** Ends the holds of a job; whether others hold the block, or have it pinned. */
@@ -499,7 +497,7 @@ final class DiskStore implements AutoCloseable {
     } catch (InterruptedIOException e) {
       throw e;
     } catch (IOException e) {
-      errors.increment();
+      counters.errors.increment();
       throw new IOException("cannot empty " + directory.root() + ": " + e.getMessage(), e);
     }
   }
@@ -516,32 +514,12 @@ final class DiskStore implements AutoCloseable {
     return writer.unpinAll();
   }
 
-  void completeCopies() throws IOException {
-    writer.completeCopies();
-  }
-
   int files() {
     return index.blocks();
   }
 
   long bytes() {
     return index.bytes();
-  }
-
-  long bytesStored() {
-    return writer.bytesStored.sum();
-  }
-
-  long evictions() {
-    return writer.evictions.sum();
-  }
-
-  long drops() {
-    return drops.sum();
-  }
-
-  long errors() {
-    return errors.sum();
   }
 
   /** Stops the background work; what waits to be written is written if that is quickly done. */

@@ -18,8 +18,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.LongAdder;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -40,7 +40,7 @@ final class DiskStores implements AutoCloseable {
   private final Duration retryAfter;
   private final LongSupplier nanoTime;
   private final Opener opener;
-  private final LongAdder failures = new LongAdder();
+  private final Runnable onFailure;
 
   /** The directories that are not open. */
   @GuardedBy("this")
@@ -76,20 +76,22 @@ final class DiskStores implements AutoCloseable {
 
   private record Opened(Placement placement, List<Path> directories, List<DiskStore> stores) {
     Opened with(Path directory, DiskStore store) {
-      List<Path> moreDirectories = new ArrayList<>(directories);
-      moreDirectories.add(directory);
-      List<DiskStore> moreStores = new ArrayList<>(stores);
-      moreStores.add(store);
+      List<Path> more = Stream.concat(directories.stream(), Stream.of(directory)).toList();
       return new Opened(
-          new Placement(moreDirectories), List.copyOf(moreDirectories), List.copyOf(moreStores));
+          new Placement(more), more, Stream.concat(stores.stream(), Stream.of(store)).toList());
     }
   }
 
   private DiskStores(
-      List<Path> directories, Duration retryAfter, LongSupplier nanoTime, Opener opener) {
+      List<Path> directories,
+      Duration retryAfter,
+      LongSupplier nanoTime,
+      Runnable onFailure,
+      Opener opener) {
     this.retryAfter = retryAfter;
     this.nanoTime = nanoTime;
     this.opener = opener;
+    this.onFailure = onFailure;
     for (Path directory : directories) {
       missing.put(directory, new Missing());
     }
@@ -101,17 +103,21 @@ final class DiskStores implements AutoCloseable {
    *
    * @param retryAfter how often those are tried again whose disk fails or hangs
    * @param nanoTime what tells how long a disk takes
+   * @param onFailure told whenever one could not be opened
    * @throws IOException with a message for the user, if one must not be used
    */
   static DiskStores open(
-      List<Path> directories, Duration retryAfter, LongSupplier nanoTime, Opener opener)
+      List<Path> directories,
+      Duration retryAfter,
+      LongSupplier nanoTime,
+      Runnable onFailure,
+      Opener opener)
       throws IOException {
-    DiskStores stores = new DiskStores(directories, retryAfter, nanoTime, opener);
+    DiskStores stores = new DiskStores(directories, retryAfter, nanoTime, onFailure, opener);
     boolean complete = stores.openMissing();
     stores.start();
     if (!complete) {
-      stores.retrying = new Thread(stores::retry, "curvefs-cache-retry");
-      stores.retrying.setDaemon(true);
+      stores.retrying = OwnThread.daemon("curvefs-cache-retry", stores::retry);
       stores.retrying.start();
     }
     return stores;
@@ -245,7 +251,7 @@ final class DiskStores implements AutoCloseable {
     if (state == null || closed) {
       return;
     }
-    failures.increment();
+    onFailure.run();
     boolean isNew = state.why == null || !state.why.toString().equals(why.toString());
     state.why = why;
     if (isNew && (started || isOfDisk(why))) {
@@ -269,11 +275,6 @@ final class DiskStores implements AutoCloseable {
     return now.stores.size() < 2
         ? now.stores
         : now.placement.ranked(id).stream().map(now.stores::get).toList();
-  }
-
-  /** How often a directory could not be opened. */
-  long failures() {
-    return failures.sum();
   }
 
   /** Waits for what the stores still do, but not for a disk that hangs. */

@@ -5,6 +5,7 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheUnit;
 import io.curvefs.cache.Hold;
+import io.curvefs.cache.TierCounters;
 import io.curvefs.cache.TierRoom;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.WholeFile;
@@ -49,9 +50,7 @@ public final class DiskTier implements AutoCloseable {
   private final InstantSource clock;
   private final Instant opened;
 
-  private final LongAdder hits = new LongAdder();
-  private final LongAdder misses = new LongAdder();
-  private final LongAdder bytesServed = new LongAdder();
+  private final TierCounters counters;
 
   /** The spare room of the disk that a directory is on. */
   @FunctionalInterface
@@ -59,8 +58,9 @@ public final class DiskTier implements AutoCloseable {
     FreeSpace of(Path directory) throws IOException;
   }
 
-  private DiskTier(DiskStores stores, InstantSource clock) {
+  private DiskTier(DiskStores stores, TierCounters counters, InstantSource clock) {
     this.stores = stores;
+    this.counters = counters;
     this.clock = clock;
     this.opened = clock.instant();
   }
@@ -80,15 +80,10 @@ public final class DiskTier implements AutoCloseable {
         options,
         pool,
         clock,
+        System::nanoTime,
         directory ->
             FreeSpace.of(
                 Files.getFileStore(directory), options.freeRatioMin(), options.freeBytesMin()));
-  }
-
-  static DiskTier open(
-      DiskTierOptions options, PagePool pool, InstantSource clock, FreeSpaces freeSpaces)
-      throws IOException {
-    return open(options, pool, clock, System::nanoTime, freeSpaces);
   }
 
   /**
@@ -101,17 +96,19 @@ public final class DiskTier implements AutoCloseable {
       LongSupplier nanoTime,
       FreeSpaces freeSpaces)
       throws IOException {
+    TierCounters counters = new TierCounters();
     DiskStores stores =
         DiskStores.open(
             options.directories(),
             options.retryAfter(),
             nanoTime,
+            counters.errors::increment,
             path -> {
               CacheDirectory directory = CacheDirectory.open(path, options.namespace());
               FreeSpace freeSpace = freeSpaces.of(directory.root());
-              return new DiskStore(options, directory, pool, clock, nanoTime, freeSpace);
+              return new DiskStore(options, directory, pool, clock, nanoTime, freeSpace, counters);
             });
-    return new DiskTier(stores, clock);
+    return new DiskTier(stores, counters, clock);
   }
 
   /** Directories that cannot be used now, each with the reason; they are tried again. */
@@ -210,7 +207,7 @@ public final class DiskTier implements AutoCloseable {
     }
     if (keeper.has(id)) { // else it was dropped
       for (DiskStore store : stores.all()) {
-        if (store != keeper && (!store.isPinned(id) || keeper.pin(id))) {
+        if (store != keeper && (!store.isPinned(id) || keeper.writer().pin(id))) {
           store.evict(id);
         }
       }
@@ -240,7 +237,7 @@ public final class DiskTier implements AutoCloseable {
    */
   public @Nullable PagedBytes read(BlockId id) throws IOException {
     PagedBytes content = load(id, 0, id.length());
-    count(content, id.length());
+    counters.read(content != null, id.length());
     return content;
   }
 
@@ -257,22 +254,13 @@ public final class DiskTier implements AutoCloseable {
     int pieces = (offset + length - from + BlockFormat.PIECE_BYTES - 1) / BlockFormat.PIECE_BYTES;
     int to = Math.min(id.length(), from + pieces * BlockFormat.PIECE_BYTES);
     PagedBytes content = load(id, from, to - from);
-    count(content, length);
+    counters.read(content != null, length);
     if (content == null) {
       return false;
     }
     content.copyTo(offset - from, dst, length);
     content.release();
     return true;
-  }
-
-  private void count(@Nullable PagedBytes content, int bytesWanted) {
-    if (content == null) {
-      misses.increment();
-    } else {
-      hits.increment();
-      bytesServed.add(bytesWanted);
-    }
   }
 
   /**
@@ -329,6 +317,21 @@ public final class DiskTier implements AutoCloseable {
   @FunctionalInterface
   private interface Attempt {
     void at(DiskStore store) throws IOException;
+  }
+
+  /** A directory that fails keeps none of the others from its turn. */
+  private void atEach(Attempt attempt) throws IOException {
+    IOException failure = null;
+    for (DiskStore store : stores.all()) {
+      try {
+        attempt.at(store);
+      } catch (IOException e) {
+        failure = e;
+      }
+    }
+    if (failure != null) {
+      throw failure;
+    }
   }
 
   private void atFirstThatTakes(BlockId id, Attempt attempt) throws IOException {
@@ -393,19 +396,9 @@ public final class DiskTier implements AutoCloseable {
    * @throws IOException if one of them could not delete it or is out of service
    */
   public boolean evict(BlockId id) throws IOException {
-    boolean was = false;
-    IOException failure = null;
-    for (DiskStore store : stores.all()) {
-      try {
-        was |= store.evict(id);
-      } catch (IOException e) {
-        failure = e;
-      }
-    }
-    if (failure != null) {
-      throw failure;
-    }
-    return was;
+    List<Boolean> were = new ArrayList<>();
+    atEach(store -> were.add(store.evict(id)));
+    return were.contains(true);
   }
 
   /**
@@ -432,7 +425,7 @@ public final class DiskTier implements AutoCloseable {
 
   /** Most blocks that the directories in service hold. */
   public long blocksMax() {
-    return stores.all().stream().mapToLong(DiskStore::filesMax).sum();
+    return sum(DiskStore::filesMax);
   }
 
   /** Whether the room of a file that is kept whole is held or pinned, also for blocks to come. */
@@ -442,7 +435,7 @@ public final class DiskTier implements AutoCloseable {
 
   /** Of these, blocks that are held or pinned. */
   public long blocksHeld() {
-    return stores.all().stream().mapToLong(DiskStore::heldFiles).sum();
+    return sum(DiskStore::heldFiles);
   }
 
   /**
@@ -485,17 +478,7 @@ public final class DiskTier implements AutoCloseable {
    * @throws IOException if some could not be deleted
    */
   public void dropAll() throws IOException {
-    IOException failure = null;
-    for (DiskStore store : stores.all()) {
-      try {
-        store.deleteAll();
-      } catch (IOException e) {
-        failure = e;
-      }
-    }
-    if (failure != null) {
-      throw failure;
-    }
+    atEach(DiskStore::deleteAll);
   }
 
   /**
@@ -505,33 +488,14 @@ public final class DiskTier implements AutoCloseable {
    * @throws IOException if some may still be pinned
    */
   public long unpinAll() throws IOException {
-    long bytes = 0;
-    IOException failure = null;
-    for (DiskStore store : stores.all()) {
-      try {
-        bytes += store.unpinAll();
-      } catch (IOException e) {
-        failure = e;
-      }
-    }
-    if (failure != null) {
-      throw failure;
-    }
-    return bytes;
+    LongAdder bytes = new LongAdder();
+    atEach(store -> bytes.add(store.unpinAll()));
+    return bytes.sum();
   }
 
   /** A snapshot; blocks and bytes are what this process knows of. */
   public TierStatistics statistics() {
-    return new TierStatistics(
-        hits.sum(),
-        misses.sum(),
-        bytesServed.sum(),
-        sum(DiskStore::bytesStored),
-        sum(DiskStore::files),
-        sum(DiskStore::bytes),
-        sum(DiskStore::evictions),
-        sum(DiskStore::drops),
-        sum(DiskStore::errors) + stores.failures());
+    return counters.snapshot(sum(DiskStore::files), sum(DiskStore::bytes));
   }
 
   private long sum(ToLongFunction<DiskStore> figure) {
@@ -544,27 +508,8 @@ public final class DiskTier implements AutoCloseable {
     stores.close();
   }
 
-  /** Waits until the blocks of earlier processes are known, for tests. */
-  void awaitScan() throws InterruptedException {
-    for (DiskStore store : stores.all()) {
-      store.watch().awaitComplete(COMPLETE_MAX);
-    }
-  }
-
-  /** Completes files of which other processes have written a part, for tests. */
-  void completeCopies() throws IOException {
-    for (DiskStore store : stores.all()) {
-      store.completeCopies();
-    }
-  }
-
-  /** Tries directories again that could not be opened, for tests. */
-  void openMissing() {
-    stores.openMissing();
-  }
-
-  /** Looks what other processes have changed, for tests. */
-  void look() {
-    stores.all().forEach(store -> store.watch().look());
+  /** Its directories, for tests. */
+  DiskStores stores() {
+    return stores;
   }
 }

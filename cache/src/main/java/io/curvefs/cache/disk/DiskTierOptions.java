@@ -61,28 +61,6 @@ public record DiskTierOptions(
     require(!retryAfter.isNegative(), "negative retry time: " + retryAfter);
   }
 
-  /** One directory, and a floor that is a share of its disk. */
-  public DiskTierOptions(
-      Path directory,
-      UUID namespace,
-      long bytesMax,
-      int filesMax,
-      double freeRatioMin,
-      long queueBytesMax,
-      Duration pageWaitMax,
-      Duration retryAfter) {
-    this(
-        List.of(directory),
-        namespace,
-        bytesMax,
-        filesMax,
-        freeRatioMin,
-        0,
-        queueBytesMax,
-        pageWaitMax,
-        retryAfter);
-  }
-
   /** Room of one directory. */
   long bytesMaxEach() {
     return bytesMax / directories.size();

@@ -15,8 +15,8 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,25 +26,21 @@ import org.jspecify.annotations.Nullable;
  */
 final class FileCopies {
   private final Path root;
-  private final UUID namespace;
-  private final NewFile newFile;
+  private final FileCopy.Home home;
 
-  /** Tells the temporary files of this process from those of others. */
-  private final String writer;
+  /** A name in a directory that no other thread or process gives to a file. */
+  private final UnaryOperator<Path> temporary;
 
-  private final AtomicLong temporaries = new AtomicLong();
   private final ConcurrentMap<WholeFile, FileCopy> copies = new ConcurrentHashMap<>();
   private final ConcurrentMap<BlockId, FileCopy> byBlock = new ConcurrentHashMap<>();
-  private final LongAdder missing = new LongAdder();
 
   /**
    * @param root the directory {@code files/}, which may not be there
    */
-  FileCopies(Path root, UUID namespace, NewFile newFile, String writer) {
+  FileCopies(Path root, UUID namespace, NewFile newFile, UnaryOperator<Path> temporary) {
     this.root = root;
-    this.namespace = namespace;
-    this.newFile = newFile;
-    this.writer = writer;
+    this.home = new FileCopy.Home(root, namespace, newFile, new LongAdder());
+    this.temporary = temporary;
   }
 
   Path root() {
@@ -73,7 +69,7 @@ final class FileCopies {
 
   /** Bytes that are set aside for blocks which are not there. */
   long missingBytes() {
-    return missing.sum();
+    return home.missing().sum();
   }
 
   /** Makes an empty copy, unless there is one. Its room is the caller's to see to. */
@@ -84,10 +80,10 @@ final class FileCopies {
       if (there != null) {
         return there;
       }
-      Path made = newTemporary();
+      Path made = temporary.apply(root);
       Files.createDirectories(made, CacheDirectory.OWNER_ONLY_DIRECTORY);
       try {
-        FileCopy.prepare(file, made, newFile);
+        FileCopy.prepare(file, made, home.newFile());
         Files.move(made, directory, ATOMIC_MOVE);
       } catch (FileSystemException e) {
         clear(made);
@@ -98,16 +94,11 @@ final class FileCopies {
     }
   }
 
-  private Path newTemporary() {
-    return root.resolve(
-        "." + writer + "-" + temporaries.incrementAndGet() + CacheDirectory.TEMPORARY_SUFFIX);
-  }
-
   /** Learns of a copy that somebody has made; null: there is none. */
   synchronized @Nullable FileCopy open(WholeFile file) throws IOException {
     FileCopy copy = copies.get(file);
     if (copy == null || !copy.look()) {
-      copy = FileCopy.find(file, root, namespace, newFile, missing);
+      copy = FileCopy.find(file, home);
       if (copy == null) {
         return null;
       }
@@ -149,7 +140,7 @@ final class FileCopies {
     if (known != null) {
       forget(known);
     }
-    Path aside = newTemporary();
+    Path aside = temporary.apply(root);
     try {
       Files.move(root.resolve(file.toString()), aside, ATOMIC_MOVE);
     } catch (NoSuchFileException e) {

@@ -17,7 +17,6 @@ import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFileAttributes;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -50,12 +49,15 @@ final class FileCopy {
   private static final int DIRECTORY_BYTES = 8192;
 
   private final WholeFile file;
+  private final Home home;
 
-  /** Of all copies. */
-  private final Path root;
-
-  private final UUID namespace;
-  private final NewFile newFile;
+  /**
+   * What all copies of a cache directory share.
+   *
+   * @param root the directory {@code files/}, which may not be there
+   * @param missing gets the bytes that a copy misses, until it is {@link #forgotten}
+   */
+  record Home(Path root, UUID namespace, NewFile newFile, LongAdder missing) {}
 
   /** A block of which is known where it belongs. */
   private static final class Place {
@@ -82,8 +84,6 @@ final class FileCopy {
    */
   private volatile long missing;
 
-  private final LongAdder missingOfAll;
-
   @GuardedBy("this")
   private boolean forgotten;
 
@@ -94,18 +94,9 @@ final class FileCopy {
   /** The name of the file that has the content. */
   private volatile String content;
 
-  private FileCopy(
-      WholeFile file,
-      Path root,
-      UUID namespace,
-      NewFile newFile,
-      LongAdder missingOfAll,
-      String content) {
-    this.missingOfAll = missingOfAll;
+  private FileCopy(WholeFile file, Home home, String content) {
     this.file = file;
-    this.root = root;
-    this.namespace = namespace;
-    this.newFile = newFile;
+    this.home = home;
     this.content = content;
   }
 
@@ -119,20 +110,13 @@ final class FileCopy {
     newFile.reserve(directory.resolve(UUID.randomUUID() + PART), file.length());
   }
 
-  /**
-   * What is there; null: nothing, or it is just being deleted.
-   *
-   * @param root the directory of all copies
-   * @param missingOfAll gets the bytes that are missing, until {@link #forgotten}
-   */
-  static @Nullable FileCopy find(
-      WholeFile file, Path root, UUID namespace, NewFile newFile, LongAdder missingOfAll)
-      throws IOException {
-    String content = contentOf(CacheDirectory.filesOf(root.resolve(file.toString())));
+  /** What is there; null: nothing, or it is just being deleted. */
+  static @Nullable FileCopy find(WholeFile file, Home home) throws IOException {
+    String content = contentOf(CacheDirectory.filesOf(home.root.resolve(file.toString())));
     if (content == null) {
       return null;
     }
-    FileCopy copy = new FileCopy(file, root, namespace, newFile, missingOfAll, content);
+    FileCopy copy = new FileCopy(file, home, content);
     copy.look();
     return copy;
   }
@@ -222,7 +206,7 @@ final class FileCopy {
     long before = missing;
     missing = bytes;
     if (!forgotten) {
-      missingOfAll.add(Math.max(0, bytes) - Math.max(0, before));
+      home.missing.add(Math.max(0, bytes) - Math.max(0, before));
     }
   }
 
@@ -230,7 +214,7 @@ final class FileCopy {
   synchronized void forgotten() {
     if (!forgotten) {
       forgotten = true;
-      missingOfAll.add(-Math.max(0, missing));
+      home.missing.add(-Math.max(0, missing));
     }
   }
 
@@ -239,7 +223,7 @@ final class FileCopy {
   }
 
   Path directory() {
-    return root.resolve(file.toString());
+    return home.root.resolve(file.toString());
   }
 
   private Path pathOf(String name) {
@@ -344,14 +328,14 @@ final class FileCopy {
    * @throws NoSuchFileException if the copy was deleted
    */
   void write(BlockId id, List<ByteBuffer> bytes, ByteBuffer tail) throws IOException {
-    newFile.writeInto(pathOf(content), offsetOf(id), bytes);
+    home.newFile.writeInto(pathOf(content), offsetOf(id), bytes);
     add(id, tail);
   }
 
   private synchronized void add(BlockId id, ByteBuffer tail) throws IOException {
     Path path = tailOf(id, offsetOf(id));
     try (FileChannel out =
-        FileChannel.open(path, Set.of(CREATE_NEW, WRITE), newFile.permissions())) {
+        FileChannel.open(path, Set.of(CREATE_NEW, WRITE), home.newFile.permissions())) {
       while (tail.hasRemaining()) {
         out.write(tail);
       }
@@ -463,7 +447,7 @@ final class FileCopy {
     try (BlockFile block = open(id)) {
       for (int from = 0; from < id.length(); from += some.capacity()) {
         some.clear().limit(Math.min(some.capacity(), id.length() - from));
-        BlockReader.read(block, namespace, id, from, List.of(some));
+        BlockReader.read(block, home.namespace, id, from, List.of(some));
       }
       placeOf(id).sound = true;
       return true;
@@ -479,13 +463,7 @@ final class FileCopy {
 
   /** Whether no process evicts it. */
   boolean isPinned() throws IOException {
-    try {
-      return isThere()
-          && CacheDirectory.isPinned(
-              Files.readAttributes(pathOf(content), PosixFileAttributes.class, NOFOLLOW_LINKS));
-    } catch (NoSuchFileException e) {
-      return false;
-    }
+    return isThere() && CacheDirectory.isPinned(pathOf(content));
   }
 
   /**

@@ -2,6 +2,7 @@ package io.curvefs.cache.disk;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
+import io.curvefs.cache.queue.OwnThread;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -35,7 +36,7 @@ final class HangWatch {
   private final String what;
   private final Duration retryAfter;
   private final LongSupplier nanoTime;
-  private final Probe probe;
+  private final Step<IOException> probe;
 
   private final Set<Operation> underWay = ConcurrentHashMap.newKeySet();
   private volatile long lookedAt;
@@ -64,12 +65,6 @@ final class HangWatch {
     T ask() throws E;
   }
 
-  /** Uses the disk, as all that is watched does. A failure is an answer too. */
-  @FunctionalInterface
-  interface Probe {
-    void run() throws IOException;
-  }
-
   private static final class Operation {
     final @Nullable BlockId id;
     final long beganAt;
@@ -87,8 +82,9 @@ final class HangWatch {
   /**
    * @param what what is watched, for the log
    * @param retryAfter how long after one probe the next one is sent
+   * @param probe uses the disk, as all that is watched does; a failure is an answer too
    */
-  HangWatch(String what, Duration retryAfter, LongSupplier nanoTime, Probe probe) {
+  HangWatch(String what, Duration retryAfter, LongSupplier nanoTime, Step<IOException> probe) {
     this.what = what;
     this.retryAfter = retryAfter;
     this.nanoTime = nanoTime;
@@ -98,38 +94,28 @@ final class HangWatch {
 
   /** Asks the disk something that takes no longer than one file does. */
   <T, E extends Exception> T call(Question<T, E> question) throws E {
-    Operation operation = begin(null);
-    try {
-      return question.ask();
-    } finally {
-      underWay.remove(operation);
-    }
+    return call(null, question);
   }
 
-  /** Asks something of the block's file. */
-  <T, E extends Exception> T call(BlockId id, Question<T, E> question) throws E {
-    Operation operation = begin(id);
-    try {
-      return question.ask();
-    } finally {
-      underWay.remove(operation);
-    }
-  }
-
-  /** Does something with the block's file. */
-  <E extends Exception> void run(BlockId id, Step<E> step) throws E {
-    Operation operation = begin(id);
-    try {
-      step.run();
-    } finally {
-      underWay.remove(operation);
-    }
-  }
-
-  private Operation begin(@Nullable BlockId id) {
+  /** Asks something of the block's file; null: of no block's. */
+  <T, E extends Exception> T call(@Nullable BlockId id, Question<T, E> question) throws E {
     Operation operation = new Operation(id, nanoTime.getAsLong());
     underWay.add(operation);
-    return operation;
+    try {
+      return question.ask();
+    } finally {
+      underWay.remove(operation);
+    }
+  }
+
+  /** As {@link #call}, without an answer. */
+  <E extends Exception> void run(@Nullable BlockId id, Step<E> step) throws E {
+    call(
+        id,
+        () -> {
+          step.run();
+          return true;
+        });
   }
 
   /** Whether to keep away from the disk. Sends a probe when it is time to. */
@@ -217,10 +203,8 @@ final class HangWatch {
       return;
     }
     probedAt = now;
-    Thread thread = new Thread(this::probe, "curvefs-cache-probe");
-    thread.setDaemon(true);
     try {
-      thread.start();
+      OwnThread.daemon("curvefs-cache-probe", this::probe).start();
       probes++;
     } catch (OutOfMemoryError e) { // no thread to be had: later
       log.debug("no thread to probe {} with", what, e);

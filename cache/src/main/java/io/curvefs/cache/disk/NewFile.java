@@ -54,11 +54,13 @@ final class NewFile {
    * @param content as for {@link #write}
    */
   void writeInto(Path file, long offset, List<ByteBuffer> content) throws IOException {
-    long aligned = remaining(content) / ALIGNMENT * ALIGNMENT;
+    long length = remaining(content);
+    long aligned = length / ALIGNMENT * ALIGNMENT;
     if (direct && aligned >= DIRECT_BYTES_MIN && offset % ALIGNMENT == 0 && areAligned(content)) {
       try {
-        writeAt(file, Set.of(WRITE, ExtendedOpenOption.DIRECT), offset, first(content, aligned));
-        writeAt(file, Set.of(WRITE), offset + aligned, behind(content, aligned));
+        writeAt(
+            file, Set.of(WRITE, ExtendedOpenOption.DIRECT), offset, between(content, 0, aligned));
+        writeAt(file, Set.of(WRITE), offset + aligned, between(content, aligned, length));
         return;
       } catch (NoSuchFileException e) {
         throw e;
@@ -81,26 +83,15 @@ final class NewFile {
     }
   }
 
-  /** The first bytes of some buffers. */
-  private static List<ByteBuffer> first(List<ByteBuffer> content, long bytes) {
+  /** The bytes of some buffers from one place up to another, counted through all of them. */
+  private static List<ByteBuffer> between(List<ByteBuffer> content, long from, long to) {
     List<ByteBuffer> some = new ArrayList<>();
-    long left = bytes;
+    long at = 0;
     for (ByteBuffer part : content) {
-      int count = (int) Math.min(left, part.remaining());
-      some.add(part.slice(part.position(), count));
-      left -= count;
-    }
-    return some;
-  }
-
-  /** What comes behind them. */
-  private static List<ByteBuffer> behind(List<ByteBuffer> content, long bytes) {
-    List<ByteBuffer> some = new ArrayList<>();
-    long skipped = bytes;
-    for (ByteBuffer part : content) {
-      int count = (int) Math.min(skipped, part.remaining());
-      some.add(part.slice(part.position() + count, part.remaining() - count));
-      skipped -= count;
+      int start = (int) Math.min(Math.max(0, from - at), part.remaining());
+      int end = (int) Math.min(Math.max(0, to - at), part.remaining());
+      some.add(part.slice(part.position() + start, end - start));
+      at += part.remaining();
     }
     return some;
   }

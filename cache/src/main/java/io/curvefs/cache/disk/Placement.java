@@ -30,9 +30,6 @@ final class Placement {
 
   /** Positions of the directories, the block's first choice first. */
   List<Integer> ranked(BlockId id) {
-    if (seeds.length == 1) {
-      return List.of(0);
-    }
     long block = mix(id.slice() * 31 + id.index());
     List<Integer> ranked = new ArrayList<>(seeds.length);
     for (int i = 0; i < seeds.length; i++) {

@@ -2,11 +2,13 @@ package io.curvefs.cache.memcached;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
+import io.curvefs.cache.TierCounters;
 import io.curvefs.cache.TierRoom;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagesExhaustedException;
+import io.curvefs.cache.queue.WorkQueue;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
@@ -19,9 +21,10 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.LongAdder;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,22 +44,23 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public static final int ITEM_BYTES_MIN = PartLayout.BYTES + (1 << 10);
 
+  /** While one block's answers are waited for, another one is sent. */
+  private static final int FILL_THREADS = 2;
+
   private final MemcachedOptions options;
   private final UUID namespace;
   private final PagePool pool;
   private final Servers servers;
-  private final BackgroundFill fill;
+  private final WorkQueue fill;
+
+  /** Blocks that are in {@link #fill}: each is stored once at a time. */
+  private final Set<BlockId> offered = ConcurrentHashMap.newKeySet();
 
   /** Bytes of blocks that may still be copied to the heap to be stored. */
   private final Semaphore storeBytes;
 
   private final WarmedBytes warmed = new WarmedBytes();
-  private final LongAdder hits = new LongAdder();
-  private final LongAdder misses = new LongAdder();
-  private final LongAdder bytesServed = new LongAdder();
-  private final LongAdder bytesStored = new LongAdder();
-  private final LongAdder drops = new LongAdder();
-  private final LongAdder errors = new LongAdder();
+  private final TierCounters counters = new TierCounters();
 
   /**
    * A tier without servers, for now.
@@ -68,7 +72,8 @@ public final class MemcachedTier implements AutoCloseable {
     this.namespace = options.namespace();
     this.pool = pool;
     this.storeBytes = new Semaphore(options.storeBytesMax(), true);
-    this.fill = new BackgroundFill(options.fillBytesMax(), this::storeCounted);
+    this.fill =
+        new WorkQueue("memcached", "curvefs-memcached-fill", FILL_THREADS, options.fillBytesMax());
     this.servers = new Servers(options);
   }
 
@@ -138,11 +143,8 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   private void count(boolean hit, int bytes) {
-    if (hit) {
-      hits.increment();
-      bytesServed.add(bytes);
-    } else if (isOn()) {
-      misses.increment();
+    if (hit || isOn()) {
+      counters.read(hit, bytes);
     }
   }
 
@@ -167,7 +169,7 @@ public final class MemcachedTier implements AutoCloseable {
     } catch (InterruptedIOException e) {
       throw e; // nor is this
     } catch (IOException e) {
-      errors.increment();
+      counters.errors.increment();
       return null;
     }
   }
@@ -189,7 +191,7 @@ public final class MemcachedTier implements AutoCloseable {
       }
     }
     if (!damaged.isEmpty()) {
-      errors.add(damaged.size());
+      counters.errors.add(damaged.size());
       node.use(connection -> connection.delete(damaged));
     }
     if (!whole) {
@@ -203,19 +205,23 @@ public final class MemcachedTier implements AutoCloseable {
    * already. Never blocks. The caller keeps its own reference.
    */
   public void offer(BlockId id, PagedBytes content) {
-    if (nodeOf(id) != null) {
-      fill.offer(id, content);
-    } else if (isOn()) {
-      drops.increment();
+    if (nodeOf(id) == null) {
+      if (isOn()) {
+        counters.drops.increment();
+      }
+    } else if (offered.add(id) && !fill.offer(content, () -> storeOffered(id, content))) {
+      offered.remove(id);
+      counters.drops.increment();
     }
   }
 
-  private void storeCounted(BlockId id, PagedBytes content) throws IOException {
+  private void storeOffered(BlockId id, PagedBytes content) {
     try {
       store(serverOf(id), id, content);
     } catch (IOException e) {
-      errors.increment();
-      throw e;
+      counters.errors.increment();
+    } finally {
+      offered.remove(id);
     }
   }
 
@@ -262,27 +268,20 @@ public final class MemcachedTier implements AutoCloseable {
     patiently(
         id,
         node -> {
-          store(node, id, content, job);
-          return id;
+          warmed.add(job, node, id.length());
+          try {
+            store(node, id, content);
+            return id;
+          } catch (Throwable e) {
+            warmed.subtract(job, node, id.length());
+            throw e;
+          }
         });
-  }
-
-  private void store(ServerNode node, BlockId id, PagedBytes content, int job) throws IOException {
-    warmed.add(job, node, id.length());
-    boolean stored = false;
-    try {
-      store(node, id, content);
-      stored = true;
-    } finally {
-      if (!stored) {
-        warmed.subtract(job, node, id.length());
-      }
-    }
   }
 
   /** Counts a block that is there to what a warmup has put on its server. */
   public void found(BlockId id, int job) {
-    ServerNode node = servers.find(PartLayout.hash(namespace, id));
+    ServerNode node = nodeOf(id);
     if (node != null) {
       warmed.found(job, node, id.length());
     }
@@ -306,7 +305,7 @@ public final class MemcachedTier implements AutoCloseable {
     await(id.length());
     try {
       node.store(namespace, id, content);
-      bytesStored.add(id.length());
+      counters.bytesStored.add(id.length());
     } finally {
       storeBytes.release(id.length());
     }
@@ -316,11 +315,8 @@ public final class MemcachedTier implements AutoCloseable {
     try {
       if (!storeBytes.tryAcquire(bytes, options.storeWaitMax().toMillis(), TimeUnit.MILLISECONDS)) {
         throw new IOException(
-            "the memcached servers took in less than "
-                + options.storeBytesMax()
-                + " bytes within "
-                + options.storeWaitMax().toSeconds()
-                + " s");
+            "the memcached servers took in less than %s bytes within %s s"
+                .formatted(options.storeBytesMax(), options.storeWaitMax().toSeconds()));
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
@@ -379,11 +375,9 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   private List<String> keys(BlockId id) {
-    List<String> keys = new ArrayList<>();
-    for (int part = 0; part < PartLayout.count(id); part++) {
-      keys.add(PartLayout.key(namespace, id, part));
-    }
-    return keys;
+    return IntStream.range(0, PartLayout.count(id))
+        .mapToObj(part -> PartLayout.key(namespace, id, part))
+        .toList();
   }
 
   /**
@@ -410,16 +404,7 @@ public final class MemcachedTier implements AutoCloseable {
 
   /** A snapshot. What the servers hold is not known without asking them: blocks and bytes are 0. */
   public TierStatistics statistics() {
-    return new TierStatistics(
-        hits.sum(),
-        misses.sum(),
-        bytesServed.sum(),
-        bytesStored.sum(),
-        0,
-        0,
-        0,
-        drops.sum() + fill.drops(),
-        errors.sum());
+    return counters.snapshot(0, 0);
   }
 
   /** How often the servers in service were waited for, for tests. */

@@ -11,6 +11,7 @@ import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -79,7 +80,7 @@ final class ServerConnection extends XMemcachedClient {
         socketOptions(),
         new TextCommandFactory(),
         new SerializingTranscoder(),
-        addresses(address),
+        Collections.singletonMap(address, null), // no standby
         List.of(),
         Map.of(),
         options.connections(),
@@ -153,12 +154,6 @@ final class ServerConnection extends XMemcachedClient {
     options.put(StandardSocketOption.SO_RCVBUF, SOCKET_BUFFER_BYTES);
     options.put(StandardSocketOption.SO_SNDBUF, SOCKET_BUFFER_BYTES);
     return options;
-  }
-
-  private static Map<InetSocketAddress, InetSocketAddress> addresses(InetSocketAddress address) {
-    Map<InetSocketAddress, InetSocketAddress> addresses = new HashMap<>();
-    addresses.put(address, null); // no standby
-    return addresses;
   }
 
   /** Asks for all the parts in one request; each then tells what came of it. */
@@ -238,10 +233,8 @@ final class ServerConnection extends XMemcachedClient {
     for (int from = 0; from < keys.size(); from += BATCH_MAX) {
       List<String> batch = keys.subList(from, Math.min(keys.size(), from + BATCH_MAX));
       CountDownLatch answered = new CountDownLatch(batch.size());
-      List<LineCommand> commands = new ArrayList<>();
-      for (String key : batch) {
-        commands.add(request.of(key, answered, this::heard));
-      }
+      List<LineCommand> commands =
+          batch.stream().map(key -> request.of(key, answered, this::heard)).toList();
       for (String answer : ask(commands, answered)) {
         if (!answer.equals(yes) && !answer.equals("NOT_FOUND")) {
           throw new IOException("memcached server " + server + " said: " + answer);
@@ -254,11 +247,7 @@ final class ServerConnection extends XMemcachedClient {
 
   private List<String> ask(List<LineCommand> commands, CountDownLatch answered) throws IOException {
     exchange(commands, answered);
-    List<String> answers = new ArrayList<>();
-    for (LineCommand command : commands) {
-      answers.add(command.answer());
-    }
-    return answers;
+    return commands.stream().map(LineCommand::answer).toList();
   }
 
   /** Sends all the commands and waits until all are answered. */

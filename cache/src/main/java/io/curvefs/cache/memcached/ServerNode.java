@@ -6,6 +6,8 @@ import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -282,31 +284,41 @@ final class ServerNode {
     return connectTo(address);
   }
 
-  /** The server's address, at which it answers. */
+  /**
+   * The server's address, at which it answers. Asked on a connection of its own: a server that
+   * hangs accepts connections too, and xmemcached would log each attempt that fails.
+   */
   private InetSocketAddress probed() throws IOException {
     InetSocketAddress address = new InetSocketAddress(server.host(), server.port());
     if (address.isUnresolved()) {
       throw new ServerLostException(server, "no address of that name is known");
     }
-    ServerProbe.check(server, address, options.connectMax(), options.silenceMax());
+    try (Socket socket = new Socket()) {
+      socket.connect(address, (int) options.connectMax().toMillis());
+      socket.setSoTimeout((int) options.silenceMax().toMillis());
+      socket.getOutputStream().write("version\r\n".getBytes(StandardCharsets.US_ASCII));
+      byte[] answer = socket.getInputStream().readNBytes("VERSION ".length());
+      if (!new String(answer, StandardCharsets.ISO_8859_1).equals("VERSION ")) {
+        throw new IOException("what answers is no memcached");
+      }
+    } catch (IOException e) {
+      throw new ServerLostException(server, e);
+    }
     return address;
   }
 
   private ServerConnection connectTo(InetSocketAddress address) throws IOException {
     ServerConnection made = ServerConnection.open(server, address, options, this::connectionEnded);
-    boolean proven = false;
     try {
       bytesMax = made.counter("limit_maxbytes");
       long nanos = made.tryPart(options.namespace());
       if (known && !pace.isQuick(nanos, PartLayout.BYTES)) {
         throw tooSlow();
       }
-      proven = true;
       return made;
-    } finally {
-      if (!proven) {
-        close(made);
-      }
+    } catch (Throwable e) {
+      close(made);
+      throw e;
     }
   }
 

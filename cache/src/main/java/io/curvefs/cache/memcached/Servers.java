@@ -3,6 +3,7 @@ package io.curvefs.cache.memcached;
 import static java.util.stream.Collectors.joining;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.queue.OwnThread;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -39,12 +40,7 @@ final class Servers implements AutoCloseable {
     this.options = options;
     this.background =
         new ScheduledThreadPoolExecutor(
-            THREADS,
-            work -> {
-              Thread thread = new Thread(work, "curvefs-memcached");
-              thread.setDaemon(true);
-              return thread;
-            });
+            THREADS, work -> OwnThread.daemon("curvefs-memcached", work));
     background.setRemoveOnCancelPolicy(true);
   }
 

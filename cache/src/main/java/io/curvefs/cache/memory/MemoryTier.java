@@ -5,6 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.github.benmanes.caffeine.cache.Policy;
 import com.github.benmanes.caffeine.cache.RemovalCause;
 import io.curvefs.cache.BlockId;
+import io.curvefs.cache.TierCounters;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -35,11 +36,8 @@ public final class MemoryTier implements AutoCloseable {
   private final PagePool.Reclaimer reclaimer = pages -> shed((long) pages * PagePool.PAGE_BYTES);
   private volatile boolean closed;
 
-  private final LongAdder hits = new LongAdder();
-  private final LongAdder misses = new LongAdder();
-  private final LongAdder bytesServed = new LongAdder();
+  private final TierCounters counters = new TierCounters();
   private final LongAdder heldBytes = new LongAdder();
-  private final LongAdder evictions = new LongAdder();
 
   /**
    * @param pool where the pages come from and go; should be larger than {@code bytesMax} by what
@@ -71,12 +69,7 @@ public final class MemoryTier implements AutoCloseable {
    */
   public @Nullable PagedBytes read(BlockId id, int bytesWanted) {
     PagedBytes content = find(id);
-    if (content == null) {
-      misses.increment();
-      return null;
-    }
-    hits.increment();
-    bytesServed.add(bytesWanted);
+    counters.read(content != null, bytesWanted);
     return content;
   }
 
@@ -100,7 +93,7 @@ public final class MemoryTier implements AutoCloseable {
    * have yet to come. It ends when the block is put; {@link #giveUpAhead} follows in any case.
    */
   public boolean reserveAhead(BlockId id) {
-    return recent.reserveAhead(id, heldBytes(id));
+    return recent.reserveAhead(id, PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES);
   }
 
   /** Bytes of blocks that may be fetched ahead and not be read yet, at the same time. */
@@ -111,10 +104,6 @@ public final class MemoryTier implements AutoCloseable {
   /** Ends {@link #reserveAhead}. */
   public void giveUpAhead(BlockId id) {
     recent.giveUpAhead(id);
-  }
-
-  private static int heldBytes(BlockId id) {
-    return PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES;
   }
 
   /** Notes that a block which was put {@linkplain #putAhead ahead} has found its reader. */
@@ -178,7 +167,7 @@ public final class MemoryTier implements AutoCloseable {
       more =
           recent.passOnOldest(
               (id, content) -> {
-                evictions.increment();
+                counters.evictions.increment();
                 freedRecent[0] += letGo(content) ? content.heldBytes() : 0;
               });
     }
@@ -208,7 +197,7 @@ public final class MemoryTier implements AutoCloseable {
       return 0;
     }
     if (lasting.asMap().remove(id, content)) {
-      evictions.increment();
+      counters.evictions.increment();
     }
     return content.release() ? content.heldBytes() : 0;
   }
@@ -235,17 +224,7 @@ public final class MemoryTier implements AutoCloseable {
   /** A snapshot; blocks and bytes may stem from slightly different moments. */
   public TierStatistics statistics() {
     lasting.cleanUp();
-    long entries = recent.size() + lasting.estimatedSize();
-    return new TierStatistics(
-        hits.sum(),
-        misses.sum(),
-        bytesServed.sum(),
-        0,
-        entries,
-        heldBytes.sum(),
-        evictions.sum(),
-        0,
-        0);
+    return counters.snapshot(recent.size() + lasting.estimatedSize(), heldBytes.sum());
   }
 
   /** Gives every page back and keeps nothing from now on. */
@@ -259,7 +238,7 @@ public final class MemoryTier implements AutoCloseable {
   private void onRemoval(@Nullable BlockId id, @Nullable PagedBytes content, RemovalCause cause) {
     if (content != null) {
       if (cause.wasEvicted()) {
-        evictions.increment();
+        counters.evictions.increment();
       }
       letGo(content);
     }

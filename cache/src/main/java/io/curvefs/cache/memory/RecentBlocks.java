@@ -4,9 +4,10 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.page.PagedBytes;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Objects;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -15,10 +16,6 @@ import org.jspecify.annotations.Nullable;
  * on its way is never nowhere. Lock order: this, then whatever the successor takes.
  */
 final class RecentBlocks {
-  /** Takes over the block and the reference to it. */
-  interface Successor {
-    void take(BlockId id, PagedBytes content);
-  }
 
   private static final class Entry {
     final PagedBytes content;
@@ -31,7 +28,9 @@ final class RecentBlocks {
   }
 
   private final long bytesMax;
-  private final Successor successor;
+
+  /** Takes over a block and the reference to it. */
+  private final BiConsumer<BlockId, PagedBytes> successor;
 
   @GuardedBy("this")
   private final LinkedHashMap<BlockId, Entry> blocks = new LinkedHashMap<>(16, 0.75f, true);
@@ -51,7 +50,7 @@ final class RecentBlocks {
   @GuardedBy("this")
   private long reservedBytes;
 
-  RecentBlocks(long bytesMax, Successor successor) {
+  RecentBlocks(long bytesMax, BiConsumer<BlockId, PagedBytes> successor) {
     this.bytesMax = bytesMax;
     this.successor = successor;
   }
@@ -147,17 +146,12 @@ final class RecentBlocks {
   }
 
   /** Passes the least recently used block on; false when there is none. */
-  synchronized boolean passOnOldest(Successor to) {
-    Iterator<Map.Entry<BlockId, Entry>> oldest = blocks.entrySet().iterator();
-    if (!oldest.hasNext()) {
+  synchronized boolean passOnOldest(BiConsumer<BlockId, PagedBytes> to) {
+    if (blocks.isEmpty()) {
       return false;
     }
-    Map.Entry<BlockId, Entry> block = oldest.next();
-    oldest.remove();
-    Entry entry = block.getValue();
-    bytes -= entry.content.heldBytes();
-    unreadBytes -= entry.read ? 0 : entry.content.heldBytes();
-    to.take(block.getKey(), entry.content);
+    BlockId oldest = blocks.keySet().iterator().next();
+    to.accept(oldest, Objects.requireNonNull(remove(oldest)));
     return true;
   }
 }

@@ -51,7 +51,6 @@ public final class PagePool {
   private int carved;
 
   private final AtomicInteger wanted = new AtomicInteger();
-  private final AtomicInteger highWater = new AtomicInteger();
   private final LongAdder waits = new LongAdder();
   private final List<Reclaimer> reclaimers = new CopyOnWriteArrayList<>();
 
@@ -157,11 +156,6 @@ public final class PagePool {
     return capacity - available();
   }
 
-  /** The most pages that were ever in use at once. */
-  public int highWater() {
-    return highWater.get();
-  }
-
   /** How often someone found too few pages free and had to wait. */
   public long waits() {
     return waits.sum();
@@ -205,17 +199,12 @@ public final class PagePool {
         ByteBuffer memory = free.poll();
         pages[lent] = new Page(this, memory != null ? memory : carve());
       }
-    } finally {
-      for (int i = 0; lent < count && i < lent; i++) {
+    } catch (Throwable e) {
+      for (int i = 0; i < lent; i++) {
         free.add(pages[i].surrender());
       }
-      if (lent < count) {
-        budget.release(count);
-      }
-    }
-    int used = inUse();
-    if (used > highWater.get()) {
-      highWater.accumulateAndGet(used, Math::max);
+      budget.release(count);
+      throw e;
     }
     return pages;
   }

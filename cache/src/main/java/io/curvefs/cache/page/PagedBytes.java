@@ -60,7 +60,6 @@ public final class PagedBytes {
       throw new IllegalArgumentException("no content of " + length + " bytes");
     }
     Page[] pages = pool.acquire(PagePool.pagesFor(length), waitMax);
-    boolean filled = false;
     try {
       PagedBytes content = new PagedBytes(pool, pages, length);
       List<ByteBuffer> into = new ArrayList<>(pages.length);
@@ -73,12 +72,10 @@ public final class PagedBytes {
           throw new IOException("only part of " + length + " bytes was read");
         }
       }
-      filled = true;
       return content;
-    } finally {
-      if (!filled) {
-        pool.release(pages);
-      }
+    } catch (Throwable e) {
+      pool.release(pages);
+      throw e;
     }
   }
 
@@ -152,14 +149,7 @@ public final class PagedBytes {
 
   /** Adds a reference unless the content is already gone, for those who hold none. */
   public boolean tryRetain() {
-    int held = references.get();
-    while (held > 0) {
-      if (references.compareAndSet(held, held + 1)) {
-        return true;
-      }
-      held = references.get();
-    }
-    return false;
+    return references.getAndUpdate(held -> held > 0 ? held + 1 : held) > 0;
   }
 
   /**

@@ -3,9 +3,11 @@ package io.curvefs.cache.queue;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
@@ -16,6 +18,8 @@ import java.util.concurrent.TimeoutException;
 public final class OwnThread {
   /** What takes longer, and is no more than a look at some files, hangs. */
   public static final Duration ANSWER_MAX = Duration.ofSeconds(5);
+
+  private static final int IDLE_SECONDS_MAX = 10;
 
   private OwnThread() {}
 
@@ -28,13 +32,27 @@ public final class OwnThread {
     }
   }
 
+  /** A thread, not started yet, that does not keep the process alive. */
+  public static Thread daemon(String name, Runnable work) {
+    Thread thread = new Thread(work, name);
+    thread.setDaemon(true);
+    return thread;
+  }
+
+  /** Up to so many such threads while there is work; none are kept for long without. */
+  public static ThreadPoolExecutor pool(String name, int most, BlockingQueue<Runnable> queue) {
+    ThreadPoolExecutor threads =
+        new ThreadPoolExecutor(
+            most, most, IDLE_SECONDS_MAX, TimeUnit.SECONDS, queue, work -> daemon(name, work));
+    threads.allowCoreThreadTimeOut(true);
+    return threads;
+  }
+
   /** Begins the work on a thread of that name. */
   public static <T> CompletableFuture<T> begin(String threadName, Callable<T> work) {
     CompletableFuture<T> outcome = new CompletableFuture<>();
-    Thread thread = new Thread(() -> run(work, outcome), threadName);
-    thread.setDaemon(true);
     try {
-      thread.start();
+      daemon(threadName, () -> run(work, outcome)).start();
     } catch (OutOfMemoryError e) {
       outcome.completeExceptionally(new IOException("no thread is to be had", e));
     }

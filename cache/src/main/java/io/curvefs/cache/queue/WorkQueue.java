@@ -23,7 +23,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class WorkQueue implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(WorkQueue.class);
-  private static final Duration IDLE_MAX = Duration.ofSeconds(10);
   private static final Duration CLOSE_MAX = Duration.ofSeconds(5);
 
   /** Work that may fail. */
@@ -50,19 +49,8 @@ public final class WorkQueue implements AutoCloseable {
   public WorkQueue(String what, String threadName, int threadsMax, long bytesMax) {
     this.what = what;
     this.bytesMax = bytesMax;
-    this.threads =
-        new ThreadPoolExecutor(
-            threadsMax,
-            threadsMax,
-            IDLE_MAX.toMillis(),
-            TimeUnit.MILLISECONDS,
-            new LinkedBlockingQueue<>(), // bounded by bytesMax, and by the threads that wait
-            work -> {
-              Thread thread = new Thread(work, threadName);
-              thread.setDaemon(true);
-              return thread;
-            });
-    threads.allowCoreThreadTimeOut(true);
+    // The queue is bounded by bytesMax, and by the threads that wait.
+    this.threads = OwnThread.pool(threadName, threadsMax, new LinkedBlockingQueue<>());
   }
 
   /** Work, and what is to be done in any case once it was done or dropped. */

@@ -34,18 +34,7 @@ final class Prefetcher implements AutoCloseable {
     this.work = work;
     this.stopMax = stopMax;
     this.threads =
-        new ThreadPoolExecutor(
-            threadsMax,
-            threadsMax,
-            10,
-            TimeUnit.SECONDS,
-            new ArrayBlockingQueue<>(queueMax),
-            task -> {
-              Thread thread = new Thread(task, "curvefs-prefetch");
-              thread.setDaemon(true);
-              return thread;
-            });
-    threads.allowCoreThreadTimeOut(true);
+        OwnThread.pool("curvefs-prefetch", threadsMax, new ArrayBlockingQueue<>(queueMax));
   }
 
   void submit(BlockId id) {

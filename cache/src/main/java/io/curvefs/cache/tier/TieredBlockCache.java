@@ -356,28 +356,11 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
 
   @Override
   public int warm(BlockId id, CacheTier tier, Hold hold) throws IOException {
-    return switch (tier) {
-      case DISK -> warmDisk(disk(), id, hold);
-      case MEMCACHED -> warmMemcached(memcached(), id, hold.job());
-    };
-  }
-
-  private int warmDisk(DiskTier to, BlockId id, Hold hold) throws IOException {
-    piecemeal.invalidate(id); // no longer expected: pieces come from the disk
-    if (to.hold(id, hold)) {
+    if (tier == CacheTier.MEMCACHED && memcached().contains(id)) {
+      found(id, tier, hold);
       return 0;
     }
-    to.requireRoom(id); // else the object store would be asked in vain
-    loadAndStore(id, () -> loadForDisk(id), content -> to.store(id, content, hold));
-    return id.length();
-  }
-
-  private int warmMemcached(MemcachedTier to, BlockId id, int job) throws IOException {
-    if (to.contains(id)) {
-      to.found(id, job);
-      return 0;
-    }
-    return bringToMemcached(to, id, job);
+    return bring(id, tier, hold);
   }
 
   @Override
@@ -390,9 +373,19 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
   @Override
   public int bring(BlockId id, CacheTier tier, Hold hold) throws IOException {
     return switch (tier) {
-      case DISK -> warmDisk(disk(), id, hold); // the hold tells what is there, at no cost
+      case DISK -> bringToDisk(disk(), id, hold);
       case MEMCACHED -> bringToMemcached(memcached(), id, hold.job());
     };
+  }
+
+  private int bringToDisk(DiskTier to, BlockId id, Hold hold) throws IOException {
+    piecemeal.invalidate(id); // no longer expected: pieces come from the disk
+    if (to.hold(id, hold)) { // tells what is there, at no cost
+      return 0;
+    }
+    to.requireRoom(id); // else the object store would be asked in vain
+    loadAndStore(id, () -> loadFromAfar(id), content -> to.store(id, content, hold));
+    return id.length();
   }
 
   /** Memcached servers cannot hold a block: they evict what was used longest ago. */
@@ -407,14 +400,18 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     void store(PagedBytes content) throws IOException;
   }
 
-  /** Loads and stores; who asks for the block in between finds it here and loads nothing. */
+  /**
+   * Loads what is not in pages yet, and stores it; who asks for the block in between finds it here
+   * and loads nothing.
+   */
   private void loadAndStore(BlockId id, SingleFlight.Loader loader, Storing storing)
       throws IOException {
     PagedBytes content =
         flights.load(
             id,
             () -> {
-              PagedBytes loaded = loader.load();
+              PagedBytes found = findInPages(id);
+              PagedBytes loaded = found != null ? found : loader.load();
               beingStored.put(id, loaded);
               return loaded;
             });
@@ -431,22 +428,14 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     return content != null && content.tryRetain() ? content : null;
   }
 
-  private PagedBytes loadForDisk(BlockId id) throws IOException {
+  /** In memory, or on its way to a tier. */
+  private @Nullable PagedBytes findInPages(BlockId id) {
     PagedBytes content = memory.find(id);
-    if (content == null) {
-      content = findBeingStored(id); // in memcached
-    }
-    return content != null ? content : loadFromAfar(id);
+    return content != null ? content : findBeingStored(id);
   }
 
   private PagedBytes loadForMemcached(BlockId id) throws IOException {
-    PagedBytes content = memory.find(id);
-    if (content == null) {
-      content = findBeingStored(id); // on disk
-    }
-    if (content == null && disk != null) {
-      content = disk.read(id);
-    }
+    PagedBytes content = disk == null ? null : disk.read(id);
     return content != null ? content : loadFromSource(id);
   }
 

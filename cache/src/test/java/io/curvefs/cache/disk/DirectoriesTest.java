@@ -215,11 +215,11 @@ class DirectoriesTest {
       }
       assertThat(readable(tier, 20)).isEqualTo(20);
       assertThat(tier.room().bytesMax()).isEqualTo(1 << 19);
-      tier.openMissing();
+      tier.stores().openMissing();
       assertThat(tier.statistics().errors()).isEqualTo(2);
 
       run("mount", "-o", "remount,rw", first.toString());
-      tier.openMissing();
+      tier.stores().openMissing();
       for (int i = 20; i < 40; i++) {
         fixture.offer(tier, small(i));
       }

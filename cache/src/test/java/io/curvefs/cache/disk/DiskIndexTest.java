@@ -58,7 +58,7 @@ class DiskIndexTest {
     assertThat(index.hold(small(1), JOB)).isFalse();
     assertThat(index.bytes()).as("until its file is gone").isEqualTo(ROOM);
     index.gone(small(1)); // somebody who reads it finds the file gone
-    index.left(small(1));
+    index.deletionEnded(small(1), false);
     assertThat(index.contains(small(1))).isFalse();
     assertThat(index.bytes()).isEqualTo(4096);
     assertThat(index.heldBytes()).isZero();
@@ -70,11 +70,11 @@ class DiskIndexTest {
   void a_block_that_could_not_be_deleted_stays_known_and_others_go_before_it() throws Exception {
     write(small(1));
     write(small(2));
-    index.stays(take(1));
+    index.deletionEnded(take(1), true);
     assertThat(index.contains(small(1))).isTrue();
     assertThat(index.bytes()).isEqualTo(ROOM);
-    index.left(take(2));
-    index.left(take(1));
+    index.deletionEnded(take(2), false);
+    index.deletionEnded(take(1), false);
     assertThat(index.bytes()).isZero();
   }
 
@@ -98,7 +98,7 @@ class DiskIndexTest {
     write(small(1));
     index.takeOut(small(1));
     Future<Claim> claim = waits(() -> index.claim(small(1), ROOM, 1000, false));
-    index.left(small(1));
+    index.deletionEnded(small(1), false);
     assertThat(claim.get(60, TimeUnit.SECONDS)).isEqualTo(Claim.GRANTED);
   }
 
@@ -109,7 +109,7 @@ class DiskIndexTest {
     assertThat(index.takeVictim()).isEqualTo(large);
     assertThat(index.claim(small(3), ROOM, 1000, false)).isEqualTo(Claim.REFUSED);
     Future<Claim> claim = waits(() -> index.claim(small(2), ROOM, 1000, true));
-    index.left(large);
+    index.deletionEnded(large, false);
     assertThat(claim.get(60, TimeUnit.SECONDS)).isEqualTo(Claim.GRANTED);
   }
 
@@ -132,7 +132,7 @@ class DiskIndexTest {
     index.takeOut(small(1));
     index.release(JOB);
     assertThat(index.takeVictim()).isNull();
-    index.left(small(1));
+    index.deletionEnded(small(1), false);
     assertThat(List.of(index.bytes(), index.heldBytes())).containsOnly(0L);
   }
 
@@ -144,7 +144,7 @@ class DiskIndexTest {
       index.written(small(i), new Hold(JOB, false));
       if (i > 0) {
         index.takeOut(small(i - 1));
-        index.left(small(i - 1));
+        index.deletionEnded(small(i - 1), false);
       }
     }
     assertThat(index.holdsRemembered()).isLessThan(2000);
@@ -160,7 +160,7 @@ class DiskIndexTest {
       index.written(small(i), new Hold(JOB, false));
       if (i % 3 == 0) {
         index.takeOut(small(i));
-        index.left(small(i));
+        index.deletionEnded(small(i), false);
       }
     }
     index.release(JOB);

@@ -66,10 +66,18 @@ class DiskTierModelTest {
       DiskTier opened =
           DiskTier.open(
               new DiskTierOptions(
-                  cache, NAMESPACE, 600_000, 1000, 0, 4L << 20, LONG, Duration.ofSeconds(30)),
+                  List.of(cache),
+                  NAMESPACE,
+                  600_000,
+                  1000,
+                  0,
+                  0,
+                  4L << 20,
+                  LONG,
+                  Duration.ofSeconds(30)),
               pool,
               clock);
-      opened.awaitScan();
+      TierFixture.awaitScan(opened);
       assertThat(opened.awaitWrites(LONG)).isTrue();
       evictions = 0;
       assertThat(opened.statistics().entries()).isEqualTo(filesOnDisk());

@@ -9,7 +9,6 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.WholeFile;
-import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -26,79 +25,10 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 
-class DiskTierTest {
-  private static final UUID NAMESPACE = new UUID(1, 2);
-  private static final Duration LONG = Duration.ofSeconds(20);
-  private static final BlockId BLOCK = new BlockId(17, 3, 150_000);
-
-  @TempDir Path parent;
-
-  private final PagePool pool = new PagePool(16L << 20);
-  private final MovableClock clock = new MovableClock();
-  private final AtomicLong spare = new AtomicLong(Long.MAX_VALUE / 2);
-  private Path root;
-  private DiskTier tier;
-
-  @BeforeEach
-  void open() throws Exception {
-    tier = open(1L << 30, 1000);
-    root = parent.resolve("cache").resolve(NAMESPACE.toString());
-  }
-
-  private DiskTier open(long bytesMax, int filesMax) throws Exception {
-    DiskTierOptions options = options(NAMESPACE, bytesMax, filesMax);
-    DiskTier opened = DiskTier.open(options, pool, clock, directory -> spare::get);
-    opened.awaitScan();
-    return opened;
-  }
-
-  private DiskTierOptions options(UUID namespace, long bytesMax, int filesMax) {
-    return new DiskTierOptions(
-        parent.resolve("cache"),
-        namespace,
-        bytesMax,
-        filesMax,
-        0,
-        4L << 20,
-        LONG,
-        Duration.ofSeconds(30));
-  }
-
-  private void reopen(long bytesMax, int filesMax) throws Exception {
-    tier.close();
-    tier = open(bytesMax, filesMax);
-  }
-
-  @AfterEach
-  void no_page_leaked() {
-    tier.close();
-    assertThat(pool.inUse()).isZero();
-  }
-
-  private void store(BlockId id) throws Exception {
-    PagedBytes content = TestBlocks.content(pool, id);
-    tier.offer(id, content);
-    content.release();
-    assertThat(tier.awaitWrites(LONG)).isTrue();
-  }
-
-  private static BlockId small(int number) {
-    return new BlockId(number, 0, 1000);
-  }
-
-  private Path fileOf(BlockId id) {
-    return root.resolve("blocks")
-        .resolve("%02x".formatted((id.slice() + id.index()) & 0xff))
-        .resolve(id.toString());
-  }
-
+class DiskTierTest extends OneDirectoryFixture {
   @Test
   void what_was_stored_is_read_whole_and_in_pieces() throws Exception {
     store(BLOCK);
@@ -337,7 +267,7 @@ class DiskTierTest {
     store(BLOCK);
     UUID other = new UUID(3, 4);
     try (DiskTier elsewhere = DiskTier.open(options(other, 1 << 20, 10), pool, clock)) {
-      elsewhere.awaitScan(); // it would delete what is still being copied below
+      TierFixture.awaitScan(elsewhere); // it would delete what is still being copied below
       assertThat(elsewhere.read(BLOCK)).isNull();
       Path copy = Path.of(fileOf(BLOCK).toString().replace(NAMESPACE.toString(), other.toString()));
       Files.createDirectories(copy.getParent());
@@ -345,161 +275,6 @@ class DiskTierTest {
       assertThat(elsewhere.read(BLOCK)).isNull();
       assertThat(elsewhere.statistics().errors()).isEqualTo(1);
     }
-  }
-
-  @Test
-  void when_nothing_was_ever_used_again_the_oldest_blocks_go_first() throws Exception {
-    reopen(100 * 4096, 1000);
-    for (int i = 0; i < 103; i++) {
-      store(small(i));
-    }
-    assertThat(tier.statistics().evictions()).isEqualTo(3);
-    assertThat(tier.statistics().bytes()).isEqualTo(100 * 4096);
-    assertThat(tier.read(small(2))).isNull();
-    assertThat(fileOf(small(2))).doesNotExist();
-    assertAndRelease(tier.read(small(3)), small(3));
-    assertAndRelease(tier.read(small(102)), small(102));
-  }
-
-  @Test
-  void what_is_used_again_and_again_is_not_washed_out_by_what_is_read_once() throws Exception {
-    reopen(100 * 4096, 1000);
-    for (int epoch = 0; epoch < 3; epoch++) {
-      for (int i = 0; i < 100; i++) {
-        readOrStore(small(i));
-      }
-    }
-    for (int i = 1000; i < 1040; i++) {
-      readOrStore(small(i));
-    }
-    assertThat(tier.statistics().evictions()).isZero();
-    for (int i = 0; i < 100; i++) {
-      assertAndRelease(tier.read(small(i)), small(i));
-    }
-  }
-
-  @Test
-  void what_is_read_often_gets_in_even_when_the_tier_is_full() throws Exception {
-    reopen(10 * 4096, 1000);
-    for (int epoch = 0; epoch < 2; epoch++) {
-      for (int i = 0; i < 10; i++) {
-        readOrStore(small(i));
-      }
-    }
-    int reads = 0;
-    while (!tier.contains(small(99))) {
-      readOrStore(small(99));
-      assertAndRelease(tier.read(small(9)), small(9)); // so that the next read is another use
-      assertThat(reads++).isLessThan(10);
-    }
-    assertThat(tier.statistics().evictions()).isEqualTo(1);
-    assertAndRelease(tier.read(small(9)), small(9));
-  }
-
-  private void readOrStore(BlockId id) throws Exception {
-    PagedBytes content = tier.read(id);
-    if (content == null) {
-      store(id);
-    } else {
-      content.release();
-    }
-  }
-
-  @Test
-  void the_number_of_files_is_limited_too() throws Exception {
-    reopen(1L << 30, 10);
-    for (int i = 0; i < 50; i++) {
-      store(small(i));
-    }
-    assertThat(tier.statistics().entries()).isEqualTo(10);
-    assertThat(tier.statistics().evictions()).isEqualTo(40);
-  }
-
-  @Test
-  void a_restart_with_less_room_evicts_what_was_written_first() throws Exception {
-    for (int i = 0; i < 20; i++) {
-      store(small(i));
-      FileTime written = FileTime.fromMillis(1_000_000L + i);
-      Files.setLastModifiedTime(fileOf(small(i)), written);
-    }
-    reopen(10 * 4096, 1000);
-    tier.awaitWrites(LONG);
-    assertThat(tier.statistics().entries()).isEqualTo(10);
-    assertThat(tier.read(small(9))).isNull();
-    assertAndRelease(tier.read(small(10)), small(10));
-  }
-
-  @Test
-  void when_the_disk_must_stay_free_blocks_go_and_new_ones_are_not_taken() throws Exception {
-    for (int i = 0; i < 10; i++) {
-      store(small(i));
-    }
-    spare.set(-2 * 4096); // a constant: others fill what is given up
-    store(small(10));
-    assertThat(tier.statistics().evictions()).isEqualTo(3);
-    assertThat(tier.statistics().drops()).isEqualTo(1);
-    assertThat(tier.contains(small(10))).isFalse();
-    spare.set(Long.MAX_VALUE / 2);
-    store(small(10));
-    assertThat(tier.contains(small(10))).isTrue();
-  }
-
-  @Test
-  void when_others_fill_the_disk_the_cache_shrinks_without_being_written_to() throws Exception {
-    for (int i = 0; i < 10; i++) {
-      store(small(i));
-    }
-    spare.set(-3 * 4096 + 1);
-    tier.look();
-    assertThat(tier.statistics().entries()).isEqualTo(7);
-    assertThat(tier.contains(small(2))).isFalse();
-    assertThat(tier.contains(small(3))).isTrue();
-  }
-
-  @Test
-  void pieces_of_a_block_read_one_after_the_other_are_one_use() throws Exception {
-    reopen(10 * 4096, 1000);
-    for (int epoch = 0; epoch < 2; epoch++) {
-      for (int i = 0; i < 10; i++) {
-        readOrStore(small(i));
-      }
-    }
-    for (int i = 0; i < 20; i++) {
-      assertThat(tier.readRange(small(99), i * 50, ByteBuffer.allocate(50))).isFalse();
-    }
-    store(small(99));
-    assertThat(tier.contains(small(99))).isFalse();
-    assertThat(tier.statistics().evictions()).isZero();
-  }
-
-  @Test
-  void a_full_queue_drops_and_counts_and_never_blocks() throws Exception {
-    CountDownLatch diskIsSlow = new CountDownLatch(1);
-    tier.close();
-    tier =
-        DiskTier.open(
-            options(NAMESPACE, 1L << 30, 1000),
-            pool,
-            clock,
-            directory ->
-                () -> {
-                  try {
-                    diskIsSlow.await();
-                  } catch (InterruptedException e) {
-                    throw new IOException(e);
-                  }
-                  return Long.MAX_VALUE / 2;
-                });
-    for (int i = 0; i < 70; i++) { // 64 pages fit into 4 MiB
-      PagedBytes content = TestBlocks.content(pool, small(i));
-      tier.offer(small(i), content);
-      content.release();
-    }
-    assertThat(tier.statistics().drops()).isEqualTo(6);
-    assertThat(pool.inUse()).isEqualTo(64);
-    diskIsSlow.countDown();
-    tier.awaitWrites(LONG);
-    assertThat(tier.statistics().entries()).isEqualTo(64);
   }
 
   @Test
@@ -601,11 +376,11 @@ class DiskTierTest {
     assertThatThrownBy(() -> tier.evict(small(1))).isInstanceOf(IOException.class);
     assertThat(tier.statistics().entries()).isEqualTo(1);
     spare.set(-1);
-    tier.look(); // evicts
+    TierFixture.look(tier); // evicts
     assertThat(tier.statistics().entries()).isEqualTo(1);
     assertThat(tier.statistics().errors()).isEqualTo(1);
     Files.delete(fileOf(small(1)).resolve("in the way"));
-    tier.look();
+    TierFixture.look(tier);
     assertThat(tier.statistics().entries()).isZero();
   }
 
@@ -614,7 +389,9 @@ class DiskTierTest {
       throws Exception {
     tier.close();
     Files.writeString(root.resolve("blocks/00"), "not a directory: it cannot be listed");
-    tier = DiskTier.open(options(NAMESPACE, 1L << 30, 1000), pool, clock, path -> spare::get);
+    tier =
+        DiskTier.open(
+            options(NAMESPACE, 1L << 30, 1000), pool, clock, System::nanoTime, path -> spare::get);
     clock.move(DiskTier.COMPLETE_MAX);
     assertTimeoutPreemptively(Duration.ofSeconds(15), tier::room);
     clock.move(DiskTier.COMPLETE_MAX.multipliedBy(-3)); // somebody sets the clock back
@@ -632,7 +409,9 @@ class DiskTierTest {
           return Instant.EPOCH;
         };
     tier.close();
-    tier = DiskTier.open(options(NAMESPACE, 64 * 4096, 1000), pool, slow, path -> spare::get);
+    tier =
+        DiskTier.open(
+            options(NAMESPACE, 64 * 4096, 1000), pool, slow, System::nanoTime, path -> spare::get);
     for (int i = 0; i < 8; i++) { // after each of them another look is due
       PagedBytes content = TestBlocks.content(pool, small(i));
       tier.offer(small(i), content);
@@ -641,7 +420,7 @@ class DiskTierTest {
     boolean written = tier.awaitWrites(Duration.ofSeconds(10));
     listed.countDown();
     assertThat(written).isTrue();
-    tier.awaitScan();
+    TierFixture.awaitScan(tier);
     assertThat(tier.statistics().entries()).isEqualTo(8);
   }
 }

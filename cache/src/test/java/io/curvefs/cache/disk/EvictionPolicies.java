@@ -59,7 +59,7 @@ final class EvictionPolicies {
     try {
       DiskIndex.Claim claim = index.claim(id, Long.MAX_VALUE, room, false);
       while (claim == DiskIndex.Claim.EVICT_FIRST) {
-        index.left(Objects.requireNonNull(index.takeVictim()));
+        index.deletionEnded(Objects.requireNonNull(index.takeVictim()), false);
         claim = index.claim(id, Long.MAX_VALUE, room, false);
       }
       return claim == DiskIndex.Claim.GRANTED;

@@ -257,7 +257,7 @@ class FileCopyTest {
     DiskTier after = open("cache");
     after.keepWhole(file(1), 0, blocks(1), true);
     fixture.warm(after, blocks(1).get(3), JOB);
-    after.completeCopies();
+    TierFixture.completeCopies(after);
     assertThat(after.plain(file(1))).isNull();
     assertThat(after.contains(blocks(1).get(1))).isFalse();
     fixture.warm(after, blocks(1).get(1), JOB);
@@ -348,17 +348,17 @@ class FileCopyTest {
     for (int i = 0; i < 4; i++) {
       fixture.offer(i % 2 == 0 ? one : other, blocks(1).get(i));
     }
-    one.look();
-    one.completeCopies();
+    TierFixture.look(one);
+    TierFixture.completeCopies(one);
     assertPlain(one, 1);
-    other.look();
+    TierFixture.look(other);
     assertPlain(other, 1);
     assertReads(other, 1);
     for (BlockId id : blocks(1)) {
       one.evict(id);
     }
     assertThat(fixture.reads(other, blocks(1).get(0))).isFalse();
-    other.look();
+    TierFixture.look(other);
     assertThat(other.statistics().bytes()).isZero();
   }
 
@@ -450,7 +450,7 @@ class FileCopyTest {
     DiskTier after = open("cache");
     assertThat(after.room().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(1)));
     warm(after, 1, JOB);
-    after.completeCopies();
+    TierFixture.completeCopies(after);
     assertPlain(after, 1);
     after.close();
     assertThat(open("cache").room().bytesHeld()).isEqualTo(DiskIndex.chargedBytes(file(1)));
@@ -499,13 +499,14 @@ class FileCopyTest {
             TierFixture.options(List.of(parent.resolve("a"), parent.resolve("b")), 2 * ROOM, 1000),
             fixture.pool,
             fixture.clock,
+            System::nanoTime,
             path ->
                 () -> {
                   meanwhile.getAndSet(() -> {}).run();
                   return ROOM;
                 });
     fixture.closeLater(tier);
-    tier.awaitScan();
+    TierFixture.awaitScan(tier);
     meanwhile.set(() -> tier.keepWhole(file(1), 0, blocks(1), true));
     tier.keepWhole(file(1), 0, blocks(1), true);
     assertThat(tier.statistics().entries()).isEqualTo(1);
@@ -550,9 +551,10 @@ class FileCopyTest {
             TierFixture.options(List.of(parent.resolve("cache")), ROOM, 1000),
             fixture.pool,
             fixture.clock,
+            System::nanoTime,
             directory -> spare::get);
     fixture.closeLater(tier);
-    tier.awaitScan();
+    TierFixture.awaitScan(tier);
     tier.keepWhole(file(1), 0, blocks(1), false);
     spare.set(0);
     fixture.offer(tier, TierFixture.small(1));

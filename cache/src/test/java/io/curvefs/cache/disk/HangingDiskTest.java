@@ -75,7 +75,7 @@ class HangingDiskTest {
             nanos::get,
             path -> this::spareBytes);
     fixture.closeLater(tier);
-    tier.awaitScan();
+    TierFixture.awaitScan(tier);
     return tier;
   }
 
@@ -367,7 +367,7 @@ class HangingDiskTest {
   void few_threads_try_to_open_a_directory_that_goes_on_hanging() throws Exception {
     DiskTier tier = openBeside("cache", this::runningTime, "cache");
     for (int i = 0; i < 2 * HangWatch.PROBES_MAX; i++) {
-      tier.openMissing();
+      tier.stores().openMissing();
     }
     assertThat(opening.get()).isEqualTo(HangWatch.PROBES_MAX);
     assertThat(tier.room()).isEqualTo(TierRoom.NONE);
@@ -403,7 +403,7 @@ class HangingDiskTest {
   void a_look_that_is_stuck_keeps_no_warmup_waiting() throws Exception {
     DiskTier tier = open("cache");
     hanging = "looks";
-    Thread looks = new Thread(tier::look, hanging);
+    Thread looks = new Thread(() -> TierFixture.look(tier), hanging);
     looks.start();
     Threads.until(() -> isInHang(looks));
     int blocks = 4; // more than a 64th of the limit: then it is time to look what others wrote

@@ -117,7 +117,7 @@ class HoldsTest {
     long room = 64 * 4096;
     DiskTier tier = open(room, 1000);
     open(room, 1000); // another mount, for which a 64th is left
-    tier.look();
+    TierFixture.look(tier);
     for (int i = 0; i < 63; i++) {
       fixture.warm(tier, small(i), FIRST);
     }
@@ -303,8 +303,9 @@ class HoldsTest {
             TierFixture.options(List.of(parent.resolve("cache")), ROOM, 1000),
             fixture.pool,
             fixture.clock,
+            System::nanoTime,
             directory -> slow)) {
-      tier.awaitScan();
+      TierFixture.awaitScan(tier);
       AtomicReference<Thread> job = new AtomicReference<>();
       Future<Integer> warming =
           Threads.<Integer>startAll(

@@ -92,15 +92,15 @@ class SharedDirectoryTest {
       fixture.offer(large, small(i));
     }
     DiskTier little = fixture.open(List.of(cache()), LIMIT / 10, 10_000);
-    little.look();
+    TierFixture.look(little);
     assertThat(bytesIn(cache())).isEqualTo(90 * 4096);
 
     large.close();
-    little.look();
+    TierFixture.look(little);
     assertThat(bytesIn(cache())).isEqualTo(90 * 4096);
 
     little.close();
-    fixture.open(List.of(cache()), LIMIT / 10, 10_000).look();
+    TierFixture.look(fixture.open(List.of(cache()), LIMIT / 10, 10_000));
     assertThat(bytesIn(cache())).isLessThanOrEqualTo(LIMIT / 10);
   }
 
@@ -114,7 +114,7 @@ class SharedDirectoryTest {
     assertThat(other.room().bytesUsed()).isEqualTo(90 * 4096);
     one.dropAll();
     fixture.offer(one, small(500));
-    other.look();
+    TierFixture.look(other);
     assertThat(other.room().bytesUsed()).isEqualTo(4096);
   }
 
@@ -122,12 +122,12 @@ class SharedDirectoryTest {
   void what_the_last_other_has_written_before_it_left_is_counted() throws Exception {
     DiskTier one = open();
     DiskTier other = open();
-    one.look();
+    TierFixture.look(one);
     for (int i = 0; i < 20; i++) {
       fixture.offer(other, small(i));
     }
     other.close();
-    one.look();
+    TierFixture.look(one);
     assertThat(one.room().bytesUsed()).isEqualTo(20 * 4096);
   }
 
@@ -136,16 +136,17 @@ class SharedDirectoryTest {
     DiskTier one = open();
     DiskTierOptions options =
         new DiskTierOptions(
-            cache(),
+            List.of(cache()),
             new UUID(7, 7),
             LIMIT,
             10_000,
+            0,
             0,
             4L << 20,
             TierFixture.LONG,
             TierFixture.RETRY);
     try (DiskTier other = DiskTier.open(options, fixture.pool, fixture.clock)) {
-      other.awaitScan();
+      TierFixture.awaitScan(other);
       for (int i = 0; i < 90; i++) {
         fixture.offer(one, small(i));
         fixture.offer(other, small(i));
@@ -249,7 +250,7 @@ class SharedDirectoryTest {
               TierFixture.options(List.of(Path.of(args[0])), LIMIT_OF_PROCESSES, 10_000),
               new PagePool(16L << 20),
               InstantSource.system());
-      tier.awaitScan();
+      TierFixture.awaitScan(tier);
       for (int i = Integer.parseInt(args[1]); true; i++) {
         fixture.offer(tier, block(i));
         System.out.println(i);
@@ -305,7 +306,7 @@ class SharedDirectoryTest {
     assertThat(ofWriter).isPositive();
     assertThat(tier.statistics().errors()).isZero();
 
-    tier.look();
+    TierFixture.look(tier);
     for (int i = 10_000; i < 10_200; i++) {
       fixture.offer(tier, block(i));
     }

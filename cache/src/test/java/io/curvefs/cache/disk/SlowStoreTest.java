@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
 import java.util.Arrays;
+import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -48,8 +49,11 @@ class SlowStoreTest {
           return Long.MAX_VALUE;
         };
     DiskTierOptions options =
-        new DiskTierOptions(directory, new UUID(1, 1), 1L << 30, 1000, 0, 4L << 20, LONG, LONG);
-    DiskTier disk = DiskTier.open(options, pool, InstantSource.fixed(Instant.EPOCH), root -> slow);
+        new DiskTierOptions(
+            List.of(directory), new UUID(1, 1), 1L << 30, 1000, 0, 0, 4L << 20, LONG, LONG);
+    DiskTier disk =
+        DiskTier.open(
+            options, pool, InstantSource.fixed(Instant.EPOCH), System::nanoTime, root -> slow);
     try (TieredBlockCache cache =
         new TieredBlockCache(
             pool, new MemoryTier(pool, 4L << 20), disk, null, source, TieredOptions.DEFAULTS)) {

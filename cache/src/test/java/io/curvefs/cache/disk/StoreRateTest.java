@@ -11,6 +11,7 @@ import io.curvefs.cache.page.PagedBytes;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
+import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
@@ -31,10 +32,11 @@ class StoreRateTest {
     PagePool pool = new PagePool(64L << 20);
     DiskTierOptions options =
         new DiskTierOptions(
-            parent.resolve("cache"),
+            List.of(parent.resolve("cache")),
             new UUID(1, 2),
             1L << 40,
             1_000_000,
+            0,
             0,
             64L << 20,
             Duration.ofSeconds(10),

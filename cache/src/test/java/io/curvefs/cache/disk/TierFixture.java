@@ -33,8 +33,27 @@ final class TierFixture implements AutoCloseable {
   DiskTier open(List<Path> directories, long bytesMax, int filesMax) throws Exception {
     DiskTier tier = DiskTier.open(options(directories, bytesMax, filesMax), pool, clock);
     opened.add(tier);
-    tier.awaitScan();
+    awaitScan(tier);
     return tier;
+  }
+
+  /** Waits until the blocks of earlier processes are known. */
+  static void awaitScan(DiskTier tier) throws InterruptedException {
+    for (DiskStore store : tier.stores().all()) {
+      store.watch().awaitComplete(DiskTier.COMPLETE_MAX);
+    }
+  }
+
+  /** Looks what other processes have changed. */
+  static void look(DiskTier tier) {
+    tier.stores().all().forEach(store -> store.watch().look());
+  }
+
+  /** Completes files of which other processes have written a part. */
+  static void completeCopies(DiskTier tier) throws IOException {
+    for (DiskStore store : tier.stores().all()) {
+      store.writer().completeCopies();
+    }
   }
 
   /** Leaves the end of a tier to the fixture. */

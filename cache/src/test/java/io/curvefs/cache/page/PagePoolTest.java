@@ -40,7 +40,6 @@ class PagePoolTest {
       pages.forEach(pool::release);
       pages.clear();
     }
-    assertThat(pool.highWater()).isEqualTo(4);
     assertThat(pool.waits()).isZero();
   }
 
@@ -165,7 +164,6 @@ class PagePoolTest {
               return null;
             });
     assertThat(large.inUse()).isZero();
-    assertThat(large.highWater()).isBetween(1, 100);
     List<ByteBuffer> every = new ArrayList<>();
     for (Page page : large.acquire(100, AT_ONCE)) {
       every.add(page.buffer());

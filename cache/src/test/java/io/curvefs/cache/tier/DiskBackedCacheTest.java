@@ -45,7 +45,15 @@ class DiskBackedCacheTest extends BlockCacheContract {
       throws IOException {
     DiskTierOptions options =
         new DiskTierOptions(
-            directory.resolve(name), new UUID(1, 1), bytesMax, filesMax, 0, 4L << 20, LONG, LONG);
+            List.of(directory.resolve(name)),
+            new UUID(1, 1),
+            bytesMax,
+            filesMax,
+            0,
+            0,
+            4L << 20,
+            LONG,
+            LONG);
     disk = DiskTier.open(options, pool, NO_CLOCK);
     memory = new MemoryTier(pool, 8L << 20);
     return new TieredBlockCache(

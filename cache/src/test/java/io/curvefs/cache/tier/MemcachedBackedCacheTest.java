@@ -72,7 +72,8 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
       throws IOException {
     Path directory = directories.resolve("host" + opened++);
     DiskTierOptions diskOptions =
-        new DiskTierOptions(directory, namespace, 1L << 30, 1000, 0, 8L << 20, LONG, LONG);
+        new DiskTierOptions(
+            List.of(directory), namespace, 1L << 30, 1000, 0, 0, 8L << 20, LONG, LONG);
     disk = DiskTier.open(diskOptions, pool, NO_CLOCK);
     memcached = new MemcachedTier(TestOptions.patient(namespace), pool);
     memcached.use(List.of(one.server(), two.server()));
