@@ -29,23 +29,4 @@ public final class VolumeLayout {
   public static long blocks(long deviceBytes) {
     return Math.min(BLOCKS_MAX, Math.max(0, deviceBytes - HEADER_BYTES) / BLOCK_BYTES);
   }
-
-  /** Groups on a device, the last and perhaps shorter one included. */
-  public static int groups(long deviceBytes) {
-    return (int) ((blocks(deviceBytes) + GROUP_BLOCKS - 1) / GROUP_BLOCKS);
-  }
-
-  /**
-   * Blocks of one group on a device.
-   *
-   * @param index of the group, less than {@link #groups}
-   * @return 1 to {@link #GROUP_BLOCKS}
-   */
-  public static int groupBlocks(long deviceBytes, int index) {
-    if (index < 0 || index >= groups(deviceBytes)) {
-      throw new IllegalArgumentException(
-          "no block group " + index + " on a device of " + deviceBytes + " bytes");
-    }
-    return (int) Math.min(GROUP_BLOCKS, blocks(deviceBytes) - (long) index * GROUP_BLOCKS);
-  }
 }

@@ -98,19 +98,10 @@ class BlockRangeTest {
   }
 
   @Test
-  void a_device_is_cut_into_groups_of_which_the_last_may_be_shorter() {
-    long header = VolumeLayout.HEADER_BYTES;
-    long group = 128L << 20;
-
-    assertThat(VolumeLayout.groups(0)).isZero();
-    assertThat(VolumeLayout.groups(header + 4095)).isZero();
-    assertThat(VolumeLayout.groups(header + 4096)).isEqualTo(1);
-    assertThat(VolumeLayout.groups(header + group)).isEqualTo(1);
-    assertThat(VolumeLayout.groups(header + group + 4096)).isEqualTo(2);
-    assertThat(VolumeLayout.groupBlocks(header + group + 8191, 0)).isEqualTo(32768);
-    assertThat(VolumeLayout.groupBlocks(header + group + 8191, 1)).isEqualTo(1);
+  void a_device_has_whole_blocks_behind_its_header() {
+    assertThat(VolumeLayout.blocks(0)).isZero();
+    assertThat(VolumeLayout.blocks(VolumeLayout.HEADER_BYTES + 4095)).isZero();
+    assertThat(VolumeLayout.blocks(VolumeLayout.HEADER_BYTES + 4096)).isEqualTo(1);
     assertThat(VolumeLayout.blocks(Long.MAX_VALUE)).isEqualTo(VolumeLayout.BLOCKS_MAX);
-    assertThat(VolumeLayout.groups(Long.MAX_VALUE)).isEqualTo(Integer.MAX_VALUE);
-    refused(() -> VolumeLayout.groupBlocks(header + group, 1));
   }
 }

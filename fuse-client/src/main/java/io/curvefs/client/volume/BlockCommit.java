@@ -1,6 +1,7 @@
 package io.curvefs.client.volume;
 
 import io.curvefs.client.content.AttributesToCommit;
+import io.curvefs.client.content.DirtyRanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
@@ -14,10 +15,13 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -34,7 +38,11 @@ final class BlockCommit {
 
   private final VolumeStore store;
   private final InodeId inode;
-  private final BlockMap committed;
+  private final KnownBlocks committed;
+
+  /** Blocks that are written and not committed: its owner changes them. */
+  private final Runs pending;
+
   private final Overwritten overwritten;
   private final EndBlocks ends = new EndBlocks();
   private VolumeDevices.Unflushed unflushed = new VolumeDevices.Unflushed();
@@ -67,10 +75,11 @@ final class BlockCommit {
    */
   record Committed(Attributes after, List<Run> added, boolean wasRestored) {}
 
-  BlockCommit(VolumeStore store, InodeId inode, BlockMap committed) {
+  BlockCommit(VolumeStore store, InodeId inode, KnownBlocks committed, Runs pending) {
     this.store = store;
     this.inode = inode;
     this.committed = committed;
+    this.pending = pending;
     this.overwritten = new Overwritten(inode, committed);
   }
 
@@ -78,9 +87,8 @@ final class BlockCommit {
    * A write-out to be {@link #run} with this; {@link #wrote} follows.
    *
    * @param from where new blocks come from
-   * @param pending blocks that are written and not committed
    */
-  WriteOut writeOut(DirtyPages pages, SpacePool from, Runs pending) {
+  WriteOut writeOut(DirtyPages pages, SpacePool from) {
     takenFrom = from;
     return new WriteOut(store, inode, committed, from, pending, parts, session(), pages, unflushed);
   }
@@ -90,13 +98,13 @@ final class BlockCommit {
    *
    * @param in the version of the file before it
    */
-  void wrote(WriteOut out, BlockMap.Version in) {
+  void wrote(WriteOut out, KnownBlocks.Version in) {
     taken.addAll(out.taken());
     overwritten.add(out.overwritten(), in);
     out.keepEnds(ends);
   }
 
-  void flushDevices() throws IOException {
+  private void flushDevices() throws IOException {
     VolumeDevices.Unflushed flushing = unflushed;
     unflushed = new VolumeDevices.Unflushed();
     store.devices().flush(flushing);
@@ -113,35 +121,27 @@ final class BlockCommit {
    * @param from where the file's new blocks come from
    * @throws RefusedException EIO when another mount has freed blocks that were written to
    */
-  Committed run(Written written, Runs pending, SpacePool from) throws IOException {
+  Committed run(Written written, SpacePool from) throws IOException {
     Contention others = new Contention(inode);
     Runs yielded = new Runs();
     List<BlockRange> unused = new ArrayList<>();
     while (true) {
-      BlockMap.Version base = versionOfOurs(written.end(), pending, from, others);
+      KnownBlocks.Version base = versionOfOurs(written.end(), others);
       Run end = null;
-      if (growsOverEnd(base, written.end(), pending)) {
-        WriteOut copying = writeOut(new DirtyPages(), from, pending);
-        try {
-          end = copying.copyEnd(base.length());
-        } finally {
-          wrote(copying, base);
-        }
-        if (copying.lacksSpace()) {
-          BlockMap.Version zeroed = zeroInPlace(base, from, pending);
-          if (zeroed == null) {
-            others.lost();
-            continue;
-          }
-          base = zeroed;
+      Run last = growsOverEnd(base, written.end()) ? lastBlock(base.length()) : null;
+      if (last != null) {
+        end = copyEnd(last, base.length(), from);
+        if (end == null && !zeroInPlace(base)) {
+          others.lost();
+          continue;
         }
       }
-      WriteOut toOthers = writeOut(new DirtyPages(), from, pending);
-      boolean isNow = toOthers.yieldToOthers(base, yielded, ends);
-      wrote(toOthers, base);
+      List<Run> theirs = new ArrayList<>();
+      boolean isNow = yieldToOthers(base, yielded, theirs);
+      overwritten.add(theirs, base);
       if (isNow) {
         try {
-          List<Run> added = with(end, without(yielded, written.runs()));
+          List<Run> added = toCommit(written.runs(), yielded, end);
           Attributes after = runOn(base, written, added);
           yielded.all().forEach(run -> unused.add(run.range()));
           if (!unused.isEmpty()) {
@@ -179,24 +179,16 @@ final class BlockCommit {
     ends.copy(offset, length, into);
   }
 
-  private static List<Run> with(@Nullable Run one, List<Run> runs) {
-    if (one == null) {
-      return runs;
+  private static List<Run> toCommit(List<Run> written, Runs yielded, @Nullable Run end) {
+    if (yielded.isEmpty() && end == null) {
+      return written;
     }
-    Runs all = new Runs();
-    runs.forEach(all::put);
-    all.put(one);
-    return all.all();
-  }
-
-  private static List<Run> without(Runs some, List<Run> runs) {
-    if (some.isEmpty()) {
-      return runs;
+    Runs runs = Runs.of(written);
+    yielded.all().forEach(run -> runs.remove(run.fileBlock(), run.end()));
+    if (end != null) {
+      runs.put(end);
     }
-    Runs others = new Runs();
-    runs.forEach(others::put);
-    some.all().forEach(run -> others.remove(run.fileBlock(), run.end()));
-    return others.all();
+    return runs.all();
   }
 
   /**
@@ -205,21 +197,17 @@ final class BlockCommit {
    *
    * @param end where the last written byte ends
    */
-  private BlockMap.Version versionOfOurs(long end, Runs pending, SpacePool from, Contention others)
-      throws IOException {
+  private KnownBlocks.Version versionOfOurs(long end, Contention others) throws IOException {
     while (true) {
-      BlockMap.Version now = committed.version();
+      KnownBlocks.Version now = committed.version();
       List<Overwritten.Doubtful> doubtful = overwritten.doubtful(now, ends);
       if (doubtful != null && doubtful.isEmpty()) {
         return now;
       }
-      if (doubtful != null) {
-        WriteOut again = writeOut(new DirtyPages(), from, pending);
-        if (again.writeAgain(now, end, doubtful, ends)) {
-          overwritten.writtenAgain(doubtful);
-          restored = true;
-          return now;
-        }
+      if (doubtful != null && writeAgain(now, end, doubtful)) {
+        overwritten.writtenAgain(doubtful);
+        restored = true;
+        return now;
       }
       others.lost();
     }
@@ -230,26 +218,165 @@ final class BlockCommit {
    *
    * @param end where the last written byte ends
    */
-  private boolean growsOverEnd(BlockMap.Version now, long end, Runs pending) {
+  private boolean growsOverEnd(KnownBlocks.Version now, long end) {
     long block = now.length() / BLOCK;
-    boolean written =
-        !pending.within(block, block + 1).get(0).isHole() || overwritten.covers(block);
+    boolean written = pending.covers(block) || overwritten.covers(block);
     return end > now.length() && now.length() % BLOCK != 0 && !written;
+  }
+
+  /** The committed block that a file of this length ends within; null: there is none. */
+  private @Nullable Run lastBlock(long length) throws RefusedException {
+    if (length % BLOCK == 0) {
+      return null;
+    }
+    Run last = committed.locateToWrite(length / BLOCK, length / BLOCK + 1).runs().get(0);
+    return last.isHole() ? null : last;
+  }
+
+  /**
+   * For a file that is to become longer: takes a new block for a copy of its last one, with zeros
+   * behind the end. The next commit puts it in the place of that. In place nothing is zeroed, for
+   * another mount may be appending there.
+   *
+   * @param length of the file
+   * @return the copy; null: there is no block for it, the volume is full
+   */
+  private @Nullable Run copyEnd(Run last, long length, SpacePool from) throws IOException {
+    ByteBuffer content = store.devices().read(last.range());
+    Staging.zeroFrom(content, length % BLOCK);
+    SpacePool.Taken one = from.spare(inode, last.address());
+    if (one == null) {
+      return null;
+    }
+    takenFrom = from;
+    taken.add(one);
+    if (!one.session().equals(session())) {
+      throw VolumeMeta.sessionLost();
+    }
+    Run copy = new Run(last.fileBlock(), 1, one.ranges().get(0).address());
+    unflushed.add(store.devices(), copy.range());
+    requireOurs();
+    store.devices().write(copy.range(), content);
+    return copy;
+  }
+
+  /** Of what was taken; waits while the session's lease is in doubt. */
+  private void requireOurs() throws RefusedException {
+    SessionId owner = Objects.requireNonNull(session());
+    store.meta().awaitVerdictOn(owner);
+    store.meta().requireCurrent(owner);
   }
 
   /**
    * On a full volume the last block gets its zeros where it is.
    *
-   * @param base the version that was to be committed on
-   * @return the version of which that is done; null: look at the next one
+   * @return whether that is done of this version; else the next is to be looked at
    */
-  private BlockMap.@Nullable Version zeroInPlace(
-      BlockMap.Version base, SpacePool from, Runs pending) throws IOException {
+  private boolean zeroInPlace(KnownBlocks.Version base) throws IOException {
     committed.forget(); // behind an end that has moved since, another mount may have written
-    BlockMap.Version fresh = committed.version();
-    WriteOut zeros = writeOut(new DirtyPages(), from, pending);
-    zeros.zeroTail(fresh);
-    return fresh.equals(base) && committed.version().equals(fresh) ? fresh : null;
+    KnownBlocks.Version fresh = committed.version();
+    zeroTail(fresh);
+    return fresh.equals(base) && committed.version().equals(fresh);
+  }
+
+  /**
+   * Zeros from the file's end to the end of its block, if there is one. Nothing when the file is
+   * another version by now.
+   */
+  private void zeroTail(KnownBlocks.Version now) throws IOException {
+    if (now.length() % BLOCK == 0) {
+      return;
+    }
+    long block = now.length() / BLOCK;
+    KnownBlocks.Located located = committed.locateToWrite(block, block + 1);
+    Run last = located.runs().get(0);
+    if (located.of().equals(now) && !last.isHole() && !pending.covers(block)) {
+      ByteBuffer content = store.devices().read(last.range());
+      Staging.zeroFrom(content, now.length() % BLOCK);
+      writeInPlace(last, content, located);
+    }
+  }
+
+  /**
+   * Writes to a committed block, of which the rest was read before. When that was long ago the file
+   * must still be the same version: else others may have written to the block.
+   *
+   * @return whether it was written
+   */
+  private boolean writeInPlace(Run block, ByteBuffer bytes, KnownBlocks.Located known)
+      throws IOException {
+    unflushed.add(store.devices(), block.range());
+    boolean writable =
+        store.freshness().mayChange(known.asked())
+            || committed.locateToWrite(block.fileBlock(), block.end()).of().equals(known.of());
+    if (writable) {
+      store.devices().write(block.range(), bytes);
+    }
+    return writable;
+  }
+
+  /**
+   * Writes again what blocks that the file ended in may lack since another mount has changed it.
+   *
+   * @param end where the last written byte ends: if the file becomes longer, what is behind its end
+   *     now must be zeros; if not, another mount may be appending there
+   * @return whether they are the file's in this version; else the next is to be looked at
+   */
+  private boolean writeAgain(KnownBlocks.Version now, long end, List<Overwritten.Doubtful> blocks)
+      throws IOException {
+    for (Overwritten.Doubtful doubtful : blocks) {
+      Run place = doubtful.place();
+      KnownBlocks.Located located = committed.locateToWrite(place.fileBlock(), place.end());
+      if (!located.of().equals(now)) {
+        return false;
+      }
+      ByteBuffer bytes = store.devices().read(place.range());
+      ByteBuffer before = ByteBuffer.allocate(BLOCK).put(0, bytes, 0, BLOCK);
+      if (end > now.length()) {
+        Staging.zeroFrom(bytes, now.length() - place.fileBlock() * BLOCK);
+      }
+      ends.copy(place.fileBlock(), doubtful.behind(), bytes);
+      if (!bytes.equals(before) && !writeInPlace(place, bytes, located)) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  /**
+   * Another mount may have committed blocks where new ones are to be of which only a part was
+   * written here: that part goes into theirs, which stay the file's.
+   *
+   * @param yielded gets our blocks that are not needed then
+   * @param writtenTo gets theirs
+   * @return whether that is so in this version of the file; else the next is to be looked at
+   */
+  private boolean yieldToOthers(KnownBlocks.Version now, Runs yielded, List<Run> writtenTo)
+      throws IOException {
+    for (long block : parts.blocks()) {
+      KnownBlocks.Located located = committed.locateToWrite(block, block + 1);
+      if (!located.of().equals(now)) {
+        return false;
+      }
+      Run theirs = located.runs().get(0);
+      Run ours = pending.at(block);
+      if (!theirs.isHole() && !ours.isHole() && theirs.address() != ours.address()) {
+        ByteBuffer written = ByteBuffer.allocate(BLOCK).put(store.devices().read(ours.range()));
+        requireOurs(); // else they may be another file's by now
+        ByteBuffer bytes = store.devices().read(theirs.range());
+        Staging.zeroFrom(bytes, located.valid() - block * BLOCK);
+        for (DirtyRanges.Range range : parts.of(block)) {
+          bytes.put(range.from(), written, range.from(), range.length());
+        }
+        if (!writeInPlace(theirs, bytes, located)) {
+          return false;
+        }
+        writtenTo.add(theirs);
+        ends.keep(block, written, parts.of(block), 0);
+        yielded.put(ours);
+      }
+    }
+    return true;
   }
 
   /**
@@ -259,16 +386,11 @@ final class BlockCommit {
    * @return the data version of which that is done
    * @throws RefusedException CHANGED when another mount was faster
    */
-  long zeroBehindEnd(BlockMap.Version now, SpacePool from) throws IOException {
+  long zeroBehindEnd(KnownBlocks.Version now, SpacePool from) throws IOException {
     boolean done = false;
     try {
-      WriteOut copying = writeOut(new DirtyPages(), from, new Runs());
-      Run end;
-      try {
-        end = copying.copyEnd(now.length());
-      } finally {
-        wrote(copying, now);
-      }
+      Run last = lastBlock(now.length());
+      Run end = last == null ? null : copyEnd(last, now.length(), from);
       long version = now.dataVersion();
       if (end != null) {
         Timestamp time = store.clock().now();
@@ -278,8 +400,8 @@ final class BlockCommit {
         committed.committed(after, added);
         store.listener().changedHere(inode, after.dataVersion());
         version = after.dataVersion();
-      } else if (copying.lacksSpace()) {
-        writeOut(new DirtyPages(), from, new Runs()).zeroTail(now);
+      } else if (last != null) {
+        zeroTail(now);
         flushDevices();
       }
       clear();
@@ -299,7 +421,7 @@ final class BlockCommit {
    *
    * @throws RefusedException CHANGED when the file is another version by now; nothing was committed
    */
-  private Attributes runOn(BlockMap.Version base, Written written, List<Run> added)
+  private Attributes runOn(KnownBlocks.Version base, Written written, List<Run> added)
       throws IOException {
     flushDevices();
     SessionId session = session();
@@ -317,7 +439,7 @@ final class BlockCommit {
       if (from == 0) {
         commit.setBasedOn(base.dataVersion());
       }
-      byChunk(runs.subList(from, to)).values().forEach(commit::addChunks);
+      byChunk(runs.subList(from, to)).forEach(commit::addChunks);
       boolean isLast = to == runs.size();
       after =
           store
@@ -333,7 +455,8 @@ final class BlockCommit {
     List<Run> cut = new ArrayList<>();
     for (Run run : runs) {
       for (long at = run.fileBlock(); at < run.end(); ) {
-        long end = Math.min(run.end(), (at / BlockMap.CHUNK_BLOCKS + 1) * BlockMap.CHUNK_BLOCKS);
+        long end =
+            Math.min(run.end(), (at / KnownBlocks.CHUNK_BLOCKS + 1) * KnownBlocks.CHUNK_BLOCKS);
         cut.add(run.part(at, end));
         at = end;
       }
@@ -341,19 +464,20 @@ final class BlockCommit {
     return cut;
   }
 
-  private static Map<Integer, ChunkBlocks.Builder> byChunk(List<Run> runs) {
+  /** Runs that end with their chunk, as a commit names them. */
+  static Collection<ChunkBlocks.Builder> byChunk(List<Run> runs) {
     Map<Integer, ChunkBlocks.Builder> chunks = new TreeMap<>();
     for (Run run : runs) {
-      int index = (int) (run.fileBlock() / BlockMap.CHUNK_BLOCKS);
+      int index = (int) (run.fileBlock() / KnownBlocks.CHUNK_BLOCKS);
       chunks
           .computeIfAbsent(index, i -> ChunkBlocks.newBuilder().setIndex(i))
           .addBlocks(
               BlockExtent.newBuilder()
-                  .setChunkBlock((int) (run.fileBlock() % BlockMap.CHUNK_BLOCKS))
+                  .setChunkBlock((int) (run.fileBlock() % KnownBlocks.CHUNK_BLOCKS))
                   .setCount(run.count())
                   .setAddress(run.address()));
     }
-    return chunks;
+    return chunks.values();
   }
 
   /**

@@ -3,23 +3,26 @@ package io.curvefs.client.volume;
 import io.curvefs.cache.page.Page;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.content.DirtyRanges;
+import io.curvefs.space.VolumeLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Deque;
 import java.util.List;
-import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.TreeMap;
 
 /** Bytes of one file that are written and not yet on a device. Not thread-safe. */
 final class DirtyPages {
   static final int PAGE_BYTES = PagePool.PAGE_BYTES;
+  private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+  static final int PAGE_BLOCKS = PAGE_BYTES / BLOCK;
 
   private final NavigableMap<Long, DirtyPage> pages = new TreeMap<>();
 
   /** A page's memory, and which of its bytes were written. */
-  static final class DirtyPage {
+  private static final class DirtyPage {
     final Page page;
     final ByteBuffer bytes;
     final DirtyRanges written = new DirtyRanges();
@@ -51,10 +54,6 @@ final class DirtyPages {
     return pages.size();
   }
 
-  NavigableMap<Long, DirtyPage> byNumber() {
-    return pages;
-  }
-
   Collection<Page> memory() {
     return pages.values().stream().map(dirty -> dirty.page).toList();
   }
@@ -82,36 +81,39 @@ final class DirtyPages {
     }
   }
 
-  /** Whether something of these bytes is written. */
-  boolean touches(long from, long to) {
-    for (Map.Entry<Long, DirtyPage> entry : overlapping(from, to).entrySet()) {
-      long begin = entry.getKey() * PAGE_BYTES;
-      if (!entry
-          .getValue()
-          .written
-          .within((int) Math.max(0, from - begin), (int) Math.min(PAGE_BYTES, to - begin))
-          .isEmpty()) {
-        return true;
-      }
-    }
-    return false;
-  }
-
-  private Map<Long, DirtyPage> overlapping(long from, long to) {
-    return pages.subMap(from / PAGE_BYTES, true, (to - 1) / PAGE_BYTES, true);
+  /** Whether something of a block of the file is written. */
+  boolean touches(long block) {
+    DirtyPage page = pages.get(block / PAGE_BLOCKS);
+    return page != null && (page.isWhole() || !writtenOf(block).isEmpty());
   }
 
   /** What is written of a range. */
   void copy(long offset, int length, List<Copied> into) {
-    for (Map.Entry<Long, DirtyPage> entry : overlapping(offset, offset + length).entrySet()) {
-      long begin = entry.getKey() * PAGE_BYTES;
-      int from = (int) Math.max(0, offset - begin);
-      int to = (int) Math.min(PAGE_BYTES, offset + length - begin);
-      for (DirtyRanges.Range range : entry.getValue().written.within(from, to)) {
-        byte[] bytes = new byte[range.length()];
-        entry.getValue().bytes.get(range.from(), bytes);
-        into.add(new Copied(begin + range.from(), bytes));
-      }
+    pages
+        .subMap(offset / PAGE_BYTES, true, (offset + length - 1) / PAGE_BYTES, true)
+        .forEach(
+            (number, page) ->
+                copy(page.bytes, page.written, number * PAGE_BYTES, offset, length, into));
+  }
+
+  /**
+   * The same of any piece of the file.
+   *
+   * @param begin where its bytes and ranges begin in the file
+   */
+  static void copy(
+      ByteBuffer piece,
+      DirtyRanges written,
+      long begin,
+      long offset,
+      int length,
+      List<Copied> into) {
+    int from = (int) Math.max(0, Math.min(piece.capacity(), offset - begin));
+    int to = (int) Math.max(0, Math.min(piece.capacity(), offset + length - begin));
+    for (DirtyRanges.Range range : written.within(from, to)) {
+      byte[] bytes = new byte[range.length()];
+      piece.get(range.from(), bytes);
+      into.add(new Copied(begin + range.from(), bytes));
     }
   }
 
@@ -148,5 +150,61 @@ final class DirtyPages {
       pieces.add(piece);
     }
     return pieces;
+  }
+
+  private DirtyPage pageOf(long block) {
+    return Objects.requireNonNull(pages.get(block / PAGE_BLOCKS), "a block has no page");
+  }
+
+  static int withinPage(long block) {
+    return (int) (block % PAGE_BLOCKS) * BLOCK;
+  }
+
+  /** Whether all of a block was written. */
+  boolean isWhole(long block) {
+    if (pageOf(block).isWhole()) {
+      return true;
+    }
+    List<DirtyRanges.Range> written = writtenOf(block);
+    return written.size() == 1 && written.get(0).length() == BLOCK;
+  }
+
+  /** What of a block was written, from the beginning of its page. */
+  List<DirtyRanges.Range> writtenOf(long block) {
+    int begin = withinPage(block);
+    return pageOf(block).written.within(begin, begin + BLOCK);
+  }
+
+  /** The bytes of blocks of the file, in one buffer. */
+  ByteBuffer content(Run run) {
+    ByteBuffer all = Staging.of(run.count() * BLOCK);
+    for (long block = run.fileBlock(); block < run.end(); ) {
+      int from = withinPage(block);
+      int count = Math.min(PAGE_BLOCKS - from / BLOCK, (int) (run.end() - block));
+      ByteBuffer piece = pageOf(block).bytes.duplicate();
+      all.put(piece.position(from).limit(from + count * BLOCK));
+      block += count;
+    }
+    return all.flip();
+  }
+
+  /** Puts the bytes that a block had before where it was not written. */
+  void fill(long block, ByteBuffer before) {
+    ByteBuffer page = pageOf(block).bytes;
+    int begin = withinPage(block);
+    int at = begin;
+    for (DirtyRanges.Range range : writtenOf(block)) {
+      page.put(at, before, at - begin, range.from() - at);
+      at = range.to();
+    }
+    page.put(at, before, at - begin, begin + BLOCK - at);
+  }
+
+  /** Has what was written of a block kept, if its page is here. */
+  void keepIn(EndBlocks ends, long block) {
+    DirtyPage page = pages.get(block / PAGE_BLOCKS);
+    if (page != null) {
+      ends.keep(block, page.bytes, writtenOf(block), withinPage(block));
+    }
   }
 }

@@ -64,7 +64,7 @@ final class Discarder implements AutoCloseable {
 
   private static final class Group {
     List<ByteString> done = new ArrayList<>();
-    boolean resting;
+    boolean resting = true; // as far as we know
     long askedAt;
   }
 
@@ -126,12 +126,7 @@ final class Discarder implements AutoCloseable {
   }
 
   private boolean isDue(int number) {
-    Group group = groups.get(number);
-    if (group == null) {
-      group = new Group();
-      group.resting = true; // as far as we know
-      groups.put(number, group);
-    }
+    Group group = groups.computeIfAbsent(number, absent -> new Group());
     return group.resting || nanoTime.getAsLong() - group.askedAt >= IDLE_NANOS;
   }
 
@@ -193,9 +188,7 @@ final class Discarder implements AutoCloseable {
     List<BlockRange> merged = new ArrayList<>();
     BlockRange last = null;
     for (BlockRange range : sorted) {
-      if (last != null
-          && last.address() + last.count() == range.address()
-          && last.count() + range.count() <= BLOCKS_MAX) {
+      if (last != null && last.isFollowedBy(range) && last.count() + range.count() <= BLOCKS_MAX) {
         last = new BlockRange(last.address(), last.count() + range.count());
         merged.set(merged.size() - 1, last);
       } else {

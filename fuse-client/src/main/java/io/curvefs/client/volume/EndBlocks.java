@@ -60,16 +60,8 @@ final class EndBlocks {
   /** What was written of a range of the file. */
   synchronized void copy(long offset, int length, List<DirtyPages.Copied> into) {
     blocks.forEach(
-        (block, written) -> {
-          long begin = block * BLOCK;
-          int from = (int) Math.max(0, Math.min(BLOCK, offset - begin));
-          int to = (int) Math.max(0, Math.min(BLOCK, offset + length - begin));
-          for (DirtyRanges.Range range : written.ranges.within(from, to)) {
-            byte[] bytes = new byte[range.length()];
-            written.bytes.get(range.from(), bytes);
-            into.add(new DirtyPages.Copied(begin + range.from(), bytes));
-          }
-        });
+        (block, kept) ->
+            DirtyPages.copy(kept.bytes, kept.ranges, block * BLOCK, offset, length, into));
   }
 
   /** The blocks of the file of which something is here. */

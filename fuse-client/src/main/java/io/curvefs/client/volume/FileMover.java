@@ -5,8 +5,6 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.proto.BlockExtent;
-import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
@@ -32,7 +30,7 @@ public final class FileMover {
 
   private final Mover mover;
   private final InodeId inode;
-  private final BlockMap committed;
+  private final KnownBlocks committed;
   private final VolumeReader reader;
 
   /** What became of a chunk. */
@@ -55,7 +53,7 @@ public final class FileMover {
   FileMover(Mover mover, InodeId inode) {
     this.mover = mover;
     this.inode = inode;
-    this.committed = new BlockMap(mover.meta, inode, mover.freshness, mover.nanoTime);
+    this.committed = new KnownBlocks(mover.meta, inode, mover.freshness, mover.nanoTime);
     this.reader = new VolumeReader(mover.meta, mover.devices, mover.freshness, committed);
   }
 
@@ -92,18 +90,17 @@ public final class FileMover {
   }
 
   private Moved moveOnce(int chunk, LongConsumer copied) throws IOException, InterruptedException {
-    long begin = (long) chunk * BlockMap.CHUNK_BLOCKS;
-    long end = begin + BlockMap.CHUNK_BLOCKS;
-    BlockMap.Located located = committed.locate(Math.max(0, begin - 1), end);
-    Runs runs = new Runs();
-    located.runs().stream().filter(run -> !run.isHole()).forEach(runs::put);
+    long begin = (long) chunk * KnownBlocks.CHUNK_BLOCKS;
+    long end = begin + KnownBlocks.CHUNK_BLOCKS;
+    KnownBlocks.Located located = committed.locate(Math.max(0, begin - 1), end);
+    Runs runs = Runs.of(located.runs());
     List<Run> now = runs.within(begin, end).stream().filter(run -> !run.isHole()).toList();
     Pieces pieces = new Pieces();
     now.forEach(run -> pieces.add(run.address(), run.count()));
     if (pieces.count() <= 1) {
       return Moved.WHOLE;
     }
-    long behind = chunk == 0 ? Run.HOLE : runs.within(begin - 1, begin).get(0).address();
+    long behind = chunk == 0 ? Run.HOLE : runs.at(begin - 1).address();
     VolumeMeta.Granted granted = reserve((int) pieces.blocks(), (int) pieces.count(), behind);
     boolean done = false;
     try {
@@ -113,8 +110,8 @@ public final class FileMover {
           CommitBlocks.newBuilder()
               .setInode(inode.value())
               .setBasedOn(located.of().dataVersion())
-              .setMoved(true)
-              .addChunks(extents(chunk, moved));
+              .setMoved(true);
+      BlockCommit.byChunk(moved).forEach(commit::addChunks);
       Attributes after = mover.meta.commit(commit, granted.session());
       done = true;
       committed.committed(after, moved);
@@ -164,10 +161,11 @@ public final class FileMover {
   }
 
   /** No write is under way any more when this ends, but one that a device was too slow for. */
-  private void copy(List<Run> target, BlockMap.Version of, SessionId session, LongConsumer copied)
+  private void copy(
+      List<Run> target, KnownBlocks.Version of, SessionId session, LongConsumer copied)
       throws IOException, InterruptedException {
     VolumeDevices.Unflushed unflushed = new VolumeDevices.Unflushed();
-    InFlight transfers = new InFlight(mover.transfers);
+    TransferWindow transfers = new TransferWindow(mover.transfers);
     try {
       for (Run run : target) {
         for (long at = run.fileBlock(); at < run.end(); at += PIECE_BLOCKS) {
@@ -184,32 +182,16 @@ public final class FileMover {
     mover.devices.flush(unflushed);
   }
 
-  private void copy(Run piece, BlockMap.Version of, SessionId session) throws IOException {
+  private void copy(Run piece, KnownBlocks.Version of, SessionId session) throws IOException {
     ByteBuffer content = ByteBuffer.allocate(piece.count() * BLOCK);
-    BlockMap.Version read =
+    KnownBlocks.Version read =
         reader.readCommitted(
             piece.fileBlock() * BLOCK, content.capacity(), new VolumeReader.BufferTarget(content));
     if (!read.equals(of)) {
       throw new RefusedException(Refusal.CHANGED);
     }
     ByteBuffer written = Staging.of(content.capacity()).put(content).flip();
-    if (!mover.meta.isCurrent(session)) {
-      throw new RefusedException(
-          Refusal.EIO,
-          "the session with the metaservers was lost: reserved blocks are not ours any more");
-    }
-    Staging.transfer(written, bytes -> mover.devices.write(piece.range(), bytes));
-  }
-
-  private static ChunkBlocks.Builder extents(int chunk, List<Run> runs) {
-    ChunkBlocks.Builder extents = ChunkBlocks.newBuilder().setIndex(chunk);
-    for (Run run : runs) {
-      extents.addBlocks(
-          BlockExtent.newBuilder()
-              .setChunkBlock((int) (run.fileBlock() % BlockMap.CHUNK_BLOCKS))
-              .setCount(run.count())
-              .setAddress(run.address()));
-    }
-    return extents;
+    mover.meta.requireCurrent(session);
+    mover.devices.write(piece.range(), written);
   }
 }

@@ -19,16 +19,16 @@ final class Overwritten {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
   private final InodeId inode;
-  private final BlockMap committed;
+  private final KnownBlocks committed;
   private final Runs runs = new Runs();
 
   /** The version of the file that the first were found in; null: there are none. */
-  private BlockMap.@Nullable Version foundIn;
+  private KnownBlocks.@Nullable Version foundIn;
 
   /** The greatest length that the file had when one was written to. */
   private long longest;
 
-  Overwritten(InodeId inode, BlockMap committed) {
+  Overwritten(InodeId inode, KnownBlocks committed) {
     this.inode = inode;
     this.committed = committed;
   }
@@ -36,7 +36,7 @@ final class Overwritten {
   /**
    * Of a block that was written to in two places the first counts: what is there is to be found.
    */
-  void add(List<Run> more, BlockMap.Version in) {
+  void add(List<Run> more, KnownBlocks.Version in) {
     for (Run run : more) {
       for (Run part : runs.within(run.fileBlock(), run.end())) {
         if (part.isHole()) {
@@ -59,7 +59,7 @@ final class Overwritten {
   }
 
   boolean covers(long block) {
-    return !runs.within(block, block + 1).get(0).isHole();
+    return runs.covers(block);
   }
 
   void clear() {
@@ -84,8 +84,8 @@ final class Overwritten {
    * @return those of these; null: look at the next version
    * @throws RefusedException EIO when another mount has freed some
    */
-  @Nullable List<Doubtful> doubtful(BlockMap.Version now, EndBlocks ends) throws IOException {
-    BlockMap.Version then = foundIn;
+  @Nullable List<Doubtful> doubtful(KnownBlocks.Version now, EndBlocks ends) throws IOException {
+    KnownBlocks.Version then = foundIn;
     if (then == null || then.dataVersion() == now.dataVersion()) {
       return List.of();
     }
@@ -93,14 +93,12 @@ final class Overwritten {
         now.length() < longest && now.length() % BLOCK != 0 && covers(now.length() / BLOCK);
     List<Doubtful> doubtful = new ArrayList<>();
     for (Run run : cutOut(ends.blocks())) {
-      BlockMap.Located located = committed.locate(run.fileBlock(), run.end());
+      KnownBlocks.Located located = committed.locate(run.fileBlock(), run.end());
       if (!located.of().equals(now)) {
         return null;
       }
       Run found = located.runs().get(0);
-      Runs all = new Runs();
-      located.runs().stream().filter(part -> !part.isHole()).forEach(all::put);
-      boolean same = all.all().equals(List.of(run));
+      boolean same = Runs.of(located.runs()).all().equals(List.of(run));
       boolean isKept = ends.has(run.fileBlock()) && !found.isHole();
       if (exposed || !(same || isKept)) {
         throw new RefusedException(

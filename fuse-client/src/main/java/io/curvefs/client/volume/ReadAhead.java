@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -259,26 +260,22 @@ final class ReadAhead implements AutoCloseable {
 
   /** Drops everything of one file. */
   synchronized void drop(VolumeReader reader) {
-    List<Key> ofFile = new ArrayList<>();
-    for (Key key : pieces.keySet()) {
-      if (key.reader == reader) {
-        ofFile.add(key);
-      }
-    }
-    ofFile.forEach(this::drop);
+    dropIf(piece -> piece.source.reader == reader);
   }
 
   /** Drops what nobody came for within so long. */
   synchronized void dropUnusedFor(long nanos) {
     long now = nanoTime.getAsLong();
-    List<Key> old = new ArrayList<>();
-    pieces.forEach(
-        (key, piece) -> {
-          if (now - piece.usedAt > nanos) {
-            old.add(key);
-          }
-        });
-    old.forEach(this::drop);
+    dropIf(piece -> now - piece.usedAt > nanos);
+  }
+
+  @GuardedBy("this")
+  private void dropIf(Predicate<Piece> unwanted) {
+    pieces.entrySet().stream()
+        .filter(one -> unwanted.test(one.getValue()))
+        .map(Map.Entry::getKey)
+        .toList()
+        .forEach(this::drop);
   }
 
   private synchronized void reclaim(int pages) {
@@ -297,6 +294,6 @@ final class ReadAhead implements AutoCloseable {
   @Override
   public synchronized void close() {
     pool.forget(reclaimer);
-    List.copyOf(pieces.keySet()).forEach(this::drop);
+    dropIf(piece -> true);
   }
 }

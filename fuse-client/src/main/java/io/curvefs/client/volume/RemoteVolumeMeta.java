@@ -184,7 +184,7 @@ final class RemoteVolumeMeta implements VolumeMeta {
 
   @Override
   public Attributes punchHole(
-      InodeId inode, long first, long count, BlockMap.@Nullable Version basedOn)
+      InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
       throws RefusedException {
     PunchHole.Builder punch =
         PunchHole.newBuilder().setInode(inode.value()).setFirstBlock(first).setCount(count);

@@ -10,6 +10,13 @@ import java.util.TreeMap;
 final class Runs {
   private final NavigableMap<Long, Run> byBlock = new TreeMap<>();
 
+  /** Those of some runs that are no holes. */
+  static Runs of(List<Run> some) {
+    Runs runs = new Runs();
+    some.stream().filter(run -> !run.isHole()).forEach(runs::put);
+    return runs;
+  }
+
   boolean isEmpty() {
     return byBlock.isEmpty();
   }
@@ -60,6 +67,15 @@ final class Runs {
       }
     }
     return found;
+  }
+
+  /** One block, or the hole in its place. */
+  Run at(long block) {
+    return within(block, block + 1).get(0);
+  }
+
+  boolean covers(long block) {
+    return !at(block).isHole();
   }
 
   /** The whole range in order: runs, cut to the range, and the holes between them. */

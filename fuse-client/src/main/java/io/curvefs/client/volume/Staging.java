@@ -1,8 +1,6 @@
 package io.curvefs.client.volume;
 
 import io.curvefs.space.VolumeLayout;
-import io.curvefs.space.device.DeviceTimeoutException;
-import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /**
@@ -22,12 +20,6 @@ final class Staging {
 
   private Staging() {}
 
-  /** An operation on a device. */
-  @FunctionalInterface
-  interface Transfer {
-    void run(ByteBuffer bytes) throws IOException;
-  }
-
   /**
    * This thread's memory, position 0, with whatever was in it before.
    *
@@ -42,13 +34,15 @@ final class Staging {
     return memory.clear().limit(bytes);
   }
 
-  /** Uses this thread's memory with a device. */
-  static void transfer(ByteBuffer bytes, Transfer transfer) throws IOException {
-    try {
-      transfer.run(bytes);
-    } catch (DeviceTimeoutException e) {
-      MEMORY.remove();
-      throw e;
+  /** An operation of this thread was given up: its memory is left to the device. */
+  static void abandon() {
+    MEMORY.remove();
+  }
+
+  /** Zeros in a block from a byte on, which may lie before or behind it. */
+  static void zeroFrom(ByteBuffer block, long from) {
+    for (long i = Math.max(0, from); i < VolumeLayout.BLOCK_BYTES; i++) {
+      block.put((int) i, (byte) 0);
     }
   }
 

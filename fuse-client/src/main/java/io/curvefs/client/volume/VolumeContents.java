@@ -171,7 +171,7 @@ public final class VolumeContents implements Contents {
   private void settleSpace() {
     settling.set(false);
     discarder.soon();
-    files.all().forEach(file -> file.flushOlderThan(Duration.ZERO));
+    files.all().forEach(file -> file.writer.flushOlderThan(Duration.ZERO));
     pools.values().forEach(pool -> pool.giveBackSpare(true));
   }
 
@@ -201,7 +201,7 @@ public final class VolumeContents implements Contents {
 
   private void tidy() {
     try {
-      files.all().forEach(file -> file.flushOlderThan(COMMIT_AGE));
+      files.all().forEach(file -> file.writer.flushOlderThan(COMMIT_AGE));
       readAhead.dropUnusedFor(READ_AHEAD_KEPT.toNanos());
       pools
           .values()

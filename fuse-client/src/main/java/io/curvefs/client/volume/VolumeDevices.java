@@ -3,6 +3,7 @@ package io.curvefs.client.volume;
 import io.curvefs.fault.FaultPoint;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.device.BlockDevice;
+import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
@@ -153,6 +154,9 @@ final class VolumeDevices implements AutoCloseable {
     try {
       return operation.run(volume.device);
     } catch (IOException e) {
+      if (e instanceof DeviceTimeoutException) {
+        Staging.abandon();
+      }
       if (!volume.renewing.getAndSet(true)) {
         begin(() -> renew(volume));
       }
@@ -305,8 +309,9 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** Fills the buffer, of as many bytes as the range has. */
-  void read(BlockRange range, ByteBuffer into) throws IOException {
+  /** The bytes of the range, in this thread's {@link Staging} memory. */
+  ByteBuffer read(BlockRange range) throws IOException {
+    ByteBuffer into = Staging.of((int) range.bytes());
     use(
         volumeOf(range),
         device -> {
@@ -315,11 +320,12 @@ final class VolumeDevices implements AutoCloseable {
         });
     meters.reads.increment();
     meters.bytesRead.add(range.bytes());
+    return into;
   }
 
   /**
-   * Writes the buffer, of as many bytes as the range has. What has to be flushed is noted before,
-   * see {@link Unflushed#add}.
+   * Writes {@link Staging} memory, of as many bytes as the range has. What has to be flushed is
+   * noted before, see {@link Unflushed#add}.
    */
   void write(BlockRange range, ByteBuffer from) throws IOException {
     Volume volume = volumeOf(range);

@@ -3,6 +3,7 @@ package io.curvefs.client.volume;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.content.AttributesToCommit;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -116,7 +117,7 @@ interface VolumeMeta {
    * @param basedOn the only version of the file in which that is right; null: it always is
    * @throws RefusedException CHANGED when it has another by now
    */
-  Attributes punchHole(InodeId inode, long first, long count, BlockMap.@Nullable Version basedOn)
+  Attributes punchHole(InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
       throws RefusedException;
 
   /** Whether the session's lease surely runs now: what it has reserved is still its own. */
@@ -148,4 +149,24 @@ interface VolumeMeta {
    * @param done keys of earlier answers: nothing of them is under way
    */
   Discards discards(int group, List<ByteString> done, int rangesMax) throws RefusedException;
+
+  /** Waits while the session's lease is in doubt. */
+  default void awaitVerdictOn(SessionId session) throws RefusedException {
+    if (!isCurrent(session) && !isOver(session)) {
+      awaitSession();
+    }
+  }
+
+  /** Before blocks that the session has reserved are used. */
+  default void requireCurrent(SessionId session) throws RefusedException {
+    if (!isCurrent(session)) {
+      throw sessionLost();
+    }
+  }
+
+  static RefusedException sessionLost() {
+    return new RefusedException(
+        Refusal.EIO,
+        "the session with the metaservers was lost: reserved blocks are not ours any more");
+  }
 }

@@ -3,7 +3,6 @@ package io.curvefs.client.volume;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
-import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -21,9 +20,9 @@ final class VolumeReader {
   private final VolumeMeta meta;
   private final VolumeDevices devices;
   private final Freshness freshness;
-  private final BlockMap committed;
+  private final KnownBlocks committed;
 
-  VolumeReader(VolumeMeta meta, VolumeDevices devices, Freshness freshness, BlockMap committed) {
+  VolumeReader(VolumeMeta meta, VolumeDevices devices, Freshness freshness, KnownBlocks committed) {
     this.meta = meta;
     this.devices = devices;
     this.freshness = freshness;
@@ -101,11 +100,11 @@ final class VolumeReader {
    *
    * @return that version
    */
-  BlockMap.Version readCommitted(long offset, int length, Target target) throws IOException {
+  KnownBlocks.Version readCommitted(long offset, int length, Target target) throws IOException {
     long from = offset / BLOCK;
     long to = (offset + length - 1) / BLOCK + 1;
     for (int tries = 0; tries < TRIES_MAX; tries++) {
-      BlockMap.Located located = committed.locate(from, to);
+      KnownBlocks.Located located = committed.locate(from, to);
       for (Run run : located.runs()) {
         readRun(run, offset, length, located.valid(), target);
       }
@@ -140,9 +139,7 @@ final class VolumeReader {
   private long readSome(Run run, long at, long to, long offset, Target target) throws IOException {
     long block = at / BLOCK;
     long end = Math.min((to - 1) / BLOCK + 1, block + Staging.BYTES_MAX / BLOCK);
-    BlockRange range = run.part(block, end).range();
-    ByteBuffer bytes = Staging.of((int) (end - block) * BLOCK);
-    Staging.transfer(bytes, into -> devices.read(range, into));
+    ByteBuffer bytes = devices.read(run.part(block, end).range());
     int first = (int) (at % BLOCK);
     long reached = Math.min(to, end * BLOCK);
     target.put((int) (at - offset), bytes.position(first).limit(first + (int) (reached - at)));

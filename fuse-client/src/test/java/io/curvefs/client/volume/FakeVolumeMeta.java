@@ -175,8 +175,8 @@ final class FakeVolumeMeta implements VolumeMeta {
       reply.addInodes(inodes.get(inode));
       for (int index = first; index < first + count; index++) {
         Chunk.Builder chunk = Chunk.newBuilder();
-        long begin = (long) index * BlockMap.CHUNK_BLOCKS;
-        for (Run run : blocks.get(inode).within(begin, begin + BlockMap.CHUNK_BLOCKS)) {
+        long begin = (long) index * KnownBlocks.CHUNK_BLOCKS;
+        for (Run run : blocks.get(inode).within(begin, begin + KnownBlocks.CHUNK_BLOCKS)) {
           if (!run.isHole()) {
             chunk.addBlocks(
                 BlockExtent.newBuilder()
@@ -320,7 +320,7 @@ final class FakeVolumeMeta implements VolumeMeta {
             .get(inode)
             .put(
                 new Run(
-                    (long) chunk.getIndex() * BlockMap.CHUNK_BLOCKS + extent.getChunkBlock(),
+                    (long) chunk.getIndex() * KnownBlocks.CHUNK_BLOCKS + extent.getChunkBlock(),
                     extent.getCount(),
                     extent.getAddress()));
       }
@@ -332,14 +332,14 @@ final class FakeVolumeMeta implements VolumeMeta {
 
   @Override
   public Attributes punchHole(
-      InodeId inode, long first, long count, BlockMap.@Nullable Version basedOn)
+      InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
       throws RefusedException {
     beforeChange.run();
     return punched(inode, first, count, basedOn);
   }
 
   private synchronized Attributes punched(
-      InodeId inode, long first, long count, BlockMap.@Nullable Version basedOn)
+      InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
       throws RefusedException {
     requests.add("PUNCH");
     Inode.Builder file = inodes.get(inode);

@@ -1,5 +1,8 @@
 package io.curvefs.client.volume;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.content.ContentListener;
 import io.curvefs.client.content.ReadStream;
@@ -152,6 +155,21 @@ final class VolumeFixture implements AutoCloseable {
     Attributes attributes = from.withUncommitted(() -> meta.attributes(INODE));
     int count = from.read(through, offset, dst, attributes);
     return Arrays.copyOf(dst.array(), count);
+  }
+
+  void flushFails() {
+    assertThatThrownBy(file::flush).isInstanceOf(IOException.class);
+  }
+
+  void assertHolds(byte[] expected) throws IOException {
+    VolumeFile later = open();
+    for (int at = 0; at < expected.length; at += 4 << 20) {
+      int count = Math.min(4 << 20, expected.length - at);
+      byte[] read = read(later, at, count);
+      assertThat(Arrays.mismatch(read, Arrays.copyOfRange(expected, at, at + count)))
+          .as("from " + at)
+          .isEqualTo(-1);
+    }
   }
 
   /** Empty when nothing is under way and no page is leaked. */

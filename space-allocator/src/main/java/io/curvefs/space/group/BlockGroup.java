@@ -95,7 +95,10 @@ final class BlockGroup {
         return found;
       }
     }
-    updateLongestMax();
+    longestMax = 0;
+    for (int bound : runsMax) {
+      longestMax = Math.max(longestMax, bound);
+    }
     if (longestMax() >= blocks) {
       // Whoever relies on a bound looks again after each failure, and would do so for ever.
       throw new IllegalStateException(id + " does not know its free runs: " + used);
@@ -207,14 +210,6 @@ final class BlockGroup {
       runsMax[segment] = blocks() - segment * Bitmap.SEGMENT_BITS;
     }
     longestMax = blocks();
-  }
-
-  private void updateLongestMax() {
-    int longest = 0;
-    for (int bound : runsMax) {
-      longest = Math.max(longest, bound);
-    }
-    longestMax = longest;
   }
 
   /** Also of the end of a group, which may be no block of it. */

@@ -15,7 +15,7 @@ import java.util.List;
  */
 final class GroupTable {
   /** No such place. */
-  static final int NONE = -1;
+  static final int NONE = RunIndex.NONE;
 
   private final List<BlockGroup> groups = new ArrayList<>();
 
@@ -29,7 +29,6 @@ final class GroupTable {
   private boolean runsStale;
 
   private long freeOpen;
-  private long freeClosed;
 
   int size() {
     return groups.size();
@@ -115,17 +114,8 @@ final class GroupTable {
     return freeOpen;
   }
 
-  /** Free blocks of closed groups. */
-  long freeClosed() {
-    return freeClosed;
-  }
-
   private void countFree(int place, int more) {
-    if (at(place).isClosed()) {
-      freeClosed += more;
-    } else {
-      freeOpen += more;
-    }
+    freeOpen += at(place).isClosed() ? 0 : more;
   }
 
   /** The first open group with a free run of so many blocks, or {@link #NONE}. */
@@ -141,10 +131,7 @@ final class GroupTable {
   private int find(int blocks, boolean first) {
     while (true) {
       int place = first ? runs().first(blocks) : runs().last(blocks);
-      if (place == RunIndex.NONE) {
-        return NONE;
-      }
-      if (at(place).find(blocks) != BlockGroup.NONE) {
+      if (place == NONE || at(place).find(blocks) != BlockGroup.NONE) {
         return place;
       }
       noteRuns(place); // the bound was too large, and has become smaller
@@ -170,13 +157,13 @@ final class GroupTable {
 
   /** Compares all that is counted and bounded with the bits; for tests. */
   void verify() {
-    long[] free = new long[2];
+    long free = 0;
     for (BlockGroup group : groups) {
       group.verify();
-      free[group.isClosed() ? 1 : 0] += group.free();
+      free += group.isClosed() ? 0 : group.free();
     }
-    if (free[0] != freeOpen || free[1] != freeClosed) {
-      throw new AssertionError("counted free: " + freeOpen + ", " + freeClosed);
+    if (free != freeOpen) {
+      throw new AssertionError("counted free: " + freeOpen);
     }
   }
 

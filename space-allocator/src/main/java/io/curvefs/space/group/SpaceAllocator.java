@@ -310,23 +310,15 @@ public final class SpaceAllocator {
     return parts;
   }
 
-  /** How many blocks {@link #allocate} can give: those that are free in open groups. */
-  public long free() {
-    return free(VolumeSet.ANY);
-  }
-
-  /** The same, of some volumes. */
+  /**
+   * How many blocks {@link #allocate} can give: those that are free in open groups of some volumes.
+   */
   public long free(VolumeSet some) {
     long free = 0;
     for (Map.Entry<VolumeNumber, GroupTable> volume : volumes.entrySet()) {
       free += some.includes(volume.getKey()) ? volume.getValue().freeOpen() : 0;
     }
     return free;
-  }
-
-  /** How many blocks are free in closed groups. */
-  public long freeInClosed() {
-    return volumes.values().stream().mapToLong(GroupTable::freeClosed).sum();
   }
 
   /** The length of the longest range that {@link #allocate} can give now, 0 if nothing is free. */

@@ -23,29 +23,4 @@ public record SpaceRequest(
           "not a request for space: " + blocks + " blocks in " + rangesMax + " ranges");
     }
   }
-
-  /** All that a new file needs, in as many ranges as it takes. */
-  public static SpaceRequest of(int blocks) {
-    return new SpaceRequest(blocks, null, false, Integer.MAX_VALUE, VolumeSet.ANY);
-  }
-
-  /** The same for a file that ends with a range. */
-  public SpaceRequest behind(BlockRange last) {
-    return new SpaceRequest(blocks, last, growing, rangesMax, volumes);
-  }
-
-  /** The same for a file that will want more. */
-  public SpaceRequest andMore() {
-    return new SpaceRequest(blocks, behind, true, rangesMax, volumes);
-  }
-
-  /** The same in no more than so many ranges. */
-  public SpaceRequest inRanges(int max) {
-    return new SpaceRequest(blocks, behind, growing, max, volumes);
-  }
-
-  /** The same on some volumes. */
-  public SpaceRequest on(VolumeSet some) {
-    return new SpaceRequest(blocks, behind, growing, rangesMax, some);
-  }
 }

@@ -11,17 +11,9 @@ import org.jspecify.annotations.Nullable;
  * The two copies of a header on a device, and the order in which they change: the second, flushed,
  * then the first, flushed. So at any moment one of them is whole.
  */
-final class HeaderCopies {
+record HeaderCopies(Found first, Found second) {
   static final long FIRST_AT = 0;
   static final long SECOND_AT = 512 << 10;
-
-  private final Found first;
-  private final Found second;
-
-  private HeaderCopies(Found first, Found second) {
-    this.first = first;
-    this.second = second;
-  }
 
   static HeaderCopies read(ReadableDevice device) throws IOException {
     return new HeaderCopies(readOne(device, FIRST_AT), readOne(device, SECOND_AT));

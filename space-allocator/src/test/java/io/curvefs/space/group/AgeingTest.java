@@ -81,7 +81,7 @@ class AgeingTest {
     return new Space(
         allocator::allocate,
         range -> assertThat(allocator.release(range)).isTrue(),
-        allocator::free);
+        () -> allocator.free(VolumeSet.ANY));
   }
 
   private static Space firstFit(boolean next) {

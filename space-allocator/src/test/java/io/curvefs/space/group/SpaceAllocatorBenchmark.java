@@ -4,6 +4,7 @@ import io.curvefs.space.BlockGroupId;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeNumber;
+import io.curvefs.space.VolumeSet;
 import io.curvefs.space.bitmap.Bitmap;
 import java.util.ArrayList;
 import java.util.List;
@@ -61,8 +62,8 @@ public class SpaceAllocatorBenchmark {
       allocator.add(new BlockGroupId(new VolumeNumber(1), i), used);
     }
     held = new ArrayList<>();
-    for (int i = 0; i < HELD && allocator.free() >= 2L * blocks; i++) {
-      held.add(allocator.allocate(SpaceRequest.of(blocks)));
+    for (int i = 0; i < HELD && allocator.free(VolumeSet.ANY) >= 2L * blocks; i++) {
+      held.add(allocator.allocate(Wanted.of(blocks).request()));
     }
   }
 
@@ -74,7 +75,7 @@ public class SpaceAllocatorBenchmark {
         throw new AssertionError("freed twice");
       }
     }
-    List<BlockRange> ranges = allocator.allocate(SpaceRequest.of(blocks));
+    List<BlockRange> ranges = allocator.allocate(Wanted.of(blocks).request());
     held.set(one, ranges);
     return ranges;
   }

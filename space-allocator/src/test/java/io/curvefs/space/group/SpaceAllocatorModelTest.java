@@ -72,8 +72,8 @@ class SpaceAllocatorModelTest {
       } else {
         allocate();
       }
-      assertThat(allocator.free()).isEqualTo(free[0]);
-      assertThat(allocator.freeInClosed()).isEqualTo(free[1]);
+      assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(free[0]);
+      assertThat(freeInClosed()).isEqualTo(free[1]);
       if (operation % 10_000 == 0) {
         compare();
       }
@@ -92,19 +92,19 @@ class SpaceAllocatorModelTest {
   private void allocate() {
     int bits = random.nextInt(random.nextInt(20) == 0 ? 17 : 11);
     int blocks = 1 + random.nextInt(1 << bits);
-    SpaceRequest request = SpaceRequest.of(blocks);
+    Wanted wanted = Wanted.of(blocks);
     if (!live.isEmpty() && random.nextBoolean()) {
-      request = request.behind(live.get(random.nextInt(live.size())));
+      wanted = wanted.behind(live.get(random.nextInt(live.size())));
     }
     if (random.nextBoolean()) {
-      request = request.andMore();
+      wanted = wanted.andMore();
     }
     if (random.nextInt(4) == 0) {
-      request = request.inRanges(1 + random.nextInt(3));
+      wanted = wanted.inRanges(1 + random.nextInt(3));
     }
     VolumeSet volumes =
         random.nextInt(4) == 0 ? VolumeSet.of(List.of(anyVolume(), anyVolume())) : VolumeSet.ANY;
-    request = request.on(volumes);
+    SpaceRequest request = wanted.on(volumes).request();
     long open = 0;
     for (var entry : model.entrySet()) {
       Model group = entry.getValue();
@@ -266,5 +266,9 @@ class SpaceAllocatorModelTest {
       first = group.used.nextClearBit(end);
     }
     return longest;
+  }
+
+  private long freeInClosed() {
+    return allocator.usages().stream().filter(GroupUsage::closed).mapToLong(GroupUsage::free).sum();
   }
 }

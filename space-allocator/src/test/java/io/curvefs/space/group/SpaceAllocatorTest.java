@@ -86,9 +86,9 @@ class SpaceAllocatorTest {
   @Test
   void a_file_goes_on_right_behind_its_last_range() {
     addGroups(2);
-    BlockRange one = allocateOne(SpaceRequest.of(LARGE).andMore());
-    BlockRange two = allocateOne(SpaceRequest.of(LARGE).behind(one).andMore());
-    BlockRange three = allocateOne(SpaceRequest.of(1).behind(two));
+    BlockRange one = allocateOne(Wanted.of(LARGE).andMore().request());
+    BlockRange two = allocateOne(Wanted.of(LARGE).behind(one).andMore().request());
+    BlockRange three = allocateOne(Wanted.of(1).behind(two).request());
 
     assertThat(one.isFollowedBy(two)).isTrue();
     assertThat(two.isFollowedBy(three)).isTrue();
@@ -100,9 +100,9 @@ class SpaceAllocatorTest {
     assertThat(allocator.take(blocks(GROUP, 100))).isTrue();
     assertThat(allocator.take(blocks(GROUP + 110, 100))).isTrue();
 
-    assertThat(allocator.allocate(SpaceRequest.of(50).behind(blocks(GROUP, 100))))
+    assertThat(allocator.allocate(Wanted.of(50).behind(blocks(GROUP, 100)).request()))
         .containsExactly(blocks(GROUP + 100, 10), blocks(GROUP + 210, 40));
-    assertThat(allocator.allocate(SpaceRequest.of(LARGE).behind(blocks(GROUP, 100))))
+    assertThat(allocator.allocate(Wanted.of(LARGE).behind(blocks(GROUP, 100)).request()))
         .containsExactly(blocks(GROUP + 250, LARGE));
   }
 
@@ -111,7 +111,7 @@ class SpaceAllocatorTest {
     addGroups(2);
     assertThat(allocator.take(blocks(GROUP, GROUP))).isTrue();
 
-    assertThat(allocator.allocate(SpaceRequest.of(50).behind(blocks(2 * GROUP - 7, 7))))
+    assertThat(allocator.allocate(Wanted.of(50).behind(blocks(2 * GROUP - 7, 7)).request()))
         .containsExactly(blocks(0, 50));
   }
 
@@ -123,13 +123,13 @@ class SpaceAllocatorTest {
     allocator.add(second, Bitmap.ofBits(300));
 
     assertThat(allocator.free(volumes)).isEqualTo(300);
-    assertThat(allocator.allocate(SpaceRequest.of(301).on(volumes))).isEmpty();
-    assertThat(allocator.allocate(SpaceRequest.of(260).behind(blocks(0, 1)).on(volumes)))
+    assertThat(allocator.allocate(Wanted.of(301).on(volumes).request())).isEmpty();
+    assertThat(allocator.allocate(Wanted.of(260).behind(blocks(0, 1)).on(volumes).request()))
         .containsExactly(second.range(0, 260));
-    assertThat(allocator.allocate(SpaceRequest.of(40).on(volumes)))
+    assertThat(allocator.allocate(Wanted.of(40).on(volumes).request()))
         .containsExactly(second.range(260, 40));
-    assertThat(allocator.allocate(SpaceRequest.of(1).on(volumes))).isEmpty();
-    assertThat(allocator.allocate(SpaceRequest.of(GROUP))).containsExactly(blocks(0, GROUP));
+    assertThat(allocator.allocate(Wanted.of(1).on(volumes).request())).isEmpty();
+    assertThat(allocator.allocate(Wanted.of(GROUP).request())).containsExactly(blocks(0, GROUP));
   }
 
   @Test
@@ -138,18 +138,18 @@ class SpaceAllocatorTest {
     allocator.add(group(9), Bitmap.ofBits(100));
     BlockRange elsewhere = BlockRange.of(new VolumeNumber(7), 5, 5);
 
-    assertThat(allocateOne(SpaceRequest.of(3).behind(elsewhere))).isEqualTo(blocks(0, 3));
+    assertThat(allocateOne(Wanted.of(3).behind(elsewhere).request())).isEqualTo(blocks(0, 3));
     BlockRange beyond = group(9).range(5000, 5);
-    assertThat(allocateOne(SpaceRequest.of(3).behind(beyond))).isEqualTo(group(9).range(0, 3));
+    assertThat(allocateOne(Wanted.of(3).behind(beyond).request())).isEqualTo(group(9).range(0, 3));
   }
 
   @Test
   void small_files_lie_at_one_end_and_large_ones_at_the_other() {
     addGroups(4);
     for (int i = 0; i < 10; i++) {
-      assertThat(allocateOne(SpaceRequest.of(SpaceAllocator.SMALL_BLOCKS_MAX)).group())
+      assertThat(allocateOne(Wanted.of(SpaceAllocator.SMALL_BLOCKS_MAX).request()).group())
           .isEqualTo(group(0));
-      assertThat(allocateOne(SpaceRequest.of(SpaceAllocator.SMALL_BLOCKS_MAX + 1)).group())
+      assertThat(allocateOne(Wanted.of(SpaceAllocator.SMALL_BLOCKS_MAX + 1).request()).group())
           .isEqualTo(group(3));
     }
   }
@@ -159,8 +159,8 @@ class SpaceAllocatorTest {
     addGroups(2);
     scatter(1000, 10);
 
-    assertThat(allocateOne(SpaceRequest.of(1))).isEqualTo(blocks(9, 1));
-    assertThat(allocateOne(SpaceRequest.of(1))).isEqualTo(blocks(19, 1));
+    assertThat(allocateOne(Wanted.of(1).request())).isEqualTo(blocks(9, 1));
+    assertThat(allocateOne(Wanted.of(1).request())).isEqualTo(blocks(19, 1));
   }
 
   @Test
@@ -168,11 +168,11 @@ class SpaceAllocatorTest {
     addGroups(8);
     BlockRange[] ends = new BlockRange[8];
     for (int file = 0; file < ends.length; file++) {
-      ends[file] = allocateOne(SpaceRequest.of(LARGE).andMore());
+      ends[file] = allocateOne(Wanted.of(LARGE).andMore().request());
     }
     for (int i = 0; i < 20; i++) {
       for (int file = 0; file < ends.length; file++) {
-        BlockRange next = allocateOne(SpaceRequest.of(LARGE).behind(ends[file]).andMore());
+        BlockRange next = allocateOne(Wanted.of(LARGE).behind(ends[file]).andMore().request());
         assertThat(ends[file].isFollowedBy(next)).isTrue();
         ends[file] = next;
       }
@@ -184,16 +184,16 @@ class SpaceAllocatorTest {
     addGroups(2);
     scatter(2 * GROUP, 16);
     int free = 2 * GROUP / 16;
-    assertThat(allocator.free()).isEqualTo(free);
+    assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(free);
 
-    assertThat(allocator.allocate(SpaceRequest.of(free + 1))).isEmpty();
-    assertThat(allocator.free()).isEqualTo(free);
-    List<BlockRange> all = allocator.allocate(SpaceRequest.of(free));
+    assertThat(allocator.allocate(Wanted.of(free + 1).request())).isEmpty();
+    assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(free);
+    List<BlockRange> all = allocator.allocate(Wanted.of(free).request());
 
     assertThat(all).hasSize(free).doesNotHaveDuplicates();
-    assertThat(allocator.free()).isZero();
+    assertThat(allocator.free(VolumeSet.ANY)).isZero();
     assertThat(allocator.longestFree()).isZero();
-    assertThat(allocator.allocate(SpaceRequest.of(1))).isEmpty();
+    assertThat(allocator.allocate(Wanted.of(1).request())).isEmpty();
   }
 
   @Test
@@ -205,7 +205,7 @@ class SpaceAllocatorTest {
       assertThat(allocator.release(blocks(i * 2000, runs[i]))).isTrue();
     }
 
-    assertThat(allocator.allocate(SpaceRequest.of(1403)))
+    assertThat(allocator.allocate(Wanted.of(1403).request()))
         .containsExactly(blocks(2000, 900), blocks(8000, 500), blocks(0, 3));
     assertThat(allocator.longestFree()).isEqualTo(40);
   }
@@ -218,36 +218,36 @@ class SpaceAllocatorTest {
     assertThat(allocator.release(blocks(200, 50))).isTrue();
     assertThat(allocator.release(blocks(300, 40))).isTrue();
 
-    assertThat(allocator.allocate(SpaceRequest.of(121).inRanges(1))).isEmpty();
-    assertThat(allocator.allocate(SpaceRequest.of(100).inRanges(2)))
+    assertThat(allocator.allocate(Wanted.of(121).inRanges(1).request())).isEmpty();
+    assertThat(allocator.allocate(Wanted.of(100).inRanges(2).request()))
         .containsExactly(blocks(200, 50), blocks(300, 40));
     assertThat(allocator.release(blocks(200, 50))).isTrue();
-    assertThat(allocator.allocate(SpaceRequest.of(60).behind(blocks(99, 1)).inRanges(1)))
+    assertThat(allocator.allocate(Wanted.of(60).behind(blocks(99, 1)).inRanges(1).request()))
         .containsExactly(blocks(200, 50));
-    assertThat(allocator.allocate(SpaceRequest.of(30).behind(blocks(99, 1)).inRanges(1)))
+    assertThat(allocator.allocate(Wanted.of(30).behind(blocks(99, 1)).inRanges(1).request()))
         .containsExactly(blocks(100, 30));
   }
 
   @Test
   void a_closed_group_gives_nothing_takes_back_and_can_be_removed_when_it_is_empty() {
     addGroups(2);
-    BlockRange file = allocateOne(SpaceRequest.of(LARGE));
+    BlockRange file = allocateOne(Wanted.of(LARGE).request());
     assertThat(file.group()).isEqualTo(group(1));
     allocator.setClosed(group(1), true);
 
-    assertThat(allocator.free()).isEqualTo(GROUP);
-    assertThat(allocator.freeInClosed()).isEqualTo(GROUP - LARGE);
-    assertThat(allocator.allocate(SpaceRequest.of(GROUP + 1))).isEmpty();
-    assertThat(allocateOne(SpaceRequest.of(LARGE).behind(file)).group()).isEqualTo(group(0));
+    assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(GROUP);
+    assertThat(freeInClosed()).isEqualTo(GROUP - LARGE);
+    assertThat(allocator.allocate(Wanted.of(GROUP + 1).request())).isEmpty();
+    assertThat(allocateOne(Wanted.of(LARGE).behind(file).request()).group()).isEqualTo(group(0));
     assertThat(allocator.remove(group(1))).isFalse();
 
     assertThat(allocator.release(file)).isTrue();
     assertThat(allocator.usage(group(1)).isEmpty()).isTrue();
     assertThat(allocator.remove(group(1))).isTrue();
-    assertThat(allocator.freeInClosed()).isZero();
+    assertThat(freeInClosed()).isZero();
     assertThat(allocator.usages())
         .containsExactly(new GroupUsage(group(0), GROUP, GROUP - LARGE, false));
-    assertThat(allocator.allocate(SpaceRequest.of(GROUP))).isEmpty();
+    assertThat(allocator.allocate(Wanted.of(GROUP).request())).isEmpty();
   }
 
   @Test
@@ -259,18 +259,18 @@ class SpaceAllocatorTest {
     allocator.setClosed(group(0), false);
 
     assertThat(allocator.longestFree()).isEqualTo(GROUP);
-    assertThat(allocateOne(SpaceRequest.of(GROUP))).isEqualTo(blocks(0, GROUP));
+    assertThat(allocateOne(Wanted.of(GROUP).request())).isEqualTo(blocks(0, GROUP));
   }
 
   @Test
   void the_last_group_grows_with_its_volume() {
     allocator.add(group(0), Bitmap.ofBits(100));
-    BlockRange all = allocateOne(SpaceRequest.of(100));
+    BlockRange all = allocateOne(Wanted.of(100).request());
 
     allocator.grow(group(0), GROUP);
 
-    assertThat(allocator.free()).isEqualTo(GROUP - 100);
-    BlockRange more = allocateOne(SpaceRequest.of(GROUP - 100).behind(all));
+    assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(GROUP - 100);
+    BlockRange more = allocateOne(Wanted.of(GROUP - 100).behind(all).request());
     assertThat(all.isFollowedBy(more)).isTrue();
     assertThatIllegalArgumentException().isThrownBy(() -> allocator.grow(group(0), GROUP - 1));
   }
@@ -285,8 +285,8 @@ class SpaceAllocatorTest {
     }
     allocator.add(group(5), used);
 
-    assertThat(allocator.free()).isEqualTo(4096);
-    assertThat(allocateOne(SpaceRequest.of(4096))).isEqualTo(group(5).range(7 * 4096, 4096));
+    assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(4096);
+    assertThat(allocateOne(Wanted.of(4096).request())).isEqualTo(group(5).range(7 * 4096, 4096));
   }
 
   @Test
@@ -297,11 +297,11 @@ class SpaceAllocatorTest {
     assertThat(allocator.take(blocks(GROUP + 9, 5))).isFalse();
     assertThat(allocator.release(blocks(GROUP - 11, 20))).isFalse();
     assertThat(allocator.release(blocks(GROUP - 5, 16))).isFalse();
-    assertThat(allocator.free()).isEqualTo(2 * GROUP - 20);
+    assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(2 * GROUP - 20);
 
     assertThat(allocator.release(over)).isTrue();
     assertThat(allocator.release(over)).isFalse();
-    assertThat(allocator.free()).isEqualTo(2 * GROUP);
+    assertThat(allocator.free(VolumeSet.ANY)).isEqualTo(2 * GROUP);
   }
 
   @Test
@@ -319,14 +319,18 @@ class SpaceAllocatorTest {
         .isThrownBy(() -> allocator.add(group(1), Bitmap.ofBits(50)))
         .withMessage("block group 1/1 is here already");
     assertThatIllegalArgumentException().isThrownBy(() -> allocator.remove(group(3)));
-    assertThatIllegalArgumentException().isThrownBy(() -> SpaceRequest.of(0));
-    assertThatIllegalArgumentException().isThrownBy(() -> SpaceRequest.of(1).inRanges(0));
+    assertThatIllegalArgumentException().isThrownBy(() -> Wanted.of(0).request());
+    assertThatIllegalArgumentException().isThrownBy(() -> Wanted.of(1).inRanges(0).request());
   }
 
   @Test
   void without_groups_there_is_no_space() {
-    assertThat(allocator.allocate(SpaceRequest.of(1))).isEmpty();
+    assertThat(allocator.allocate(Wanted.of(1).request())).isEmpty();
     assertThat(allocator.longestFree()).isZero();
     assertThat(allocator.usages()).isEmpty();
+  }
+
+  private long freeInClosed() {
+    return allocator.usages().stream().filter(GroupUsage::closed).mapToLong(GroupUsage::free).sum();
   }
 }

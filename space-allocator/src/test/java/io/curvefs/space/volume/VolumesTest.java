@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
+import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.fault.FaultyDevice;
 import io.curvefs.space.device.fault.PowerCutDevice;
 import io.curvefs.space.device.fault.PowerCutDevice.Unflushed;
@@ -75,9 +75,9 @@ class VolumesTest {
     Volumes.format(device, HEADER, Overwrite.REFUSED);
     assertThat(device.entries())
         .endsWith(
-            new Entry.Written(new BlockRange(512 << 10, BLOCK)),
+            new Entry.Written(new DeviceRange(512 << 10, BLOCK)),
             new Entry.Flushed(),
-            new Entry.Written(new BlockRange(0, BLOCK)),
+            new Entry.Written(new DeviceRange(0, BLOCK)),
             new Entry.Flushed());
     assertThat(device.writes()).hasSize(2);
   }
@@ -185,7 +185,7 @@ class VolumesTest {
     format();
     damage(offset);
     assertThat(Volumes.check(device, EXPECTED)).isEqualTo(HEADER);
-    assertThat(device.writes()).containsExactly(new BlockRange(offset, BLOCK));
+    assertThat(device.writes()).containsExactly(new DeviceRange(offset, BLOCK));
     damage(offset == 0 ? 512 << 10 : 0);
     assertThat(Volumes.check(device, EXPECTED)).isEqualTo(HEADER);
   }

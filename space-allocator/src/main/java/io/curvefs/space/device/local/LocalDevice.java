@@ -1,8 +1,8 @@
 package io.curvefs.space.device.local;
 
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
 import io.curvefs.space.device.DeviceOptions;
+import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.flush.Durability;
 import io.curvefs.space.device.flush.FlushTurns;
 import io.curvefs.space.device.posix.Errno;
@@ -167,7 +167,7 @@ public final class LocalDevice implements BlockDevice {
   @Override
   public void read(ByteBuffer into, long offset) throws IOException {
     refuseWhenClosed();
-    BlockRange range = BlockRange.of(into, offset).within(this);
+    DeviceRange range = DeviceRange.of(into, offset).within(this);
     long address = NativeMemory.address(into);
     try {
       long inMemory = cached ? readCached(address, range) : 0;
@@ -186,7 +186,7 @@ public final class LocalDevice implements BlockDevice {
   }
 
   /** In this thread: it does not wait. */
-  private long readCached(long address, BlockRange range) {
+  private long readCached(long address, DeviceRange range) {
     if (!lanes.tryEnter()) {
       return 0;
     }
@@ -199,7 +199,7 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public void write(ByteBuffer from, long offset) throws IOException {
-    BlockRange range = BlockRange.of(from, offset).within(this);
+    DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     do {
       long generation = durability.generation();
@@ -266,7 +266,7 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public boolean discard(long offset, long length) throws IOException {
-    BlockRange range = new BlockRange(offset, length).within(this);
+    DeviceRange range = new DeviceRange(offset, length).within(this);
     for (long at = offset; at < range.end() && discards; at += DISCARD_BYTES_MAX) {
       long from = at;
       long piece = Math.min(DISCARD_BYTES_MAX, range.end() - at);

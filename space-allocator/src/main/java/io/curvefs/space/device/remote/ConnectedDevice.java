@@ -1,6 +1,6 @@
 package io.curvefs.space.device.remote;
 
-import io.curvefs.space.device.BlockRange;
+import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.ReadableDevice;
 import io.curvefs.space.device.posix.NativeMemory;
 import java.io.IOException;
@@ -18,7 +18,7 @@ record ConnectedDevice(String name, Connection connection, long deadlineNanos)
 
   @Override
   public void read(ByteBuffer into, long offset) throws IOException {
-    BlockRange range = BlockRange.of(into, offset).within(this);
+    DeviceRange range = DeviceRange.of(into, offset).within(this);
     long address = NativeMemory.address(into);
     try {
       connection

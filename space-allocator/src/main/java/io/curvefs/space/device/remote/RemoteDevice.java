@@ -1,8 +1,8 @@
 package io.curvefs.space.device.remote;
 
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
 import io.curvefs.space.device.DeviceOptions;
+import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.DeviceRefusedException;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
@@ -102,7 +102,7 @@ public final class RemoteDevice implements BlockDevice {
 
   @Override
   public void read(ByteBuffer into, long offset) throws IOException {
-    BlockRange range = BlockRange.of(into, offset).within(this);
+    DeviceRange range = DeviceRange.of(into, offset).within(this);
     long address = NativeMemory.address(into);
     long deadline = deadline();
     try {
@@ -116,7 +116,7 @@ public final class RemoteDevice implements BlockDevice {
 
   @Override
   public void write(ByteBuffer from, long offset) throws IOException {
-    BlockRange range = BlockRange.of(from, offset).within(this);
+    DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     long deadline = deadline();
     Command.Expiry expiry = expiry();
@@ -158,7 +158,7 @@ public final class RemoteDevice implements BlockDevice {
 
   @Override
   public boolean discard(long offset, long length) throws IOException {
-    BlockRange range = new BlockRange(offset, length).within(this);
+    DeviceRange range = new DeviceRange(offset, length).within(this);
     long max = export.discardBytesMax();
     if (max == 0 || !discards) {
       return false;

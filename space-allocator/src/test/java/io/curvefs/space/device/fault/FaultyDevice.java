@@ -2,7 +2,7 @@ package io.curvefs.space.device.fault;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
+import io.curvefs.space.device.DeviceRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.EnumMap;
@@ -176,7 +176,7 @@ public final class FaultyDevice implements BlockDevice {
       device.write(from, offset);
       return;
     }
-    BlockRange range = BlockRange.of(from, offset).within(this);
+    DeviceRange range = DeviceRange.of(from, offset).within(this);
     if (fault.keptBytes() > 0) {
       ByteBuffer torn = ByteBuffer.allocateDirect((int) range.length());
       device.read(torn, offset);

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
+import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.LostWritesException;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import io.curvefs.space.device.fault.RecordingDevice.Entry;
@@ -92,11 +92,11 @@ class FaultyDeviceTest {
     recording.discard(0, 4 * BLOCK);
     assertThat(recording.entries())
         .containsExactly(
-            new Entry.Written(new BlockRange(BLOCK, 2 * BLOCK)),
+            new Entry.Written(new DeviceRange(BLOCK, 2 * BLOCK)),
             new Entry.Flushed(),
-            new Entry.Read(new BlockRange(0, BLOCK)),
-            new Entry.Discarded(new BlockRange(0, 4 * BLOCK)));
-    assertThat(recording.writes()).containsExactly(new BlockRange(BLOCK, 2 * BLOCK));
+            new Entry.Read(new DeviceRange(0, BLOCK)),
+            new Entry.Discarded(new DeviceRange(0, 4 * BLOCK)));
+    assertThat(recording.writes()).containsExactly(new DeviceRange(BLOCK, 2 * BLOCK));
     assertThat(recording.reads()).hasSize(1);
     assertThat(recording.discards()).hasSize(1);
     assertThat(recording.flushes()).isOne();

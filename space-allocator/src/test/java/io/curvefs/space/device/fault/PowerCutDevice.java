@@ -2,7 +2,7 @@ package io.curvefs.space.device.fault;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
+import io.curvefs.space.device.DeviceRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Map;
@@ -147,7 +147,7 @@ public final class PowerCutDevice implements BlockDevice {
   public synchronized void read(ByteBuffer into, long offset) throws IOException {
     needPower();
     device.read(into, offset);
-    BlockRange range = BlockRange.of(into, offset);
+    DeviceRange range = DeviceRange.of(into, offset);
     for (Map.Entry<Long, ByteBuffer> block :
         unflushed.subMap(range.offset(), range.end()).entrySet()) {
       int at = into.position() + (int) (block.getKey() - offset);
@@ -157,7 +157,7 @@ public final class PowerCutDevice implements BlockDevice {
 
   @Override
   public synchronized void write(ByteBuffer from, long offset) throws IOException {
-    BlockRange range = BlockRange.of(from, offset).within(this);
+    DeviceRange range = DeviceRange.of(from, offset).within(this);
     countDown();
     for (long at = offset; at < range.end(); at += BLOCK_BYTES) {
       ByteBuffer block = ByteBuffer.allocateDirect(BLOCK_BYTES);
@@ -184,7 +184,7 @@ public final class PowerCutDevice implements BlockDevice {
   @Override
   public synchronized boolean discard(long offset, long length) throws IOException {
     needPower();
-    BlockRange range = new BlockRange(offset, length);
+    DeviceRange range = new DeviceRange(offset, length);
     boolean supported = device.discard(offset, length);
     unflushed.subMap(range.offset(), range.end()).clear();
     return supported;

@@ -2,7 +2,7 @@ package io.curvefs.space.device.fault;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
+import io.curvefs.space.device.DeviceRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -14,13 +14,13 @@ public final class RecordingDevice implements BlockDevice {
   /** What was asked. */
   public sealed interface Entry {
     /** A range was read. */
-    record Read(BlockRange range) implements Entry {}
+    record Read(DeviceRange range) implements Entry {}
 
     /** A range was written. */
-    record Written(BlockRange range) implements Entry {}
+    record Written(DeviceRange range) implements Entry {}
 
     /** A range was discarded. */
-    record Discarded(BlockRange range) implements Entry {}
+    record Discarded(DeviceRange range) implements Entry {}
 
     /** The device was flushed. */
     record Flushed() implements Entry {}
@@ -53,7 +53,7 @@ public final class RecordingDevice implements BlockDevice {
   }
 
   /** Ranges that were read. */
-  public List<BlockRange> reads() {
+  public List<DeviceRange> reads() {
     return entries().stream()
         .filter(Entry.Read.class::isInstance)
         .map(entry -> ((Entry.Read) entry).range())
@@ -61,7 +61,7 @@ public final class RecordingDevice implements BlockDevice {
   }
 
   /** Ranges that were written. */
-  public List<BlockRange> writes() {
+  public List<DeviceRange> writes() {
     return entries().stream()
         .filter(Entry.Written.class::isInstance)
         .map(entry -> ((Entry.Written) entry).range())
@@ -69,7 +69,7 @@ public final class RecordingDevice implements BlockDevice {
   }
 
   /** Ranges that were discarded. */
-  public List<BlockRange> discards() {
+  public List<DeviceRange> discards() {
     return entries().stream()
         .filter(Entry.Discarded.class::isInstance)
         .map(entry -> ((Entry.Discarded) entry).range())
@@ -98,13 +98,13 @@ public final class RecordingDevice implements BlockDevice {
 
   @Override
   public void read(ByteBuffer into, long offset) throws IOException {
-    note(new Entry.Read(BlockRange.of(into, offset)));
+    note(new Entry.Read(DeviceRange.of(into, offset)));
     device.read(into, offset);
   }
 
   @Override
   public void write(ByteBuffer from, long offset) throws IOException {
-    note(new Entry.Written(BlockRange.of(from, offset)));
+    note(new Entry.Written(DeviceRange.of(from, offset)));
     device.write(from, offset);
   }
 
@@ -121,7 +121,7 @@ public final class RecordingDevice implements BlockDevice {
 
   @Override
   public boolean discard(long offset, long length) throws IOException {
-    note(new Entry.Discarded(new BlockRange(offset, length)));
+    note(new Entry.Discarded(new DeviceRange(offset, length)));
     return device.discard(offset, length);
   }
 

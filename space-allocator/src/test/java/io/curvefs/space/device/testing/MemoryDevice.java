@@ -1,7 +1,7 @@
 package io.curvefs.space.device.testing;
 
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.BlockRange;
+import io.curvefs.space.device.DeviceRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
@@ -77,7 +77,7 @@ public final class MemoryDevice implements BlockDevice {
 
   @Override
   public void read(ByteBuffer into, long offset) throws IOException {
-    BlockRange range = BlockRange.of(into, offset).within(this);
+    DeviceRange range = DeviceRange.of(into, offset).within(this);
     refuseClosed();
     for (int at = 0; at < range.length(); at += BLOCK_BYTES) {
       byte[] block = blocks.get(offset + at);
@@ -91,7 +91,7 @@ public final class MemoryDevice implements BlockDevice {
 
   @Override
   public void write(ByteBuffer from, long offset) throws IOException {
-    BlockRange range = BlockRange.of(from, offset).within(this);
+    DeviceRange range = DeviceRange.of(from, offset).within(this);
     refuseClosed();
     for (int at = 0; at < range.length(); at += BLOCK_BYTES) {
       byte[] block = new byte[BLOCK_BYTES];
@@ -112,7 +112,7 @@ public final class MemoryDevice implements BlockDevice {
 
   @Override
   public boolean discard(long offset, long length) throws IOException {
-    BlockRange range = new BlockRange(offset, length).within(this);
+    DeviceRange range = new DeviceRange(offset, length).within(this);
     refuseClosed();
     blocks.subMap(offset, range.end()).clear();
     return true;

@@ -13,9 +13,9 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-class BlockMapTest {
+class KnownBlocksTest {
   private final VolumeFixture on = new VolumeFixture();
-  private final BlockMap map = new BlockMap(on.meta, INODE, on.freshness, on.nanos::get);
+  private final KnownBlocks map = new KnownBlocks(on.meta, INODE, on.freshness, on.nanos::get);
 
   @AfterEach
   void end() {
@@ -40,7 +40,7 @@ class BlockMapTest {
   @Test
   void a_commit_over_the_end_of_what_is_known_is_known_up_to_there() throws IOException {
     map.locate(0, 1); // chunks 0 to 15
-    long boundary = 16L * BlockMap.CHUNK_BLOCKS;
+    long boundary = 16L * KnownBlocks.CHUNK_BLOCKS;
     Run run = new Run(boundary - 2, 4, FakeVolumeMeta.VOLUME | 5);
     map.committed(
         Attributes.of(
@@ -58,10 +58,10 @@ class BlockMapTest {
   void the_length_is_of_the_version_that_the_blocks_are_of() throws IOException {
     on.write(0, filled(5000, 1));
     on.file.flush();
-    assertThat(map.locate(0, 2).of()).isEqualTo(new BlockMap.Version(2, 5000));
+    assertThat(map.locate(0, 2).of()).isEqualTo(new KnownBlocks.Version(2, 5000));
     on.meta.truncate(INODE, 10);
-    assertThat(map.locate(0, 2).of()).isEqualTo(new BlockMap.Version(2, 5000));
+    assertThat(map.locate(0, 2).of()).isEqualTo(new KnownBlocks.Version(2, 5000));
     map.requireVersion(3);
-    assertThat(map.locate(0, 2).of()).isEqualTo(new BlockMap.Version(3, 10));
+    assertThat(map.locate(0, 2).of()).isEqualTo(new KnownBlocks.Version(3, 10));
   }
 }

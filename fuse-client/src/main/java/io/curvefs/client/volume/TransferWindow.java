@@ -3,24 +3,24 @@ package io.curvefs.client.volume;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
-import java.util.concurrent.FutureTask;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Transfers of one piece of work that run side by side, a few at a time. One thread, which ends
  * with {@link #await} whatever happens: nothing is under way then.
  */
-final class InFlight {
+final class TransferWindow {
   /** At a time: more does not make a device faster, and each takes its memory. */
   private static final int MAX = 4;
 
   private final Executor threads;
-  private final Deque<FutureTask<@Nullable Void>> running = new ArrayDeque<>();
+  private final Deque<CompletableFuture<?>> running = new ArrayDeque<>();
   private @Nullable IOException failure;
 
-  InFlight(Executor threads) {
+  TransferWindow(Executor threads) {
     this.threads = threads;
   }
 
@@ -37,14 +37,15 @@ final class InFlight {
    */
   void begin(Transfer transfer) throws IOException {
     awaitPlace();
-    FutureTask<@Nullable Void> task =
-        new FutureTask<>(
-            () -> {
-              transfer.run();
-              return null;
-            });
-    threads.execute(task);
-    running.addLast(task);
+    Runnable task =
+        () -> {
+          try {
+            transfer.run();
+          } catch (IOException e) {
+            throw new CompletionException(e);
+          }
+        };
+    running.addLast(CompletableFuture.runAsync(task, threads));
   }
 
   /**
@@ -53,12 +54,7 @@ final class InFlight {
    * @throws IOException when one has failed
    */
   void awaitPlace() throws IOException {
-    if (running.size() == MAX) {
-      end(running.removeFirst());
-    }
-    if (failure != null) {
-      throw failure;
-    }
+    awaitUntil(MAX - 1);
   }
 
   /**
@@ -67,36 +63,25 @@ final class InFlight {
    * @throws IOException when one failed
    */
   void await() throws IOException {
-    while (!running.isEmpty()) {
-      end(running.removeFirst());
+    awaitUntil(0);
+  }
+
+  /** Each ends within a bound: its device's, or that of a thread that is waited for. */
+  private void awaitUntil(int left) throws IOException {
+    while (running.size() > left) {
+      try {
+        running.removeFirst().join();
+      } catch (CompletionException e) {
+        if (failure == null) {
+          failure =
+              e.getCause() instanceof IOException io
+                  ? io
+                  : new IOException("a defect", e.getCause());
+        }
+      }
     }
     if (failure != null) {
       throw failure;
     }
-  }
-
-  /** Each ends within a bound: its device's, or that of a thread that is waited for. */
-  private void end(FutureTask<@Nullable Void> task) {
-    boolean interrupted = false;
-    while (true) {
-      try {
-        task.get();
-        break;
-      } catch (InterruptedException e) {
-        interrupted = true;
-      } catch (ExecutionException e) {
-        if (failure == null) {
-          failure = asFailure(e.getCause());
-        }
-        break;
-      }
-    }
-    if (interrupted) {
-      Thread.currentThread().interrupt();
-    }
-  }
-
-  private static IOException asFailure(@Nullable Throwable cause) {
-    return cause instanceof IOException failure ? failure : new IOException("a defect", cause);
   }
 }

@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 
@@ -24,7 +25,7 @@ import java.util.function.LongSupplier;
  * version; and since when. Blocks that were freed since they were asked for rest in quarantine; so
  * whoever uses an answer must be done with it before that has passed. Thread-safe.
  */
-final class BlockMap {
+final class KnownBlocks {
   private static final int CHUNKS_PER_REQUEST = 16;
 
   /** Answers that other changes overtake, one after the other. */
@@ -71,7 +72,7 @@ final class BlockMap {
   @GuardedBy("this")
   private long forgottenAt;
 
-  BlockMap(VolumeMeta meta, InodeId inode, Freshness freshness, LongSupplier nanoTime) {
+  KnownBlocks(VolumeMeta meta, InodeId inode, Freshness freshness, LongSupplier nanoTime) {
     this.meta = meta;
     this.inode = inode;
     this.freshness = freshness;
@@ -100,7 +101,12 @@ final class BlockMap {
     return locate(from, to, freshness::isFresh);
   }
 
-  /** The same, fresh enough to write to these blocks now. */
+  /** One block, or the hole in its place. */
+  Run at(long block) throws RefusedException {
+    return locate(block, block + 1).runs().get(0);
+  }
+
+  /** As {@link #locate}, fresh enough to write to these blocks now. */
   Located locateToWrite(long from, long to) throws RefusedException {
     return locate(from, to, freshness::mayChange);
   }
@@ -113,7 +119,7 @@ final class BlockMap {
         if (missing < 0) {
           long oldest = Long.MAX_VALUE;
           for (int chunk = chunkOf(from); chunk <= chunkOf(to - 1); chunk++) {
-            oldest = Math.min(oldest, askedAt(chunk));
+            oldest = Math.min(oldest, Objects.requireNonNull(asked.get(chunk)));
           }
           return new Located(
               runs.within(from, to), oldest, new Version(dataVersion, length), valid());
@@ -183,15 +189,6 @@ final class BlockMap {
     return -1;
   }
 
-  @GuardedBy("this")
-  private long askedAt(int chunk) {
-    Long at = asked.get(chunk);
-    if (at == null) {
-      throw new IllegalStateException("chunk " + chunk + " is not known");
-    }
-    return at;
-  }
-
   private void ask(int first, int count) throws RefusedException {
     long before;
     synchronized (this) {
@@ -215,6 +212,14 @@ final class BlockMap {
   synchronized void requireVersion(long version) {
     if (version > dataVersion) {
       forget();
+    }
+  }
+
+  /** A change of another mount that was heard of is known here too. */
+  void requireSeen() {
+    Attributes last = meta.lastSeen(inode);
+    if (last != null) {
+      requireVersion(last.dataVersion());
     }
   }
 

@@ -9,10 +9,10 @@ import java.nio.ByteBuffer;
  * @param offset of the first byte
  * @param length in bytes, at least one block
  */
-public record BlockRange(long offset, long length) {
+public record DeviceRange(long offset, long length) {
 
   /** Checks that both are blocks. */
-  public BlockRange {
+  public DeviceRange {
     if (offset < 0 || length <= 0 || (offset | length) % BlockDevice.BLOCK_BYTES != 0) {
       throw new IllegalArgumentException(
           "not whole blocks of " + BlockDevice.BLOCK_BYTES + " bytes: " + offset + "+" + length);
@@ -21,11 +21,11 @@ public record BlockRange(long offset, long length) {
   }
 
   /** What a buffer covers of a device. */
-  public static BlockRange of(ByteBuffer buffer, long offset) {
+  public static DeviceRange of(ByteBuffer buffer, long offset) {
     if (!buffer.isDirect()) {
       throw new IllegalArgumentException("a device needs direct buffers");
     }
-    return new BlockRange(offset, buffer.remaining());
+    return new DeviceRange(offset, buffer.remaining());
   }
 
   /** The first byte behind the range. */
@@ -38,7 +38,7 @@ public record BlockRange(long offset, long length) {
    *
    * @throws IOException when the device ends before it
    */
-  public BlockRange within(ReadableDevice device) throws IOException {
+  public DeviceRange within(ReadableDevice device) throws IOException {
     if (end() > device.size()) {
       throw new IOException(
           device.name()
