@@ -1,0 +1,119 @@
+package io.curvefs.client.warmup;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.InstantSource;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Jobs over a tree and tiers in memory. */
+@Timeout(120)
+abstract class JobsInMemory {
+  static final long PLENTY = 1L << 40;
+  static final int MIB = 1 << 20;
+
+  @TempDir Path directory;
+  final FakeTree tree = new FakeTree();
+  final InodeId root = tree.root().id();
+  FakeTiers tiers = FakeTiers.disk(PLENTY);
+  final SimpleMeterRegistry registry = new SimpleMeterRegistry();
+  final List<WarmupJobs> opened = new ArrayList<>();
+  private int uploads;
+
+  @AfterEach
+  void close() throws IOException {
+    tiers.allowed.release(Integer.MAX_VALUE / 2);
+    for (WarmupJobs jobs : opened) {
+      jobs.close();
+    }
+  }
+
+  /** Nanoseconds by which the clock of jobs is ahead. */
+  final AtomicLong passed = new AtomicLong();
+
+  WarmupJobs open() throws IOException {
+    return open(directory.resolve("jobs"));
+  }
+
+  WarmupJobs open(Path where) throws IOException {
+    WarmupJobs jobs =
+        new WarmupJobs(
+            tree,
+            ByteString.copyFromUtf8("/mnt"),
+            tiers,
+            where,
+            32 * MIB,
+            registry,
+            InstantSource.system(),
+            () -> System.nanoTime() + passed.get());
+    opened.add(jobs);
+    return jobs;
+  }
+
+  static JobRequest add() {
+    return JobRequest.of(JobKind.ADD, "test", Storage.DISK);
+  }
+
+  int begin(WarmupJobs jobs, JobRequest request, String... paths) throws IOException {
+    String token = "t" + ++uploads;
+    jobs.upload(token, ByteString.EMPTY);
+    for (String path : paths) {
+      jobs.upload(token, ByteString.copyFromUtf8(path + "\0"));
+    }
+    return jobs.add(request, token, null);
+  }
+
+  /** Between two looks; JUnit's timeout ends it. */
+  static void pause() {
+    LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
+    if (Thread.currentThread().isInterrupted()) {
+      throw new AssertionError("it never comes");
+    }
+  }
+
+  static JobStatus end(WarmupJobs jobs, int id) {
+    while (true) {
+      JobStatus job = jobs.status(id).orElseThrow();
+      if (job.state().isEnd()) {
+        return job;
+      }
+      pause();
+    }
+  }
+
+  JobStatus run(JobRequest request, String... paths) throws IOException {
+    WarmupJobs jobs = opened.isEmpty() ? open() : opened.get(0);
+    return end(jobs, begin(jobs, request, paths));
+  }
+
+  Map<String, String> failed(int id) throws IOException {
+    return named(opened.get(0).failed(id, 0));
+  }
+
+  Map<String, String> skipped(int id) throws IOException {
+    return named(opened.get(0).skipped(id, 0));
+  }
+
+  static Map<String, String> named(WarmupJobs.Records records) {
+    Map<String, String> names = new TreeMap<>();
+    for (int i = 0; i < records.paths().size(); i++) {
+      names.put(records.paths().get(i).toStringUtf8(), records.reasons().get(i));
+    }
+    return names;
+  }
+
+  static JobRequest with(boolean pin, boolean force, Share share, long window) {
+    return new JobRequest(JobKind.ADD, "test", Storage.DISK, 4, 0, pin, force, share, window);
+  }
+}
