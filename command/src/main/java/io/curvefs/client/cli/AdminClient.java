@@ -2,6 +2,7 @@ package io.curvefs.client.cli;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.mount.KnownClusters;
+import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.BackupReply;
@@ -9,9 +10,11 @@ import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
@@ -36,6 +39,9 @@ import java.util.concurrent.ScheduledExecutorService;
 
 /** Asks the coordinator of a cluster and the leaders of its groups, for one command. */
 public final class AdminClient implements AutoCloseable {
+  /** Long enough for an election. */
+  static final Duration BOUND = Duration.ofSeconds(30);
+
   private static final GroupId COORDINATOR = new GroupId(0);
 
   private final RpcClient rpc = new RpcClient(1);
@@ -78,6 +84,22 @@ public final class AdminClient implements AutoCloseable {
   }
 
   /**
+   * As {@link #ask}, for a request that earlier versions do not know.
+   *
+   * @param remedy what is said when they do not
+   */
+  CoordinateReply askRecent(CoordinateRequest.Builder request, String remedy) throws IOException {
+    try {
+      return ask(request, BOUND);
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.BAD_REQUEST) {
+        throw new IOException("the metaservers are of an earlier version: " + remedy, e);
+      }
+      throw e;
+    }
+  }
+
+  /**
    * A file system, and where its groups are, which {@link #read} needs to know.
    *
    * @throws IOException as {@link #ask}
@@ -93,9 +115,17 @@ public final class AdminClient implements AutoCloseable {
     return latest;
   }
 
-  /** Asks the leader of a data group; does not wait. */
-  CompletableFuture<ReadReply> read(GroupId group, ReadRequest request, Duration bound) {
-    return call(group, RpcMethod.READ, request, ReadReply.class, bound);
+  /** The file system of a name, or all for an empty one; without the passwords in URIs. */
+  List<FileSystemStatus> fileSystems(String name, Duration bound) throws IOException {
+    ListFsRequest.Builder request = ListFsRequest.newBuilder().setName(name);
+    return ask(CoordinateRequest.newBuilder().setListFs(request), bound).getFileSystemsList();
+  }
+
+  /** Asks the leader of a data group about a file system; does not wait. */
+  CompletableFuture<ReadReply> read(
+      int group, FileSystem fileSystem, ReadRequest.Builder request, Duration bound) {
+    request.setTarget(Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()));
+    return call(new GroupId(group), RpcMethod.READ, request.build(), ReadReply.class, bound);
   }
 
   /**
@@ -109,16 +139,7 @@ public final class AdminClient implements AutoCloseable {
     FileSystem fileSystem = latest.getFileSystem();
     Map<Integer, CompletableFuture<ReadReply>> asked = new TreeMap<>();
     for (int group : fileSystem.getPartitionGroupsList()) {
-      asked.computeIfAbsent(
-          group,
-          absent ->
-              read(
-                  new GroupId(group),
-                  request
-                      .setTarget(
-                          Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()))
-                      .build(),
-                  bound));
+      asked.computeIfAbsent(group, absent -> read(group, fileSystem, request, bound));
     }
     Map<Integer, ReadReply> answers = new LinkedHashMap<>();
     for (Map.Entry<Integer, CompletableFuture<ReadReply>> each : asked.entrySet()) {

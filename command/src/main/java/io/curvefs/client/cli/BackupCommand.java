@@ -14,11 +14,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
-import java.util.LinkedHashMap;
-import java.util.Map;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -32,12 +28,9 @@ import picocli.CommandLine.Parameters;
       "What files consist of stays in the buckets and on the volumes. 'curvefs restore' puts the"
           + " metadata back.",
       "Says nothing when its output is no terminal and all is well."
-    },
-    mixinStandardHelpOptions = true)
-final class BackupCommand implements Callable<Integer> {
+    })
+final class BackupCommand extends AdminCommand {
   private static final int BUFFER_BYTES = 1 << 20;
-
-  @Mixin private FsCommand.Servers servers;
 
   @Parameters(
       index = "0",
@@ -59,7 +52,7 @@ final class BackupCommand implements Callable<Integer> {
     partial.toFile().deleteOnExit(); // also on Ctrl-C
     try {
       Saved saved;
-      try (AdminClient client = servers.connect();
+      try (AdminClient client = connect();
           ClusterCut cut = ClusterCut.take(client)) {
         saved = write(cut, partial);
       }
@@ -98,14 +91,13 @@ final class BackupCommand implements Callable<Integer> {
   private static Saved write(ClusterCut cut, Path partial) throws IOException {
     try (FileOutputStream out = new FileOutputStream(partial.toFile());
         OutputStream buffered = new BufferedOutputStream(out, BUFFER_BYTES);
-        LiveBar bar = LiveBar.ofFiles("backup", cut.rowsAbout())) {
+        LiveBar bar = LiveBar.ofSteps("backup", cut.rowsAbout())) {
       BackupWriter writer = new BackupWriter(buffered, cut.header());
       cut.read(
           (group, rows) -> {
             writer.add(group, rows);
-            if (bar != null) {
-              bar.show(writer.rows(), "rows, " + ByteSize.text((double) writer.bytes()));
-            }
+
+            bar.show(writer.rows(), "rows, " + ByteSize.text((double) writer.bytes()));
           });
       writer.end();
       out.getFD().sync();
@@ -116,7 +108,7 @@ final class BackupCommand implements Callable<Integer> {
   private void tell(Path target, Saved saved) {
     String cluster = saved.header.getClusterUuid();
     if (json) {
-      Map<String, Object> described = new LinkedHashMap<>();
+      JsonObject described = new JsonObject();
       described.put("file", target.toString());
       described.put("bytes", saved.bytes);
       described.put("rows", saved.rows);

@@ -2,30 +2,23 @@ package io.curvefs.client.cli;
 
 import io.curvefs.client.terminal.LiveBar;
 import io.curvefs.client.terminal.TextTable;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.BalanceRequest.Kind;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.ServerBalance;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
-import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
-import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -38,7 +31,6 @@ import picocli.CommandLine.Parameters;
           + " leaders and replicas by itself, a few minutes after a server has come or the load has"
           + " changed."
     },
-    mixinStandardHelpOptions = true,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       BalanceCommand.Status.class,
@@ -52,30 +44,25 @@ import picocli.CommandLine.Parameters;
       BalanceConfigCommand.class
     })
 final class BalanceCommand {
-  /** Long enough for an election. */
-  private static final Duration BOUND = Duration.ofSeconds(30);
-
-  private static final DateTimeFormatter TIME =
+  static final DateTimeFormatter TIME =
       DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss").withZone(ZoneId.systemDefault());
 
   private BalanceCommand() {}
 
   private static BalanceReply ask(AdminClient client, BalanceRequest.Builder request)
       throws IOException {
-    try {
-      return client.ask(CoordinateRequest.newBuilder().setBalance(request), BOUND).getBalance();
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.BAD_REQUEST) {
-        throw new IOException("the metaservers are of an earlier version: update them", e);
-      }
-      throw e;
-    }
+    return client
+        .askRecent(CoordinateRequest.newBuilder().setBalance(request), "update them")
+        .getBalance();
   }
 
-  private static BalanceReply ask(FsCommand.Servers servers, BalanceRequest.Kind kind)
-      throws IOException {
-    try (AdminClient client = servers.connect()) {
-      return ask(client, BalanceRequest.newBuilder().setKind(kind));
+  private static BalanceReply ask(AdminClient client, Kind kind) throws IOException {
+    return ask(client, BalanceRequest.newBuilder().setKind(kind));
+  }
+
+  private static BalanceReply ask(AdminCommand command, Kind kind) throws IOException {
+    try (AdminClient client = command.connect()) {
+      return ask(client, kind);
     }
   }
 
@@ -102,25 +89,18 @@ final class BalanceCommand {
     return id == 0 ? "" : Integer.toString(id);
   }
 
-  private static Map<String, Object> described(BalanceStep step) {
-    Map<String, Object> described = new LinkedHashMap<>();
-    described.put("step", what(step));
-    described.put("group", step.getGroup());
-    described.put("from", step.getFrom());
-    described.put("to", step.getTo());
-    described.put("reason", step.getReason());
-    if (step.hasBegun()) {
-      described.put("begun", instant(step.getBegun()).toString());
-    }
-    return described;
+  private static JsonObject described(BalanceStep step) {
+    return new JsonObject()
+        .with("step", what(step))
+        .with("group", step.getGroup())
+        .with("from", step.getFrom())
+        .with("to", step.getTo())
+        .with("reason", step.getReason())
+        .withIf(step.hasBegun(), "begun", instant(step.getBegun()).toString());
   }
 
-  private static List<Map<String, Object>> described(List<BalanceStep> steps) {
+  private static List<JsonObject> described(List<BalanceStep> steps) {
     return steps.stream().map(BalanceCommand::described).toList();
-  }
-
-  private static String outcome(BalanceStep step) {
-    return step.getProblem().isEmpty() ? "done" : step.getProblem();
   }
 
   private static void printFailed(BalanceReply reply) {
@@ -155,9 +135,7 @@ final class BalanceCommand {
   }
 
   /** A command that only shows something, as tables or as JSON. */
-  abstract static class Shown implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+  abstract static class Shown extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
@@ -168,7 +146,7 @@ final class BalanceCommand {
 
     @Override
     public final Integer call() throws IOException {
-      BalanceReply reply = ask(servers, BalanceRequest.Kind.SHOW);
+      BalanceReply reply = ask(this, Kind.SHOW);
       if (json) {
         Json.print(described(reply));
       } else {
@@ -180,30 +158,27 @@ final class BalanceCommand {
 
   @Command(
       name = "status",
-      description = "Show which server leads which groups, and how even that is.",
-      mixinStandardHelpOptions = true)
+      description = "Show which server leads which groups, and how even that is.")
   static final class Status extends Shown {
     @Override
     void print(BalanceReply reply) {
       TextTable groups = new TextTable("GROUP", "LEADER", "SERVERS", "BEHIND", "OPS/S");
       for (GroupBalance group : reply.getGroupsList()) {
-        groups =
-            groups.row(
-                Integer.toString(group.getGroup()),
-                group.getLeader() == 0 ? "-" : Integer.toString(group.getLeader()),
-                ids(group.getServersList()),
-                ids(group.getBehindList()),
-                number(group.getOperations()));
+        groups.row(
+            group.getGroup(),
+            group.getLeader() == 0 ? "-" : group.getLeader(),
+            ids(group.getServersList()),
+            ids(group.getBehindList()),
+            number(group.getOperations()));
       }
       System.out.println(groups);
       TextTable table = new TextTable("SERVER", "GROUPS", "LEADS", "OPS/S");
       for (ServerBalance server : reply.getServersList()) {
-        table =
-            table.row(
-                Integer.toString(server.getServer()),
-                Integer.toString(server.getGroups()),
-                Integer.toString(server.getLeaders()),
-                number(server.getOperations()));
+        table.row(
+            server.getServer(),
+            server.getGroups(),
+            server.getLeaders(),
+            number(server.getOperations()));
       }
       System.out.println(table);
       System.out.println(verdict(reply));
@@ -220,56 +195,47 @@ final class BalanceCommand {
     }
 
     @Override
-    Map<String, Object> described(BalanceReply reply) {
-      Map<String, Object> described = new LinkedHashMap<>();
-      described.put("balanced", left(reply) == 0);
-      described.put("spread", reply.getSpread());
-      described.put("running", reply.getRunning());
-      if (reply.hasPaused()) {
-        described.put("paused_since", instant(reply.getPaused()).toString());
-      }
-      described.put("under_way", BalanceCommand.described(reply.getUnderWayList()));
-      described.put("steps_planned", reply.getPlannedCount());
-      described.put("servers", reply.getServersList().stream().map(Status::described).toList());
-      described.put("groups", reply.getGroupsList().stream().map(Status::described).toList());
-      return described;
+    JsonObject described(BalanceReply reply) {
+      return new JsonObject()
+          .with("balanced", left(reply) == 0)
+          .with("spread", reply.getSpread())
+          .with("running", reply.getRunning())
+          .withIf(reply.hasPaused(), "paused_since", instant(reply.getPaused()).toString())
+          .with("under_way", BalanceCommand.described(reply.getUnderWayList()))
+          .with("steps_planned", reply.getPlannedCount())
+          .with("servers", reply.getServersList().stream().map(Status::described).toList())
+          .with("groups", reply.getGroupsList().stream().map(Status::described).toList());
     }
 
-    private static Map<String, Object> described(ServerBalance server) {
-      Map<String, Object> described = new LinkedHashMap<>();
-      described.put("id", server.getServer());
-      described.put("groups", server.getGroups());
-      described.put("leads", server.getLeaders());
-      described.put("operations_per_second", server.getOperations());
-      return described;
+    private static JsonObject described(ServerBalance server) {
+      return new JsonObject()
+          .with("id", server.getServer())
+          .with("groups", server.getGroups())
+          .with("leads", server.getLeaders())
+          .with("operations_per_second", server.getOperations());
     }
 
-    private static Map<String, Object> described(GroupBalance group) {
-      Map<String, Object> described = new LinkedHashMap<>();
-      described.put("id", group.getGroup());
-      if (group.getLeader() != 0) {
-        described.put("leader", group.getLeader());
-      }
-      described.put("servers", group.getServersList());
-      described.put("behind", group.getBehindList());
-      described.put("operations_per_second", group.getOperations());
-      return described;
+    private static JsonObject described(GroupBalance group) {
+      return new JsonObject()
+          .with("id", group.getGroup())
+          .withIf(group.getLeader() != 0, "leader", group.getLeader())
+          .with("servers", group.getServersList())
+          .with("behind", group.getBehindList())
+          .with("operations_per_second", group.getOperations());
     }
   }
 
   @Command(
       name = "plan",
-      description = "Show what 'run' would do now, and how even the load would be.",
-      mixinStandardHelpOptions = true)
+      description = "Show what 'run' would do now, and how even the load would be.")
   static final class Plan extends Shown {
     @Override
-    Map<String, Object> described(BalanceReply reply) {
-      Map<String, Object> described = new LinkedHashMap<>();
-      described.put("steps", BalanceCommand.described(reply.getPlannedList()));
-      described.put("spread", reply.getSpread());
-      described.put("spread_planned", reply.getSpreadPlanned());
-      described.put("servers", reply.getServersList().stream().map(Plan::described).toList());
-      return described;
+    JsonObject described(BalanceReply reply) {
+      return new JsonObject()
+          .with("steps", BalanceCommand.described(reply.getPlannedList()))
+          .with("spread", reply.getSpread())
+          .with("spread_planned", reply.getSpreadPlanned())
+          .with("servers", reply.getServersList().stream().map(Plan::described).toList());
     }
 
     @Override
@@ -277,35 +243,32 @@ final class BalanceCommand {
       if (reply.getPlannedCount() > 0) {
         TextTable steps = new TextTable("STEP", "GROUP", "FROM", "TO", "REASON");
         for (BalanceStep step : reply.getPlannedList()) {
-          steps =
-              steps.row(
-                  what(step),
-                  Integer.toString(step.getGroup()),
-                  server(step.getFrom()),
-                  server(step.getTo()),
-                  step.getReason());
+          steps.row(
+              what(step),
+              step.getGroup(),
+              server(step.getFrom()),
+              server(step.getTo()),
+              step.getReason());
         }
         System.out.println(steps);
         TextTable table = new TextTable("SERVER", "LEADS", "OPS/S", "THEN LEADS", "THEN OPS/S");
         for (ServerBalance server : reply.getServersList()) {
-          table =
-              table.row(
-                  Integer.toString(server.getServer()),
-                  Integer.toString(server.getLeaders()),
-                  number(server.getOperations()),
-                  Integer.toString(server.getLeadersPlanned()),
-                  number(server.getOperationsPlanned()));
+          table.row(
+              server.getServer(),
+              server.getLeaders(),
+              number(server.getOperations()),
+              server.getLeadersPlanned(),
+              number(server.getOperationsPlanned()));
         }
         System.out.println(table);
       }
       System.out.println(verdict(reply));
     }
 
-    private static Map<String, Object> described(ServerBalance server) {
-      Map<String, Object> described = new LinkedHashMap<>(Status.described(server));
-      described.put("leads_planned", server.getLeadersPlanned());
-      described.put("operations_per_second_planned", server.getOperationsPlanned());
-      return described;
+    private static JsonObject described(ServerBalance server) {
+      return Status.described(server)
+          .with("leads_planned", server.getLeadersPlanned())
+          .with("operations_per_second_planned", server.getOperationsPlanned());
     }
   }
 
@@ -314,24 +277,20 @@ final class BalanceCommand {
       description = {
         "Take all steps that 'plan' shows, at once, also while balancing is paused.",
         "Exit status 1 with --wait: a step could not be taken."
-      },
-      mixinStandardHelpOptions = true)
-  static final class Run implements Callable<Integer> {
+      })
+  static final class Run extends AdminCommand {
     private static final long LOOK_MILLIS = 200;
 
     /** Far longer than a step takes. */
     private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(2);
-
-    @Mixin private FsCommand.Servers servers;
 
     @Option(names = "--wait", description = "Return when it is done.")
     private boolean wait;
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-      try (AdminClient client = servers.connect()) {
-        BalanceReply reply =
-            ask(client, BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.RUN));
+      try (AdminClient client = connect()) {
+        BalanceReply reply = ask(client, Kind.RUN);
         int steps = left(reply);
         if (!wait || steps == 0) {
           System.out.println(
@@ -364,26 +323,15 @@ final class BalanceCommand {
                     + " steps are left, and none has ended for two minutes: 'curvefs cluster'"
                     + " shows how the metaservers are");
           }
-          show(bar, steps, reply);
+          bar.show(
+              Math.max(0, steps - left(reply)),
+              "spread %.2f, %d failed".formatted(reply.getSpread(), reply.getFailedCount()));
           TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
           // A new leader of the coordinator does not know of the run, and begins it anew.
-          reply =
-              ask(
-                  client,
-                  BalanceRequest.newBuilder()
-                      .setKind(
-                          reply.getRunning() ? BalanceRequest.Kind.SHOW : BalanceRequest.Kind.RUN));
+          reply = ask(client, reply.getRunning() ? Kind.SHOW : Kind.RUN);
         }
       }
       return reply;
-    }
-
-    private static void show(@Nullable LiveBar bar, int steps, BalanceReply reply) {
-      if (bar != null) {
-        bar.show(
-            Math.max(0, steps - left(reply)),
-            "spread %.2f, %d failed".formatted(reply.getSpread(), reply.getFailedCount()));
-      }
     }
   }
 
@@ -391,11 +339,10 @@ final class BalanceCommand {
       name = "history",
       description =
           "Show the last 100 steps, since the coordinator has its present leader: when, why, and what"
-              + " became of them.",
-      mixinStandardHelpOptions = true)
+              + " became of them.")
   static final class History extends Shown {
     @Override
-    List<Map<String, Object>> described(BalanceReply reply) {
+    List<JsonObject> described(BalanceReply reply) {
       return reply.getHistoryList().stream().map(History::described).toList();
     }
 
@@ -404,56 +351,44 @@ final class BalanceCommand {
       TextTable table =
           new TextTable("BEGUN", "STEP", "GROUP", "FROM", "TO", "MS", "OUTCOME", "REASON");
       for (BalanceStep step : reply.getHistoryList()) {
-        table =
-            table.row(
-                TIME.format(instant(step.getBegun())),
-                what(step),
-                Integer.toString(step.getGroup()),
-                server(step.getFrom()),
-                server(step.getTo()),
-                Long.toString(step.getMillis()),
-                outcome(step),
-                step.getReason());
+        table.row(
+            TIME.format(instant(step.getBegun())),
+            what(step),
+            step.getGroup(),
+            server(step.getFrom()),
+            server(step.getTo()),
+            step.getMillis(),
+            step.getProblem().isEmpty() ? "done" : step.getProblem(),
+            step.getReason());
       }
       System.out.print(table);
     }
 
-    private static Map<String, Object> described(BalanceStep step) {
-      Map<String, Object> described = BalanceCommand.described(step);
-      described.put("millis", step.getMillis());
-      described.put("done", step.getProblem().isEmpty());
-      if (!step.getProblem().isEmpty()) {
-        described.put("problem", step.getProblem());
-      }
-      return described;
+    private static JsonObject described(BalanceStep step) {
+      return BalanceCommand.described(step)
+          .with("millis", step.getMillis())
+          .with("done", step.getProblem().isEmpty())
+          .withIf(!step.getProblem().isEmpty(), "problem", step.getProblem());
     }
   }
 
   @Command(
       name = "pause",
-      description = "Keep the cluster from moving anything by itself, until 'resume'.",
-      mixinStandardHelpOptions = true)
-  static final class Pause implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+      description = "Keep the cluster from moving anything by itself, until 'resume'.")
+  static final class Pause extends AdminCommand {
     @Override
     public Integer call() throws IOException {
-      ask(servers, BalanceRequest.Kind.PAUSE);
+      ask(this, Kind.PAUSE);
       System.out.println("paused until 'curvefs balance resume'");
       return 0;
     }
   }
 
-  @Command(
-      name = "resume",
-      description = "Let the cluster balance itself again.",
-      mixinStandardHelpOptions = true)
-  static final class Resume implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+  @Command(name = "resume", description = "Let the cluster balance itself again.")
+  static final class Resume extends AdminCommand {
     @Override
     public Integer call() throws IOException {
-      System.out.println("resumed; " + verdict(ask(servers, BalanceRequest.Kind.RESUME)));
+      System.out.println("resumed; " + verdict(ask(this, Kind.RESUME)));
       return 0;
     }
   }
@@ -463,11 +398,8 @@ final class BalanceCommand {
       description = {
         "Have one server lead a group; 'status' shows both.",
         "The cluster may move it again when that makes the load more even: 'pause' keeps it there."
-      },
-      mixinStandardHelpOptions = true)
-  static final class Lead implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+      })
+  static final class Lead extends AdminCommand {
     @Parameters(index = "0", paramLabel = "GROUP")
     private int group;
 
@@ -480,13 +412,10 @@ final class BalanceCommand {
         throw new IllegalArgumentException(
             "groups are 0 and more, servers 1 and more: 'curvefs balance status' shows them");
       }
-      try (AdminClient client = servers.connect()) {
+      try (AdminClient client = connect()) {
         ask(
             client,
-            BalanceRequest.newBuilder()
-                .setKind(BalanceRequest.Kind.LEAD)
-                .setGroup(group)
-                .setServer(server));
+            BalanceRequest.newBuilder().setKind(Kind.LEAD).setGroup(group).setServer(server));
       }
       System.out.printf(Locale.ROOT, "server %d leads group %d%n", server, group);
       return 0;

@@ -2,18 +2,11 @@ package io.curvefs.client.cli;
 
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.CoordinateRequest;
 import java.io.IOException;
-import java.time.Duration;
-import java.util.LinkedHashMap;
-import java.util.Map;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** The limits to which a cluster balances itself. */
@@ -22,15 +15,9 @@ import picocli.CommandLine.Option;
     description = {
       "Show, and change, what the cluster keeps to when it moves and rebuilds replicas.",
       "Without options it only shows. What is not given stays. It counts at once."
-    },
-    mixinStandardHelpOptions = true)
-final class BalanceConfigCommand implements Callable<Integer> {
-  /** Long enough for an election. */
-  private static final Duration BOUND = Duration.ofSeconds(30);
-
+    })
+final class BalanceConfigCommand extends AdminCommand {
   private static final String NO_LIMIT = "none";
-
-  @Mixin private FsCommand.Servers servers;
 
   @Option(
       names = "--lost-after",
@@ -71,10 +58,12 @@ final class BalanceConfigCommand implements Callable<Integer> {
   public Integer call() throws IOException {
     BalanceLimits wanted = wanted();
     BalanceLimits limits;
-    try (AdminClient client = servers.connect()) {
-      limits = show(client);
+    try (AdminClient client = connect()) {
+      CoordinateRequest.Builder request =
+          CoordinateRequest.newBuilder().setBalanceLimits(BalanceLimits.getDefaultInstance());
+      limits = client.askRecent(request, "upgrade them").getBalanceLimits();
       if (!wanted.equals(BalanceLimits.getDefaultInstance())) {
-        limits = ask(client, wanted);
+        limits = client.ask(request.setBalanceLimits(wanted), AdminClient.BOUND).getBalanceLimits();
       }
     }
     if (json) {
@@ -116,23 +105,6 @@ final class BalanceConfigCommand implements Callable<Integer> {
     }
   }
 
-  private static BalanceLimits show(AdminClient client) throws IOException {
-    try {
-      return ask(client, BalanceLimits.getDefaultInstance());
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.BAD_REQUEST) {
-        throw new IOException("the metaservers are of an earlier version: upgrade them", e);
-      }
-      throw e;
-    }
-  }
-
-  private static BalanceLimits ask(AdminClient client, BalanceLimits wanted) throws IOException {
-    return client
-        .ask(CoordinateRequest.newBuilder().setBalanceLimits(wanted), BOUND)
-        .getBalanceLimits();
-  }
-
   private static TextTable table(BalanceLimits limits) {
     long rate = limits.getMoveBytesPerSecond();
     return new TextTable("LIMIT", "VALUE", "MEANING")
@@ -140,7 +112,7 @@ final class BalanceConfigCommand implements Callable<Integer> {
             "lost-after",
             TimeSpan.text(limits.getLostAfterSeconds()),
             "a server that is silent for so long is replaced")
-        .row("replicas", Integer.toString(limits.getReplicas()), "of each raft group")
+        .row("replicas", limits.getReplicas(), "of each raft group")
         .row("disk-max", limits.getDiskPercentMax() + "%", "that a server may use of its disk")
         .row(
             "move-rate",
@@ -148,12 +120,11 @@ final class BalanceConfigCommand implements Callable<Integer> {
             "that a server sends and receives when replicas are copied");
   }
 
-  private static Map<String, Object> described(BalanceLimits limits) {
-    Map<String, Object> described = new LinkedHashMap<>();
-    described.put("lost_after_seconds", limits.getLostAfterSeconds());
-    described.put("replicas", limits.getReplicas());
-    described.put("disk_percent_max", limits.getDiskPercentMax());
-    described.put("move_bytes_per_second", limits.getMoveBytesPerSecond());
-    return described;
+  private static JsonObject described(BalanceLimits limits) {
+    return new JsonObject()
+        .with("lost_after_seconds", limits.getLostAfterSeconds())
+        .with("replicas", limits.getReplicas())
+        .with("disk_percent_max", limits.getDiskPercentMax())
+        .with("move_bytes_per_second", limits.getMoveBytesPerSecond());
   }
 }

@@ -1,16 +1,11 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.MoveReplicaRequest;
 import io.curvefs.proto.ReplicaMove;
 import java.io.IOException;
-import java.time.Duration;
-import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -22,18 +17,12 @@ import picocli.CommandLine.Parameters;
       "The new one gets a copy of all that the group has before the old one goes. What cannot be"
           + " moved stays where it is.",
       "Exit status 1 with --wait: it was not moved."
-    },
-    mixinStandardHelpOptions = true)
-final class BalanceMoveCommand implements Callable<Integer> {
-  /** Long enough for an election. */
-  private static final Duration BOUND = Duration.ofSeconds(30);
-
+    })
+final class BalanceMoveCommand extends AdminCommand {
   private static final long LOOK_MILLIS = 200;
 
   /** The cluster gives up earlier, unless the group has no leader. */
   private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(3);
-
-  @Mixin private FsCommand.Servers servers;
 
   @Parameters(index = "0", paramLabel = "GROUP", description = "0 is the coordinator's.")
   private int group;
@@ -53,7 +42,7 @@ final class BalanceMoveCommand implements Callable<Integer> {
       throw new IllegalArgumentException(
           "groups are 0 and more, servers 1 and more: 'curvefs cluster' lists the servers");
     }
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       MoveReplicaRequest.Builder request =
           MoveReplicaRequest.newBuilder().setGroup(group).setFrom(from).setTo(to);
       ReplicaMove move = ask(client, request);
@@ -82,14 +71,9 @@ final class BalanceMoveCommand implements Callable<Integer> {
 
   private static ReplicaMove ask(AdminClient client, MoveReplicaRequest.Builder request)
       throws IOException {
-    try {
-      return client.ask(CoordinateRequest.newBuilder().setMoveReplica(request), BOUND).getMove();
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.BAD_REQUEST) {
-        throw new IOException("the metaservers are of an earlier version: upgrade them", e);
-      }
-      throw e;
-    }
+    return client
+        .askRecent(CoordinateRequest.newBuilder().setMoveReplica(request), "upgrade them")
+        .getMove();
   }
 
   private static ReplicaMove await(

@@ -24,8 +24,7 @@ import picocli.CommandLine.Parameters;
       "Measure a directory of any file system: a big file and many small ones, written, read cold",
       "and warm (all that is read is checked), by one thread and by several. On a CurveFS mount",
       "also what it costs in requests, CPU and memory. Nothing of it remains."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class BenchCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "DIR")
   private Path directory;

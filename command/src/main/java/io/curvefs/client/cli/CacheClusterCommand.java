@@ -11,15 +11,12 @@ import io.curvefs.proto.PutCacheClusterRequest;
 import io.curvefs.proto.RemoveCacheClusterRequest;
 import io.curvefs.rpc.HostPort;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -30,7 +27,6 @@ import picocli.CommandLine.Parameters;
       "Register memcached servers and let the mounts of file systems share them.",
       "memcached asks nobody who they are: keep its ports inside the cluster's network."
     },
-    mixinStandardHelpOptions = true,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       CacheClusterCommand.Add.class,
@@ -40,9 +36,6 @@ import picocli.CommandLine.Parameters;
       CacheClusterCommand.Unbind.class
     })
 final class CacheClusterCommand {
-  /** Long enough for an election. */
-  private static final Duration BOUND = Duration.ofSeconds(30);
-
   private static final String WIDEN = "start it with '-I 1m' or more";
 
   private static final String FOLLOW = "; its mounts follow within seconds";
@@ -52,11 +45,8 @@ final class CacheClusterCommand {
       description = {
         "Register servers under a name. Each is asked first whether it can be used.",
         "With --replace a cluster that exists gets these servers instead of its own."
-      },
-      mixinStandardHelpOptions = true)
-  static final class Add implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+      })
+  static final class Add extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME")
     private String name;
 
@@ -80,9 +70,7 @@ final class CacheClusterCommand {
       for (HostPort server : given) {
         request.addServers(CacheServer.newBuilder().setHost(server.host()).setPort(server.port()));
       }
-      try (AdminClient client = servers.connect()) {
-        client.ask(CoordinateRequest.newBuilder().setPutCacheCluster(request), BOUND);
-      }
+      askOnce(CoordinateRequest.newBuilder().setPutCacheCluster(request), AdminClient.BOUND);
       System.out.printf(
           "memcached cluster '%s' has %d server%s; 'curvefs cachecluster bind' lets a file system"
               + " use it%n",
@@ -103,11 +91,9 @@ final class CacheClusterCommand {
           asked.stream().filter(MemcachedProbe.State::isNarrow).toList();
       if (!narrow.isEmpty()) {
         throw new IOException(
-            named(narrow)
-                + " takes items up to "
-                + ByteSize.text((double) narrow.get(0).itemBytesMax())
-                + ", which is too little for parts of blocks: "
-                + WIDEN);
+            "%s takes items up to %s, which is too little for parts of blocks: %s"
+                .formatted(
+                    named(narrow), ByteSize.text((double) narrow.get(0).itemBytesMax()), WIDEN));
       }
     }
 
@@ -119,17 +105,14 @@ final class CacheClusterCommand {
 
   @Command(
       name = "list",
-      description = "List memcached clusters, who uses them, and what each server says now.",
-      mixinStandardHelpOptions = true)
-  static final class ListAll implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+      description = "List memcached clusters, who uses them, and what each server says now.")
+  static final class ListAll extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
     @Override
     public Integer call() throws IOException {
-      List<CacheClusterStatus> all = ask(servers);
+      List<CacheClusterStatus> all = ask(this);
       List<HostPort> everyServer =
           all.stream()
               .flatMap(status -> addresses(status.getCluster()).stream())
@@ -170,63 +153,53 @@ final class CacheClusterCommand {
           : "does not answer: " + state.problem();
     }
 
-    private static Map<String, Object> describe(
+    private static JsonObject describe(
         CacheClusterStatus status, Map<HostPort, MemcachedProbe.State> states) {
-      Map<String, Object> described = new LinkedHashMap<>();
-      described.put("name", status.getCluster().getName());
-      described.put("version", status.getCluster().getVersion());
-      described.put("file_systems", List.copyOf(status.getFileSystemsList()));
-      described.put(
-          "servers",
-          addresses(status.getCluster()).stream()
-              .map(server -> describe(stateOf(server, states)))
-              .toList());
-      return described;
+      return new JsonObject()
+          .with("name", status.getCluster().getName())
+          .with("version", status.getCluster().getVersion())
+          .with("file_systems", List.copyOf(status.getFileSystemsList()))
+          .with(
+              "servers",
+              addresses(status.getCluster()).stream()
+                  .map(server -> describe(stateOf(server, states)))
+                  .toList());
     }
 
-    private static Map<String, Object> describe(MemcachedProbe.State state) {
-      Map<String, Object> described = new LinkedHashMap<>();
+    private static JsonObject describe(MemcachedProbe.State state) {
+      JsonObject described = new JsonObject();
       described.put("address", state.server().toString());
       described.put("answers", state.answers());
       if (state.problem() != null) {
         described.put("problem", state.problem());
         return described;
       }
-      described.put("memcached", state.version());
-      described.put("bytes_used", state.bytesUsed());
-      described.put("bytes_max", state.bytesMax());
-      described.put("item_bytes_max", state.itemBytesMax());
-      return described;
+      return described
+          .with("memcached", state.version())
+          .with("bytes_used", state.bytesUsed())
+          .with("bytes_max", state.bytesMax())
+          .with("item_bytes_max", state.itemBytesMax());
     }
   }
 
   @Command(
       name = "remove",
-      description = "Forget a cluster that no file system uses. Its servers are left alone.",
-      mixinStandardHelpOptions = true)
-  static final class Remove implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+      description = "Forget a cluster that no file system uses. Its servers are left alone.")
+  static final class Remove extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME")
     private String name;
 
     @Override
     public Integer call() throws IOException {
-      List<CacheCluster> all = ask(servers).stream().map(CacheClusterStatus::getCluster).toList();
+      List<CacheCluster> all = ask(this).stream().map(CacheClusterStatus::getCluster).toList();
       CacheCluster seen =
           all.stream()
               .filter(cluster -> cluster.getName().equals(name))
               .findFirst()
               .orElseThrow(() -> noSuch(all));
-      try (AdminClient client = servers.connect()) {
-        client.ask(
-            CoordinateRequest.newBuilder()
-                .setRemoveCacheCluster(
-                    RemoveCacheClusterRequest.newBuilder()
-                        .setName(name)
-                        .setVersion(seen.getVersion())),
-            BOUND);
-      }
+      RemoveCacheClusterRequest.Builder request =
+          RemoveCacheClusterRequest.newBuilder().setName(name).setVersion(seen.getVersion());
+      askOnce(CoordinateRequest.newBuilder().setRemoveCacheCluster(request), AdminClient.BOUND);
       System.out.println("memcached cluster '" + name + "' is removed");
       return 0;
     }
@@ -245,11 +218,8 @@ final class CacheClusterCommand {
       description = {
         "Let the mounts of a file system share a cluster, in place of another it may have used.",
         "Mounts that run follow within seconds."
-      },
-      mixinStandardHelpOptions = true)
-  static final class Bind implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+      })
+  static final class Bind extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME")
     private String name;
 
@@ -262,7 +232,7 @@ final class CacheClusterCommand {
         throw new IllegalArgumentException(
             "name the cluster: 'curvefs cachecluster list' shows those there are");
       }
-      bind(servers, fileSystem, name);
+      bind(this, fileSystem, name);
       System.out.printf(
           "file system '%s' uses memcached cluster '%s'%s%n", fileSystem, name, FOLLOW);
       return 0;
@@ -271,44 +241,31 @@ final class CacheClusterCommand {
 
   @Command(
       name = "unbind",
-      description = "Let the mounts of a file system use no memcached servers any more.",
-      mixinStandardHelpOptions = true)
-  static final class Unbind implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
+      description = "Let the mounts of a file system use no memcached servers any more.")
+  static final class Unbind extends AdminCommand {
     @Option(names = "--fs", required = true, paramLabel = "FSNAME")
     private String fileSystem;
 
     @Override
     public Integer call() throws IOException {
-      bind(servers, fileSystem, "");
+      bind(this, fileSystem, "");
       System.out.printf("file system '%s' uses no memcached cluster%s%n", fileSystem, FOLLOW);
       return 0;
     }
   }
 
-  private static void bind(FsCommand.Servers servers, String fileSystem, String cluster)
+  private static void bind(AdminCommand command, String fileSystem, String cluster)
       throws IOException {
-    try (AdminClient client = servers.connect()) {
-      client.ask(
-          CoordinateRequest.newBuilder()
-              .setBindCacheCluster(
-                  BindCacheClusterRequest.newBuilder()
-                      .setFileSystem(fileSystem)
-                      .setCluster(cluster)),
-          BOUND);
-    }
+    BindCacheClusterRequest.Builder request =
+        BindCacheClusterRequest.newBuilder().setFileSystem(fileSystem).setCluster(cluster);
+    command.askOnce(CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.BOUND);
   }
 
-  private static List<CacheClusterStatus> ask(FsCommand.Servers servers) throws IOException {
-    try (AdminClient client = servers.connect()) {
-      return client
-          .ask(
-              CoordinateRequest.newBuilder()
-                  .setListCacheClusters(ListCacheClustersRequest.getDefaultInstance()),
-              BOUND)
-          .getCacheClustersList();
-    }
+  private static List<CacheClusterStatus> ask(AdminCommand command) throws IOException {
+    ListCacheClustersRequest all = ListCacheClustersRequest.getDefaultInstance();
+    return command
+        .askOnce(CoordinateRequest.newBuilder().setListCacheClusters(all), AdminClient.BOUND)
+        .getCacheClustersList();
   }
 
   private static List<HostPort> addresses(CacheCluster cluster) {

@@ -1,9 +1,7 @@
 package io.curvefs.client.cli;
 
 import java.time.Instant;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** How the metaservers are. */
@@ -17,19 +15,16 @@ import picocli.CommandLine.Option;
           + " raft group has no leader, or fewer replicas than there are servers for; or the disk of"
           + " one is full (below 1 GiB nothing new is created) or nearly (below 2 GiB)."
     },
-    subcommands = {ClusterRemoveCommand.class, ClusterReplaceCommand.class},
-    mixinStandardHelpOptions = true)
-final class ClusterCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
+    subcommands = {ClusterRemoveCommand.class, ClusterReplaceCommand.class})
+final class ClusterCommand extends AdminCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() {
     ClusterView view;
-    try (AdminClient client = servers.connect()) {
-      view = ClusterLook.look(client, servers.addresses());
+    try (AdminClient client = connect()) {
+      view = ClusterLook.look(client, metaservers());
     }
     ClusterVerdict verdict = new ClusterVerdict(view, Instant.now());
     if (json) {

@@ -78,18 +78,17 @@ final class ClusterCut implements AutoCloseable {
     requireNewServers(client, routing);
     for (int attempt = 1; ; attempt++) {
       ClusterCut cut = new ClusterCut(client);
-      boolean done = false;
+
       try {
         cut.freeze();
-        done = true;
+
         return cut;
-      } catch (RefusedException e) { // WRONG_STATE: another server leads a group by now
-        if (e.refusal() != Refusal.WRONG_STATE || attempt == ATTEMPTS_MAX) {
+      } catch (IOException | RuntimeException | Error e) {
+        cut.close();
+        // WRONG_STATE: another server leads a group by now
+        boolean mayPass = e instanceof RefusedException no && no.refusal() == Refusal.WRONG_STATE;
+        if (!mayPass || attempt == ATTEMPTS_MAX) {
           throw e;
-        }
-      } finally {
-        if (!done) {
-          cut.close();
         }
       }
     }
@@ -105,11 +104,9 @@ final class ClusterCut implements AutoCloseable {
       }
       if (!hello.getBacksUp()) {
         throw new IOException(
-            "metaserver "
-                + server.getId()
-                + " at "
-                + LeaderClient.address(server)
-                + " is of an older version and cannot be backed up: upgrade all metaservers first");
+            ("metaserver %s at %s is of an older version and cannot be backed up: upgrade all"
+                    + " metaservers first")
+                .formatted(server.getId(), LeaderClient.address(server)));
       }
     }
   }

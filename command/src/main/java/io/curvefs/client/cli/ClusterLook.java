@@ -82,10 +82,8 @@ final class ClusterLook {
 
   private static BalanceReply balance(AdminClient client) {
     try {
-      return client
-          .ask(
-              CoordinateRequest.newBuilder().setBalance(BalanceRequest.getDefaultInstance()), BOUND)
-          .getBalance();
+      BalanceRequest show = BalanceRequest.getDefaultInstance();
+      return client.ask(CoordinateRequest.newBuilder().setBalance(show), BOUND).getBalance();
     } catch (IOException e) {
       return BalanceReply.getDefaultInstance(); // the coordinator is too old
     }
@@ -98,43 +96,39 @@ final class ClusterLook {
       answers = counters.read();
     }
     Map<Integer, Double> newest = new HashMap<>();
-    answers
-        .values()
-        .forEach(one -> of(one, APPLIED).forEach((k, v) -> newest.merge(k, v, Math::max)));
+    for (Map<String, Double> answer : answers.values()) {
+      of(answer, APPLIED).forEach((group, index) -> newest.merge(group, index, Math::max));
+    }
     List<Server> all = new ArrayList<>();
-    ids.forEach(
-        (address, id) -> {
-          Map<String, Double> answer = answers.getOrDefault(address, Map.of());
-          Map<Integer, Double> applied = of(answer, APPLIED);
-          Map<Integer, Double> expected = new HashMap<>(newest);
-          expected
-              .keySet()
-              .removeIf(
-                  group ->
-                      isComing(group, id, routing)
-                          || (!applied.containsKey(group) && !isIn(group, id, routing)));
-          double behind =
-              expected.entrySet().stream()
-                  .mapToDouble(
-                      group -> group.getValue() - applied.getOrDefault(group.getKey(), 0.0))
-                  .sum();
-          boolean whole =
-              expected.keySet().stream().allMatch(group -> applied.getOrDefault(group, 0.0) > 0);
-          Map<Integer, Double> leads = of(answer, LEADER);
-          leads.values().removeIf(is -> is <= 0);
-          boolean isUp = answers.containsKey(address);
-          all.add(
-              new Server(
-                  id,
-                  address,
-                  isUp,
-                  Set.copyOf(leads.keySet()),
-                  isUp ? applied.size() : groups(id, routing),
-                  whole,
-                  behind,
-                  answer.get(RaftCounters.DISK_FREE),
-                  told.get(id)));
-        });
+    for (Map.Entry<HostPort, Integer> server : ids.entrySet()) {
+      HostPort address = server.getKey();
+      int id = server.getValue();
+      Map<String, Double> answer = answers.getOrDefault(address, Map.of());
+      Map<Integer, Double> applied = of(answer, APPLIED);
+      Map<Integer, Double> expected = new HashMap<>(newest);
+      Set<Integer> groups = expected.keySet();
+      groups.removeIf(group -> isComing(group, id, routing));
+      groups.removeIf(group -> !applied.containsKey(group) && !isIn(group, id, routing));
+      double behind =
+          expected.entrySet().stream()
+              .mapToDouble(group -> group.getValue() - applied.getOrDefault(group.getKey(), 0.0))
+              .sum();
+      boolean whole = groups.stream().allMatch(group -> applied.getOrDefault(group, 0.0) > 0);
+      Map<Integer, Double> leads = of(answer, LEADER);
+      leads.values().removeIf(is -> is <= 0);
+      boolean isUp = answers.containsKey(address);
+      all.add(
+          new Server(
+              id,
+              address,
+              isUp,
+              Set.copyOf(leads.keySet()),
+              isUp ? applied.size() : groups(id, routing),
+              whole,
+              behind,
+              answer.get(RaftCounters.DISK_FREE),
+              told.get(id)));
+    }
     return all;
   }
 

@@ -6,9 +6,7 @@ import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.ServerBalance;
 import java.time.Duration;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 
 /** A cluster's metaservers for people and for scripts. What is not known is empty, or absent. */
 final class ClusterPage {
@@ -22,18 +20,17 @@ final class ClusterPage {
     for (Server server : servers) {
       ServerBalance told = server.told();
       boolean answers = server.answers();
-      table =
-          table.row(
-              server.id() == 0 ? "" : Integer.toString(server.id()),
-              server.address().toString(),
-              told == null ? "" : told.getZone(),
-              state(server),
-              answers || told != null ? Integer.toString(server.groups()) : "",
-              answers ? Integer.toString(server.leads().size()) : "",
-              answers && told != null ? "%.0f".formatted(told.getOperations()) : "",
-              told != null && told.hasSilentMillis() ? Long.toString(told.getInodes()) : "",
-              server.free() == null ? "" : ByteSize.text(server.free()),
-              answers ? "%.0f".formatted(server.behind()) : "");
+      table.row(
+          server.id() == 0 ? "" : Integer.toString(server.id()),
+          server.address().toString(),
+          told == null ? "" : told.getZone(),
+          state(server),
+          answers || told != null ? Integer.toString(server.groups()) : "",
+          answers ? Integer.toString(server.leads().size()) : "",
+          answers && told != null ? "%.0f".formatted(told.getOperations()) : "",
+          told != null && told.hasSilentMillis() ? Long.toString(told.getInodes()) : "",
+          server.free() == null ? "" : ByteSize.text(server.free()),
+          answers ? "%.0f".formatted(server.behind()) : "");
     }
     return table;
   }
@@ -52,12 +49,12 @@ final class ClusterPage {
   }
 
   /** For {@link Json}. */
-  static List<Map<String, Object>> described(List<Server> servers) {
+  static List<JsonObject> described(List<Server> servers) {
     return servers.stream().map(ClusterPage::described).toList();
   }
 
-  private static Map<String, Object> described(Server server) {
-    Map<String, Object> described = new LinkedHashMap<>();
+  private static JsonObject described(Server server) {
+    JsonObject described = new JsonObject();
     described.put("id", server.id());
     described.put("address", server.address().toString());
     described.put("state", server.state().text());

@@ -1,9 +1,7 @@
 package io.curvefs.client.cli;
 
 import java.io.IOException;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -14,11 +12,8 @@ import picocli.CommandLine.Parameters;
       "Move all that a metaserver has to the others, while clients work, and then forget it. If it"
           + " runs, it ends itself. Its id is never used again.",
       "When this command is interrupted the cluster goes on with it."
-    },
-    mixinStandardHelpOptions = true)
-final class ClusterRemoveCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
+    })
+final class ClusterRemoveCommand extends AdminCommand {
   @Parameters(index = "0", paramLabel = "ID")
   private int id;
 
@@ -27,7 +22,7 @@ final class ClusterRemoveCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       EmptyingServer server = new EmptyingServer(client, id);
       if (cancel) {
         server.keep();

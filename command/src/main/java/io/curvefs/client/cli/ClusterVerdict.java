@@ -177,15 +177,11 @@ final class ClusterVerdict {
   private void judgeDisks(State state, String how) {
     List<Server> full = servers(state);
     if (!full.isEmpty()) {
-      boolean isOne = full.size() == 1;
-      problems.add(
-          (isOne ? "the disk of " : "the disks of ")
-              + names(full, "and")
-              + (isOne ? " is " : " are ")
-              + how
-              + ": enlarge "
-              + (isOne ? "it" : "them")
-              + ", or remove files");
+      String words =
+          full.size() == 1
+              ? "the disk of %s is %s: enlarge it, or remove files"
+              : "the disks of %s are %s: enlarge them, or remove files";
+      problems.add(words.formatted(names(full, "and"), how));
     }
   }
 

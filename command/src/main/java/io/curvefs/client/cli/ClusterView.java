@@ -6,6 +6,7 @@ import io.curvefs.proto.ServerBalance;
 import io.curvefs.rpc.HostPort;
 import java.time.Duration;
 import java.util.List;
+import java.util.Locale;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -40,14 +41,7 @@ record ClusterView(
     UP;
 
     String text() {
-      return switch (this) {
-        case DOWN -> "down";
-        case BEHIND -> "behind";
-        case FULL -> "full";
-        case NEARLY_FULL -> "nearly full";
-        case LEAVING -> "leaving";
-        case UP -> "up";
-      };
+      return name().toLowerCase(Locale.ROOT).replace('_', ' ');
     }
   }
 

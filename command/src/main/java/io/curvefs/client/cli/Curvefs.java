@@ -6,7 +6,6 @@ import picocli.CommandLine.Command;
 @Command(
     name = "curvefs",
     description = "A distributed POSIX file system for AI training.",
-    mixinStandardHelpOptions = true,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       QuickstartCommand.class,

@@ -4,7 +4,6 @@ import io.curvefs.client.defrag.DefragListener;
 import io.curvefs.client.defrag.FileEnd;
 import io.curvefs.client.terminal.LiveBar;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
 
 /** Shows how far a defragmentation is: a bar on a terminal, else a line every few seconds. */
 final class DefragProgress implements DefragListener, AutoCloseable {
@@ -13,7 +12,7 @@ final class DefragProgress implements DefragListener, AutoCloseable {
 
   private final DefragReport report;
   private final boolean quiet;
-  private final @Nullable LiveBar bar;
+  private final LiveBar bar;
   private long shownAt = System.nanoTime();
 
   /**
@@ -25,7 +24,7 @@ final class DefragProgress implements DefragListener, AutoCloseable {
     if (!quiet) {
       System.err.println(DefragReport.text(report.before()));
     }
-    this.bar = quiet ? null : LiveBar.ofBytes("defrag", report.before().bytesToMove());
+    this.bar = quiet ? LiveBar.NONE : LiveBar.ofBytes("defrag", report.before().bytesToMove());
   }
 
   @Override
@@ -42,21 +41,19 @@ final class DefragProgress implements DefragListener, AutoCloseable {
 
   private void show() {
     long now = System.nanoTime();
-    if (quiet || now - shownAt < (bar == null ? LINE_NANOS : SHOW_NANOS)) {
+    if (quiet || now - shownAt < (bar.isShown() ? SHOW_NANOS : LINE_NANOS)) {
       return;
     }
     shownAt = now;
-    if (bar == null) {
-      System.err.println(report.progress());
-    } else {
+    if (bar.isShown()) {
       bar.show(report.bytesCopied(), report.filesEnded() + " files, " + report.rate());
+    } else {
+      System.err.println(report.progress());
     }
   }
 
   @Override
   public void close() {
-    if (bar != null) {
-      bar.close();
-    }
+    bar.close();
   }
 }

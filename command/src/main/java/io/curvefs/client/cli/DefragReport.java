@@ -5,7 +5,6 @@ import io.curvefs.client.defrag.Totals;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.Printable;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -65,15 +64,13 @@ final class DefragReport {
 
   /** For example {@code 3 of 12 fragmented files, 1.2 MiB of 4.0 MiB, 90 MiB/s, 3 s left}. */
   String progress() {
-    return filesEnded()
-        + " of "
-        + before.fragmentedFiles()
-        + " fragmented files, "
-        + ByteSize.text((double) bytesCopied)
-        + " of "
-        + ByteSize.text((double) before.bytesToMove())
-        + ", "
-        + rate();
+    return "%s of %s fragmented files, %s of %s, %s"
+        .formatted(
+            filesEnded(),
+            before.fragmentedFiles(),
+            ByteSize.text((double) bytesCopied),
+            ByteSize.text((double) before.bytesToMove()),
+            rate());
   }
 
   long bytesCopied() {
@@ -92,11 +89,8 @@ final class DefragReport {
     String more = failed == 0 ? "" : ", " + failed + " failed";
     return rate == 0
         ? "0 B/s" + more
-        : "%s/s, %s left%s".formatted(ByteSize.text(rate), time((long) (left / rate)), more);
-  }
-
-  private static String time(long seconds) {
-    return seconds < 60 ? seconds + " s" : "%d:%02d min".formatted(seconds / 60, seconds % 60);
+        : "%s/s, %s left%s"
+            .formatted(ByteSize.text(rate), TimeSpan.ofWork((long) (left / rate)), more);
   }
 
   /** For example {@code 12 files, 3 of them fragmented; 40 extents, 80.0 per GiB}. */
@@ -123,27 +117,26 @@ final class DefragReport {
     }
     System.out.printf(
         "moved %d files, skipped %d, failed %d; %s copied in %s%n",
-        moved, skipped, failed, ByteSize.text((double) bytesCopied), time((long) (nanos / NANOS)));
+        moved,
+        skipped,
+        failed,
+        ByteSize.text((double) bytesCopied),
+        TimeSpan.ofWork((long) (nanos / NANOS)));
     reasons.forEach((reason, files) -> System.out.printf("skipped %d: %s%n", files, reason));
     System.out.println("before: " + text(before));
     System.out.println("after:  " + text(now));
-    named.stream()
-        .limit(NAMED_MAX)
-        .forEach(
-            end ->
-                System.err.println(
-                    (end.kind() == FileEnd.Kind.FAILED ? "failed: " : "skipped: ")
-                        + Printable.of(end.path())
-                        + ": "
-                        + end.reason()));
+    for (FileEnd end : named.subList(0, Math.min(NAMED_MAX, named.size()))) {
+      String what = end.kind() == FileEnd.Kind.FAILED ? "failed: " : "skipped: ";
+      System.err.println(what + Printable.of(end.path()) + ": " + end.reason());
+    }
     if (skipped + failed > NAMED_MAX) {
       System.err.println(
           "... and " + (skipped + failed - NAMED_MAX) + " more: --json names up to 10,000");
     }
   }
 
-  private Map<String, Object> json() {
-    Map<String, Object> values = new LinkedHashMap<>();
+  private JsonObject json() {
+    JsonObject values = new JsonObject();
     values.put("file_system", fileSystem);
     values.put("before", json(before));
     Totals now = after;
@@ -161,15 +154,14 @@ final class DefragReport {
     return values;
   }
 
-  private static Map<String, Object> json(Totals totals) {
-    Map<String, Object> values = new LinkedHashMap<>();
-    values.put("files", totals.files());
-    values.put("fragmented_files", totals.fragmentedFiles());
-    values.put("extents", totals.extents());
-    values.put("bytes", totals.bytes());
-    values.put("extents_per_gib", totals.extentsPerGib());
-    values.put("bytes_to_move", totals.bytesToMove());
-    return values;
+  private static JsonObject json(Totals totals) {
+    return new JsonObject()
+        .with("files", totals.files())
+        .with("fragmented_files", totals.fragmentedFiles())
+        .with("extents", totals.extents())
+        .with("bytes", totals.bytes())
+        .with("extents_per_gib", totals.extentsPerGib())
+        .with("bytes_to_move", totals.bytesToMove());
   }
 
   private List<Map<String, String>> names(FileEnd.Kind kind) {

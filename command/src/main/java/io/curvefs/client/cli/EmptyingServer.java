@@ -8,13 +8,10 @@ import io.curvefs.proto.EmptyServerReply;
 import io.curvefs.proto.EmptyServerRequest;
 import io.curvefs.proto.RemoveServer;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
 
 /** Has the cluster empty a metaserver, and looks on. */
 final class EmptyingServer {
-  private static final Duration BOUND = Duration.ofSeconds(30);
   private static final long LOOK_MILLIS = 500;
 
   /** The cluster gives a copy up that stands still for two minutes, and begins it anew later. */
@@ -58,25 +55,19 @@ final class EmptyingServer {
                   + (reply.getProblem().isEmpty() ? "" : ": " + reply.getProblem())
                   + "; the cluster goes on trying, 'curvefs balance history' tells of it");
         }
-        show(bar, replicas, reply);
+        bar.show(
+            Math.max(0, replicas - reply.getReplicas()),
+            reply.getProblem().isEmpty() ? "replicas moved" : reply.getProblem());
         TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
         reply = ask(request);
       }
     }
   }
 
-  private static void show(@Nullable LiveBar bar, int replicas, EmptyServerReply reply) {
-    if (bar != null) {
-      bar.show(
-          Math.max(0, replicas - reply.getReplicas()),
-          reply.getProblem().isEmpty() ? "replicas moved" : reply.getProblem());
-    }
-  }
-
   private EmptyServerReply ask(EmptyServerRequest.Builder request) throws IOException {
     try {
       return client
-          .ask(CoordinateRequest.newBuilder().setEmptyServer(request.setId(id)), BOUND)
+          .ask(CoordinateRequest.newBuilder().setEmptyServer(request.setId(id)), AdminClient.BOUND)
           .getEmptied();
     } catch (RefusedException e) {
       if (e.refusal() != Refusal.BAD_REQUEST || request.getKeep()) {
@@ -85,7 +76,7 @@ final class EmptyingServer {
       // The metaservers are of an earlier version, which lets one go that has nothing.
       client.ask(
           CoordinateRequest.newBuilder().setRemoveServer(RemoveServer.newBuilder().setId(id)),
-          BOUND);
+          AdminClient.BOUND);
       return EmptyServerReply.newBuilder().setRemoved(true).build();
     }
   }

@@ -6,27 +6,28 @@ import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileSystemException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.NotDirectoryException;
+import java.util.Map;
 
 /** Says in one line what java.nio says with the class of an exception. */
 final class Failures {
+  private static final Map<Class<?>, String> REASONS =
+      Map.of(
+          NoSuchFileException.class,
+          "does not exist",
+          FileAlreadyExistsException.class,
+          "exists already",
+          AccessDeniedException.class,
+          "permission denied",
+          NotDirectoryException.class,
+          "is not a directory");
+
   private Failures() {}
 
   static IOException explained(IOException failure) {
     if (!(failure instanceof FileSystemException known) || known.getReason() != null) {
       return failure;
     }
-    String reason;
-    if (failure instanceof NoSuchFileException) {
-      reason = "does not exist";
-    } else if (failure instanceof FileAlreadyExistsException) {
-      reason = "exists already";
-    } else if (failure instanceof AccessDeniedException) {
-      reason = "permission denied";
-    } else if (failure instanceof NotDirectoryException) {
-      reason = "is not a directory";
-    } else {
-      reason = failure.getClass().getSimpleName();
-    }
+    String reason = REASONS.getOrDefault(failure.getClass(), failure.getClass().getSimpleName());
     return new IOException(known.getFile() + ": " + reason, failure);
   }
 }

@@ -1,14 +1,12 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
-import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Volume;
 import java.io.IOException;
+import java.time.Duration;
 import java.time.Instant;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -17,13 +15,10 @@ import java.util.Map;
 final class FileSystemStatuses {
   private FileSystemStatuses() {}
 
-  static List<FileSystemStatus> ask(FsCommand.Servers servers, String name) throws IOException {
-    try (AdminClient client = servers.connect()) {
-      return client
-          .ask(
-              CoordinateRequest.newBuilder().setListFs(ListFsRequest.newBuilder().setName(name)),
-              FsCommand.SHORT)
-          .getFileSystemsList();
+  static List<FileSystemStatus> ask(AdminCommand command, String name, Duration bound)
+      throws IOException {
+    try (AdminClient client = command.connect()) {
+      return client.fileSystems(name, bound);
     }
   }
 
@@ -46,9 +41,9 @@ final class FileSystemStatuses {
     return endpoint + "/" + store.getBucket();
   }
 
-  static Map<String, Object> describe(FileSystemStatus status) {
+  static JsonObject describe(FileSystemStatus status) {
     FileSystem fileSystem = status.getFileSystem();
-    Map<String, Object> described = new LinkedHashMap<>();
+    JsonObject described = new JsonObject();
     described.put("name", fileSystem.getName());
     described.put("uuid", fileSystem.getUuid());
     described.put("state", state(fileSystem));
@@ -61,26 +56,25 @@ final class FileSystemStatuses {
       described.put(
           "addressing_style", fileSystem.getObjectStore().getVirtualHost() ? "virtual" : "path");
     }
-    described.put(
-        "created", Instant.ofEpochSecond(fileSystem.getCreated().getSeconds()).toString());
-    described.put("partitions", fileSystem.getPartitionGroupsCount());
-    described.put("cache_cluster", fileSystem.getCacheCluster());
-    described.put("trash_seconds", fileSystem.getTrashSeconds());
-    described.put(
-        "mounts",
-        status.getSessionsList().stream()
-            .map(
-                session ->
-                    Map.of(
-                        "host",
-                        session.getHost(),
-                        "mount_point",
-                        session.getMountPoint(),
-                        "pid",
-                        session.getPid(),
-                        "read_only",
-                        session.getReadOnly()))
-            .toList());
-    return described;
+    return described
+        .with("created", Instant.ofEpochSecond(fileSystem.getCreated().getSeconds()).toString())
+        .with("partitions", fileSystem.getPartitionGroupsCount())
+        .with("cache_cluster", fileSystem.getCacheCluster())
+        .with("trash_seconds", fileSystem.getTrashSeconds())
+        .with(
+            "mounts",
+            status.getSessionsList().stream()
+                .map(
+                    session ->
+                        Map.of(
+                            "host",
+                            session.getHost(),
+                            "mount_point",
+                            session.getMountPoint(),
+                            "pid",
+                            session.getPid(),
+                            "read_only",
+                            session.getReadOnly()))
+                .toList());
   }
 }

@@ -8,13 +8,11 @@ import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.util.List;
 import java.util.UUID;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Makes a file system in a bucket or on volumes. */
 @Command(
@@ -24,14 +22,8 @@ import picocli.CommandLine.Parameters;
       "Keys given here are kept by the cluster and handed to mounts; without them every process",
       "uses its own AWS credential chain (environment, profile, role).",
       "Volumes are block devices that every host can open; each gets a header."
-    },
-    mixinStandardHelpOptions = true)
-final class FsCreateCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
-  @Parameters(index = "0", paramLabel = "NAME")
-  private String name;
-
+    })
+final class FsCreateCommand extends FileSystemCommand {
   @Option(names = "--bucket", paramLabel = "BUCKET")
   private @Nullable String bucket;
 
@@ -75,14 +67,14 @@ final class FsCreateCommand implements Callable<Integer> {
         split = ",",
         paramLabel = "URI",
         description = VolumeCommand.URIS)
-    private List<String> uris;
+    List<String> uris;
 
     @Option(
         names = "--poolset",
         paramLabel = "NAME",
         defaultValue = VolumeFileSystems.POOL_SET,
         description = "Class of medium of these volumes. Default: ${DEFAULT-VALUE}")
-    private String poolSet;
+    String poolSet;
 
     @Option(
         names = "--quarantine",
@@ -93,12 +85,12 @@ final class FsCreateCommand implements Callable<Integer> {
           "Default: 180; 60 if all volumes are plain files; longer if a volume is mapped by curve-nbd with a",
           "--timeout above 120"
         })
-    private @Nullable Integer quarantineSeconds;
+    @Nullable Integer quarantineSeconds;
 
     @Option(
         names = "--force",
         description = "Format devices that look used; what is on them will be lost.")
-    private boolean force;
+    boolean force;
   }
 
   @Override
@@ -112,16 +104,9 @@ final class FsCreateCommand implements Callable<Integer> {
             .setName(name)
             .setCacheCluster(cacheCluster)
             .setTrashSeconds(TimeSpan.secondsOrOff("--trash", trash));
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       if (onVolumes != null) {
-        System.out.println(
-            VolumeFileSystems.create(
-                client,
-                request,
-                onVolumes.uris,
-                onVolumes.poolSet,
-                onVolumes.quarantineSeconds,
-                onVolumes.force));
+        System.out.println(VolumeFileSystems.create(client, request, onVolumes));
       } else if (bucket != null) {
         createInBucket(client, request, bucket);
       }

@@ -9,12 +9,9 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.charset.Charset;
 import java.time.Duration;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Deletes a file system, once its name is confirmed. */
 @Command(
@@ -22,14 +19,8 @@ import picocli.CommandLine.Parameters;
     description = {
       "Delete a file system with everything in it. Its objects go in the background.",
       "Its volumes are discarded and their headers wiped, so that the devices can be used again."
-    },
-    mixinStandardHelpOptions = true)
-final class FsDeleteCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
-  @Parameters(index = "0", paramLabel = "NAME")
-  private String name;
-
+    })
+final class FsDeleteCommand extends FileSystemCommand {
   @Option(names = "--yes", description = "Do not ask for the name again.")
   private boolean yes;
 
@@ -38,16 +29,11 @@ final class FsDeleteCommand implements Callable<Integer> {
     if (!yes && !name.equals(typed())) {
       throw new IOException("not deleted: the name was not confirmed; scripts use --yes");
     }
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       FileSystem fileSystem = client.route(name, FsCommand.SHORT).getFileSystem();
-      Duration writes =
-          Duration.ofMillis(
-              client
-                  .ask(
-                      CoordinateRequest.newBuilder()
-                          .setDeleteFs(DeleteFsRequest.newBuilder().setName(name)),
-                      FsCommand.BOUND)
-                  .getWritesMillis());
+      CoordinateRequest.Builder request =
+          CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name));
+      Duration writes = Duration.ofMillis(client.ask(request, FsCommand.BOUND).getWritesMillis());
       System.out.println(
           "'"
               + name

@@ -6,35 +6,24 @@ import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.TrashedBytes;
 import java.io.IOException;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Shows one file system, its trash and its mounts. */
-@Command(
-    name = "info",
-    description = "Show one file system and who has it mounted.",
-    mixinStandardHelpOptions = true)
-final class FsInfoCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
-  @Parameters(index = "0", paramLabel = "NAME")
-  private String name;
-
+@Command(name = "info", description = "Show one file system and who has it mounted.")
+final class FsInfoCommand extends FileSystemCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException {
-    FileSystemStatus status = FileSystemStatuses.ask(servers, name).get(0);
-    Map<String, Object> described = FileSystemStatuses.describe(status);
+    FileSystemStatus status = FileSystemStatuses.ask(this, name, FsCommand.SHORT).get(0);
+    JsonObject described = FileSystemStatuses.describe(status);
     addTrash(described, status.getFileSystem());
     if (json) {
       Json.print(described);
@@ -59,20 +48,17 @@ final class FsInfoCommand implements Callable<Integer> {
   }
 
   /** What the trash holds. Without an answer all else is still worth showing. */
-  private void addTrash(Map<String, Object> described, FileSystem fileSystem) {
+  private void addTrash(JsonObject described, FileSystem fileSystem) {
     if (fileSystem.getTrashSeconds() == 0) {
       return;
     }
     long inodes = 0;
     long bytes = 0;
-    try (AdminClient client = servers.connect()) {
-      for (ReadReply reply :
-          client
-              .readAll(
-                  client.route(name, FsCommand.SHORT),
-                  ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()),
-                  FsCommand.SHORT)
-              .values()) {
+    try (AdminClient client = connect()) {
+      Routing routing = client.route(name, FsCommand.SHORT);
+      ReadRequest.Builder usage =
+          ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
+      for (ReadReply reply : client.readAll(routing, usage, FsCommand.SHORT).values()) {
         inodes += reply.getTrashedInodes();
         bytes += reply.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum();
       }

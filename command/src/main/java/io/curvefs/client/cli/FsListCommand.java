@@ -5,22 +5,18 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import java.io.IOException;
 import java.util.List;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** Lists the file systems of a cluster. */
-@Command(name = "list", description = "List file systems.", mixinStandardHelpOptions = true)
-final class FsListCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
+@Command(name = "list", description = "List file systems.")
+final class FsListCommand extends AdminCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException {
-    List<FileSystemStatus> all = FileSystemStatuses.ask(servers, "");
+    List<FileSystemStatus> all = FileSystemStatuses.ask(this, "", FsCommand.SHORT);
     if (json) {
       Json.print(all.stream().map(FileSystemStatuses::describe).toList());
       return 0;
@@ -37,7 +33,7 @@ final class FsListCommand implements Callable<Integer> {
     }
     if (all.isEmpty()) {
       KnownClusters.ofThisUser()
-          .otherCluster(servers.addresses())
+          .otherCluster(metaservers())
           .ifPresent(other -> System.err.println("curvefs: " + other));
     }
     return 0;

@@ -6,25 +6,14 @@ import io.curvefs.proto.SetBucketKeysRequest;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetTrashRequest;
 import java.io.IOException;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Changes one setting of a file system. */
-@Command(
-    name = "set",
-    description = "Change how a file system is kept, while it is in use.",
-    mixinStandardHelpOptions = true)
-final class FsSetCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
-  @Parameters(index = "0", paramLabel = "NAME")
-  private String name;
-
+@Command(name = "set", description = "Change how a file system is kept, while it is in use.")
+final class FsSetCommand extends FileSystemCommand {
   @ArgGroup(exclusive = true, multiplicity = "1")
   private Setting setting = new Setting();
 
@@ -68,7 +57,7 @@ final class FsSetCommand implements Callable<Integer> {
   }
 
   private void setBucket(SetBucketRequest.Builder request) throws IOException {
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       client.ask(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
           FsCommand.BOUND);
@@ -83,16 +72,12 @@ final class FsSetCommand implements Callable<Integer> {
 
   private void setKeys(BucketKeys keys) throws IOException {
     keys.requirePair();
-    try (AdminClient client = servers.connect()) {
-      client.ask(
-          CoordinateRequest.newBuilder()
-              .setSetBucketKeys(
-                  SetBucketKeysRequest.newBuilder()
-                      .setFileSystem(name)
-                      .setAccessKey(keys.access())
-                      .setSecretKey(keys.secret())),
-          FsCommand.BOUND);
-    }
+    SetBucketKeysRequest.Builder request =
+        SetBucketKeysRequest.newBuilder()
+            .setFileSystem(name)
+            .setAccessKey(keys.access())
+            .setSecretKey(keys.secret());
+    askOnce(CoordinateRequest.newBuilder().setSetBucketKeys(request), FsCommand.BOUND);
     System.out.println(
         "'" + name + "' has other keys for its bucket; mounts use them within seconds");
   }
@@ -101,13 +86,9 @@ final class FsSetCommand implements Callable<Integer> {
     if (seconds < 1) {
       throw new IllegalArgumentException("option --quarantine must be above 0");
     }
-    try (AdminClient client = servers.connect()) {
-      client.ask(
-          CoordinateRequest.newBuilder()
-              .setPutVolumes(
-                  PutVolumesRequest.newBuilder().setFileSystem(name).setQuarantineSeconds(seconds)),
-          FsCommand.BOUND);
-    }
+    PutVolumesRequest.Builder request =
+        PutVolumesRequest.newBuilder().setFileSystem(name).setQuarantineSeconds(seconds);
+    askOnce(CoordinateRequest.newBuilder().setPutVolumes(request), FsCommand.BOUND);
     System.out.printf(
         "freed space of '%s' rests for %d s from now on; mounts that are there are as patient with"
             + " their volumes as before%n",
@@ -116,12 +97,9 @@ final class FsSetCommand implements Callable<Integer> {
 
   private void setTrash(String trash) throws IOException {
     int seconds = TimeSpan.secondsOrOff("--trash", trash);
-    try (AdminClient client = servers.connect()) {
-      client.ask(
-          CoordinateRequest.newBuilder()
-              .setSetTrash(SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds)),
-          FsCommand.SHORT);
-    }
+    SetTrashRequest.Builder request =
+        SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
+    askOnce(CoordinateRequest.newBuilder().setSetTrash(request), FsCommand.SHORT);
     System.out.println(
         seconds == 0
             ? "'" + name + "' has no trash: what is removed is gone, what was in it goes"

@@ -2,11 +2,8 @@ package io.curvefs.client.cli;
 
 import java.io.IOException;
 import java.util.List;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Proves that each block of the volumes has one owner, or none. */
 @Command(
@@ -15,21 +12,15 @@ import picocli.CommandLine.Parameters;
       "Check the space on the volumes of a file system: every block that is marked as used belongs to",
       "one file, reservation or quarantine, and every block of a file is marked.",
       "Changes nothing; may run while the file system is in use. Exits with 1 when anything is wrong."
-    },
-    mixinStandardHelpOptions = true)
-final class FsckCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
-  @Parameters(index = "0", paramLabel = "NAME")
-  private String name;
-
+    })
+final class FsckCommand extends FileSystemCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException {
     FsckReport report;
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       report = FsckReport.of(client, name);
     }
     List<String> problems = report.problems();

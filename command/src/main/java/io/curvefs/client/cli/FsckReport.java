@@ -4,8 +4,6 @@ import io.curvefs.client.cli.VolumeSpace.Owned;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.SpaceCheck;
 import java.io.IOException;
-import java.io.InterruptedIOException;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -19,9 +17,9 @@ public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanV
   private static final int PAUSE_SECONDS = 1;
 
   public static FsckReport of(AdminClient client, String name) throws IOException {
-    Routing routing = client.route(name, VolumeCommand.BOUND);
+    Routing routing = client.route(name, AdminClient.BOUND);
     VolumeFileSystems.require(
-        routing,
+        routing.getFileSystem(),
         "fsck checks volumes only. The metadata of a bucket's objects is not compared with"
             + " the bucket; a file whose object is missing fails to read with EIO");
     VolumeSpace space = new VolumeSpace(client, routing);
@@ -35,12 +33,7 @@ public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanV
       if (look == LOOKS_MAX || report.isSettled()) {
         return report;
       }
-      try {
-        TimeUnit.SECONDS.sleep(PAUSE_SECONDS);
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-        throw new InterruptedIOException("interrupted");
-      }
+      Interruptible.pause(System.nanoTime() + TimeUnit.SECONDS.toNanos(PAUSE_SECONDS));
     }
   }
 
@@ -57,14 +50,13 @@ public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanV
   }
 
   /** For scripts. */
-  Map<String, Object> described() {
-    Map<String, Object> described = new LinkedHashMap<>();
-    described.put("file_system", fileSystem);
-    described.put("sound", problems().isEmpty());
-    described.put("lent_blocks", loans.lent());
-    described.put("between_raft_groups_blocks", loans.onTheWay());
-    described.put("loan_problems", loans.problems());
-    described.put("raft_groups", raftGroups.stream().map(SpaceVerdict::described).toList());
-    return described;
+  JsonObject described() {
+    return new JsonObject()
+        .with("file_system", fileSystem)
+        .with("sound", problems().isEmpty())
+        .with("lent_blocks", loans.lent())
+        .with("between_raft_groups_blocks", loans.onTheWay())
+        .with("loan_problems", loans.problems())
+        .with("raft_groups", raftGroups.stream().map(SpaceVerdict::described).toList());
   }
 }

@@ -1,6 +1,7 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.text.ByteSize;
+import static io.curvefs.client.cli.SpaceSums.text;
+
 import io.curvefs.proto.LoanCheck;
 import io.curvefs.proto.SpaceCheck;
 import java.util.ArrayList;
@@ -57,19 +58,10 @@ record LoanVerdict(long lent, long onTheWay, List<String> problems) {
 
   /** What is no problem. */
   Optional<String> news() {
+    String coming = ", of which %s is on its way: it comes back to its lender within a minute";
+    String rest = onTheWay == 0 ? "" : coming.formatted(text(onTheWay));
     return lent == 0
         ? Optional.empty()
-        : Optional.of(
-            text(lent)
-                + " lent between raft groups"
-                + (onTheWay == 0
-                    ? ""
-                    : ", of which "
-                        + text(onTheWay)
-                        + " is on its way: it comes back to its lender within a minute"));
-  }
-
-  private static String text(long blocks) {
-    return ByteSize.text(SpaceSums.bytes(blocks));
+        : Optional.of(text(lent) + " lent between raft groups" + rest);
   }
 }

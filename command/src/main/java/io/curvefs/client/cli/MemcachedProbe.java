@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -72,12 +73,10 @@ final class MemcachedProbe {
     ExecutorService threads =
         Executors.newFixedThreadPool(Math.min(SERVERS_AT_ONCE, servers.size()));
     try {
-      List<Future<State>> asked = new ArrayList<>();
-      for (HostPort server : servers) {
-        asked.add(threads.submit(() -> ask(server)));
-      }
+      List<Callable<State>> asked =
+          servers.stream().<Callable<State>>map(server -> () -> ask(server)).toList();
       List<State> states = new ArrayList<>();
-      for (Future<State> answer : asked) {
+      for (Future<State> answer : threads.invokeAll(asked)) {
         states.add(answer.get());
       }
       return states;

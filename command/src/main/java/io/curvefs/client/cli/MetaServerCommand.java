@@ -23,8 +23,7 @@ import picocli.CommandLine.Spec;
 /** Runs one metaserver until it is ended. */
 @Command(
     name = "metaserver",
-    description = "Run a metaserver. One alone serves everything; three survive the loss of one.",
-    mixinStandardHelpOptions = true)
+    description = "Run a metaserver. One alone serves everything; three survive the loss of one.")
 final class MetaServerCommand implements Callable<Integer> {
   @Spec private CommandLine.Model.CommandSpec command;
 

@@ -23,7 +23,6 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "mount",
     description = "Mount a file system (also as mount.curvefs, 'mount -t curvefs' and in fstab).",
-    mixinStandardHelpOptions = true,
     footerHeading = "%nMount options (-o), with what holds where they are not given:%n")
 final class MountCommand implements Callable<Integer> {
   private static final Logger log = LoggerFactory.getLogger(MountCommand.class);

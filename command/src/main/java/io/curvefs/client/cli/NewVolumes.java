@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.function.Predicate;
 
 /**
  * Devices that are about to become volumes of a file system. All are looked at before the first is
@@ -51,12 +52,6 @@ final class NewVolumes implements AutoCloseable {
    */
   private record Formatted(
       BlockDevice device, VolumeHeader header, Optional<VolumeHeader> before) {}
-
-  /** Says whether a header that was found may be overwritten without being asked to. */
-  @FunctionalInterface
-  interface Leftover {
-    boolean mayGo(VolumeHeader header);
-  }
 
   private NewVolumes() {}
 
@@ -95,23 +90,19 @@ final class NewVolumes implements AutoCloseable {
    * @param known all file systems of the cluster
    * @param leftovers of earlier attempts are no volumes that anybody uses
    */
-  void refuseUsed(List<FileSystem> known, Leftover leftovers) throws IOException {
+  void refuseUsed(List<FileSystem> known, Predicate<VolumeHeader> leftovers) throws IOException {
     for (BlockDevice device : devices.values()) {
       Optional<VolumeHeader> found = Volumes.look(device);
-      if (found.isEmpty() || leftovers.mayGo(found.get())) {
+      if (found.isEmpty() || leftovers.test(found.get())) {
         continue;
       }
       VolumeHeader header = found.get();
       for (FileSystem fileSystem : known) {
         if (fileSystem.getUuid().equals(header.fileSystem().toString())) {
           throw new IOException(
-              device.name()
-                  + " is volume "
-                  + header.number()
-                  + " of file system '"
-                  + fileSystem.getName()
-                  + "': name another device. If that volume is only to be found here now, tell it"
-                  + " with 'curvefs volume set'");
+              ("%s is volume %s of file system '%s': name another device. If that volume is only"
+                      + " to be found here now, tell it with 'curvefs volume set'")
+                  .formatted(device.name(), header.number(), fileSystem.getName()));
         }
       }
     }
@@ -122,10 +113,15 @@ final class NewVolumes implements AutoCloseable {
    *
    * @param firstNumber of the first volume; the others follow
    * @param force overwrites whatever is on the devices
+   * @param leftovers headers that may be overwritten without being asked to
    * @return the volumes, as the coordinator shall know them
    */
   List<Volume> format(
-      UUID fileSystem, int firstNumber, String poolSet, boolean force, Leftover leftovers)
+      UUID fileSystem,
+      int firstNumber,
+      String poolSet,
+      boolean force,
+      Predicate<VolumeHeader> leftovers)
       throws IOException {
     List<Volume> volumes = new ArrayList<>();
     for (Map.Entry<String, BlockDevice> named : devices.entrySet()) {
@@ -189,7 +185,7 @@ final class NewVolumes implements AutoCloseable {
   }
 
   private VolumeHeader format(
-      BlockDevice device, VolumeHeader wanted, boolean force, Leftover leftovers)
+      BlockDevice device, VolumeHeader wanted, boolean force, Predicate<VolumeHeader> leftovers)
       throws IOException {
     Optional<VolumeHeader> found = Volumes.look(device);
     for (Formatted other : formatted) {
@@ -198,7 +194,7 @@ final class NewVolumes implements AutoCloseable {
             device.name() + " is the same device as " + other.device.name() + ": name it once");
       }
     }
-    boolean overwrite = force || (found.isPresent() && leftovers.mayGo(found.get()));
+    boolean overwrite = force || (found.isPresent() && leftovers.test(found.get()));
     try {
       VolumeHeader written =
           Volumes.format(device, wanted, overwrite ? Overwrite.FORCED : Overwrite.REFUSED);
@@ -249,11 +245,9 @@ final class NewVolumes implements AutoCloseable {
 
   /** What to do about a header that could not be wiped. */
   static String byHand(String device, Exception failure) {
-    return "the header on "
-        + device
-        + " could not be wiped ("
-        + failure.getMessage()
-        + "): 'curvefs fs create --force' takes it all the same, or fill its first MiB with zeros";
+    return ("the header on %s could not be wiped (%s): 'curvefs fs create --force' takes it all the"
+            + " same, or fill its first MiB with zeros")
+        .formatted(device, failure.getMessage());
   }
 
   /** How long freed blocks must rest at least, as far as the devices tell. */

@@ -17,7 +17,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -34,8 +33,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Say where the time of requests went: from an access log, or of a mount as it goes on.",
       "A mount writes an access log when it is mounted with -o access_log=FILE."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class ProfileCommand implements Callable<Integer> {
   private static final int LIVE_SECONDS = 2;
   private static final String INPUT = "-";
@@ -71,7 +69,7 @@ final class ProfileCommand implements Callable<Integer> {
   private boolean json;
 
   /** Intervals, for JSON. */
-  private final List<Map<String, Object>> intervals = new ArrayList<>();
+  private final List<JsonObject> intervals = new ArrayList<>();
 
   @Override
   public Integer call() throws IOException {
@@ -106,15 +104,8 @@ final class ProfileCommand implements Callable<Integer> {
   }
 
   private void follow(MountHandle mount) throws IOException {
-    Path log =
-        mount
-            .accessLog()
-            .orElseThrow(
-                () ->
-                    new IOException(
-                        "the mount at "
-                            + mount.root()
-                            + " writes no access log: mount it with -o access_log=FILE"));
+    String none = "the mount at %s writes no access log: mount it with -o access_log=FILE";
+    Path log = mount.accessLog().orElseThrow(() -> new IOException(none.formatted(mount.root())));
     int seconds = interval == null ? LIVE_SECONDS : interval;
     int tables = count == null ? (json ? 1 : Integer.MAX_VALUE) : count;
     try (AccessLogTail tail = AccessLogTail.open(log)) {
@@ -142,7 +133,7 @@ final class ProfileCommand implements Callable<Integer> {
   private void show(@Nullable Instant begin, AccessProfile profile) {
     List<AccessProfile.Line> lines = profile.lines(top);
     if (json) {
-      Map<String, Object> shown = new LinkedHashMap<>();
+      JsonObject shown = new JsonObject();
       shown.put("begin", begin == null ? "" : begin.toString());
       shown.put("requests", profile.records());
       shown.put("malformed", profile.malformed());
@@ -154,9 +145,9 @@ final class ProfileCommand implements Callable<Integer> {
     for (AccessProfile.Line line : lines) {
       table.row(
           line.key(),
-          Long.toString(line.count()),
+          line.count(),
           String.format(Locale.ROOT, "%.0f", line.averageMicros()),
-          Long.toString(line.p99Micros()),
+          line.p99Micros(),
           String.format(Locale.ROOT, "%.3f", line.totalSeconds()),
           String.format(Locale.ROOT, "%.1f", line.sharePercent()));
     }

@@ -22,8 +22,7 @@ import picocli.CommandLine.Option;
       "Install what is missing, build, start an S3 store and a metaserver on this machine, mount,",
       "copy a small training set in and measure how it is read. Run it again to measure again and",
       "to start what has died; 'curvefs stop' ends it."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class QuickstartCommand implements Callable<Integer> {
   @Option(
       names = "--mount",

@@ -6,6 +6,7 @@ import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.RpcClient;
 import io.curvefs.rpc.RpcMethod;
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -32,18 +33,13 @@ final class RaftCounters implements AutoCloseable {
 
   /** The counters of each server that answers. */
   Map<HostPort, Map<String, Double>> read() {
-    Map<HostPort, CompletableFuture<ServerStatsReply>> asked = new TreeMap<>(this::order);
+    Map<HostPort, CompletableFuture<ServerStatsReply>> asked = new LinkedHashMap<>();
+    ServerStatsRequest request = ServerStatsRequest.getDefaultInstance();
     for (HostPort server : servers) {
       asked.put(
-          server,
-          rpc.call(
-              server,
-              RpcMethod.STATS,
-              ServerStatsRequest.getDefaultInstance(),
-              ServerStatsReply.class,
-              ANSWER_MAX));
+          server, rpc.call(server, RpcMethod.STATS, request, ServerStatsReply.class, ANSWER_MAX));
     }
-    Map<HostPort, Map<String, Double>> answers = new TreeMap<>(this::order);
+    Map<HostPort, Map<String, Double>> answers = new LinkedHashMap<>();
     asked.forEach(
         (server, answer) -> {
           try {
@@ -53,10 +49,6 @@ final class RaftCounters implements AutoCloseable {
           }
         });
     return answers;
-  }
-
-  private int order(HostPort a, HostPort b) {
-    return Integer.compare(servers.indexOf(a), servers.indexOf(b));
   }
 
   private static Map<String, Double> chosen(Map<String, Double> values) {

@@ -8,8 +8,6 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.LinkedHashMap;
-import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -24,8 +22,7 @@ import picocli.CommandLine.Parameters;
           + " starts.",
       "Their number and addresses may be others than before. Run it as the user who runs the"
           + " metaserver."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class RestoreCommand implements Callable<Integer> {
   private static final int BUFFER_BYTES = 1 << 20;
 
@@ -45,19 +42,12 @@ final class RestoreCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException {
     Path directory = dataDirectory.toAbsolutePath();
-    Map<String, Object> result = new LinkedHashMap<>();
+    JsonObject result = new JsonObject();
     long size = Files.size(file);
     try (InputStream in = new BufferedInputStream(Files.newInputStream(file), BUFFER_BYTES);
         LiveBar bar = LiveBar.ofBytes("restore", size)) {
       BackupReader backup = new BackupReader(in, file.toString());
-      RestoredDirectory.write(
-          backup,
-          directory,
-          bytes -> {
-            if (bar != null) {
-              bar.show(bytes, backup.rows() + " rows");
-            }
-          });
+      RestoredDirectory.write(backup, directory, bytes -> bar.show(bytes, backup.rows() + " rows"));
       result.put("data_dir", directory.toString());
       result.put("cluster", backup.header().getClusterUuid());
       result.put("time", BalanceCommand.instant(backup.header().getTime()).toString());

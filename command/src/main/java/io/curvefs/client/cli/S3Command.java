@@ -20,8 +20,7 @@ import picocli.CommandLine.Option;
     description = {
       "Serve a local directory as S3 (s3proxy), for trials and tests.",
       "It does not fsync: not for data that must survive a power cut."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class S3Command implements Callable<Integer> {
   @Option(names = "--data", required = true, paramLabel = "DIR", description = "Where objects lie.")
   private Path data;

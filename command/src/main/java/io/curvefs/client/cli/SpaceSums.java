@@ -1,5 +1,6 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.SpaceUsage;
 import io.curvefs.proto.Volume;
@@ -8,7 +9,6 @@ import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeNumber;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -104,23 +104,27 @@ public record SpaceSums(
     return BlockRange.of(new VolumeNumber(volume.getNumber()), block, 1).address();
   }
 
-  static double bytes(long blocks) {
-    return (double) blocks * VolumeLayout.BLOCK_BYTES;
+  static long bytes(long blocks) {
+    return blocks * VolumeLayout.BLOCK_BYTES;
+  }
+
+  /** The size of so many blocks, for people. */
+  static String text(long blocks) {
+    return ByteSize.text((double) bytes(blocks));
   }
 
   /** In bytes, for scripts. */
-  Map<String, Object> described() {
-    Map<String, Object> described = new LinkedHashMap<>();
-    described.put("pool_set", poolSet);
-    described.put("total_bytes", total * VolumeLayout.BLOCK_BYTES);
-    described.put("used_bytes", used * VolumeLayout.BLOCK_BYTES);
-    described.put("trashed_bytes", trashed * VolumeLayout.BLOCK_BYTES);
-    described.put("reserved_bytes", reserved * VolumeLayout.BLOCK_BYTES);
-    described.put("quarantined_bytes", quarantined * VolumeLayout.BLOCK_BYTES);
-    described.put("free_bytes", free() * VolumeLayout.BLOCK_BYTES);
-    described.put("not_given_bytes", notGiven * VolumeLayout.BLOCK_BYTES);
-    described.put("largest_free_bytes", largestFree * VolumeLayout.BLOCK_BYTES);
-    described.put("between_raft_groups_bytes", onTheWay * VolumeLayout.BLOCK_BYTES);
-    return described;
+  JsonObject described() {
+    return new JsonObject()
+        .with("pool_set", poolSet)
+        .with("total_bytes", bytes(total))
+        .with("used_bytes", bytes(used))
+        .with("trashed_bytes", bytes(trashed))
+        .with("reserved_bytes", bytes(reserved))
+        .with("quarantined_bytes", bytes(quarantined))
+        .with("free_bytes", bytes(free()))
+        .with("not_given_bytes", bytes(notGiven))
+        .with("largest_free_bytes", bytes(largestFree))
+        .with("between_raft_groups_bytes", bytes(onTheWay));
   }
 }

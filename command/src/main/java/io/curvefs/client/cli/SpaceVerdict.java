@@ -1,10 +1,10 @@
 package io.curvefs.client.cli;
 
+import static io.curvefs.client.cli.SpaceSums.text;
+
 import io.curvefs.client.cli.VolumeSpace.Owned;
-import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.SpaceCheck;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
@@ -26,20 +26,17 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
       Map<Integer, SpaceCheck> checks, List<Owned> held, Map<Long, Owned> given) {
     List<SpaceVerdict> verdicts = new ArrayList<>();
     checks.forEach(
-        (group, check) ->
-            verdicts.add(
-                new SpaceVerdict(
-                    group,
-                    check,
-                    held.stream().mapToLong(one -> blocksOf(group, one)).sum(),
-                    given.values().stream().mapToLong(one -> blocksOf(group, one)).sum(),
-                    held.stream()
-                        .mapToLong(
-                            one ->
-                                blocksOf(group, one)
-                                    - blocksOf(group, given.get(one.block().getAddress())))
-                        .filter(more -> more > 0)
-                        .sum())));
+        (group, check) -> {
+          long has = 0;
+          long stray = 0;
+          for (Owned one : held) {
+            long blocks = blocksOf(group, one);
+            has += blocks;
+            stray += Math.max(0, blocks - blocksOf(group, given.get(one.block().getAddress())));
+          }
+          long got = given.values().stream().mapToLong(one -> blocksOf(group, one)).sum();
+          verdicts.add(new SpaceVerdict(group, check, has, got, stray));
+        });
     return verdicts;
   }
 
@@ -69,11 +66,9 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
     long owned = check.getUsed() + check.getReserved() + check.getQuarantined();
     if (problems.isEmpty() && check.getSet() != owned) {
       problems.add(
-          "the counters do not add up: "
-              + check.getSet()
-              + " blocks are marked as used, and "
-              + owned
-              + " are used, reserved or in quarantine");
+          ("the counters do not add up: %s blocks are marked as used, and %s are used, reserved"
+                  + " or in quarantine")
+              .formatted(check.getSet(), owned));
     }
     if (stray > 0) {
       problems.add(
@@ -91,28 +86,23 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
     return given - (held - stray);
   }
 
-  private static String text(long blocks) {
-    return ByteSize.text(SpaceSums.bytes(blocks));
-  }
-
   /** For scripts. */
-  Map<String, Object> described() {
-    Map<String, Object> described = new LinkedHashMap<>();
-    described.put("raft_group", group);
-    described.put("files", check.getFiles());
-    described.put("extents", check.getExtents());
-    described.put("marked_blocks", check.getSet());
-    described.put("used_blocks", check.getUsed());
-    described.put("reserved_blocks", check.getReserved());
-    described.put("quarantined_blocks", check.getQuarantined());
-    described.put("leaked_blocks", check.getLeaked());
-    described.put("doubly_owned_blocks", check.getDoublyOwned());
-    described.put("unmarked_blocks", check.getUnmarked());
-    described.put("held_blocks", held);
-    described.put("given_blocks", given);
-    described.put("stray_blocks", stray);
-    described.put("problems", problems());
-    return described;
+  JsonObject described() {
+    return new JsonObject()
+        .with("raft_group", group)
+        .with("files", check.getFiles())
+        .with("extents", check.getExtents())
+        .with("marked_blocks", check.getSet())
+        .with("used_blocks", check.getUsed())
+        .with("reserved_blocks", check.getReserved())
+        .with("quarantined_blocks", check.getQuarantined())
+        .with("leaked_blocks", check.getLeaked())
+        .with("doubly_owned_blocks", check.getDoublyOwned())
+        .with("unmarked_blocks", check.getUnmarked())
+        .with("held_blocks", held)
+        .with("given_blocks", given)
+        .with("stray_blocks", stray)
+        .with("problems", problems());
   }
 
   /** All groups in one line. */

@@ -25,8 +25,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Show what a mount does: a line for each interval until Ctrl-C on a terminal, else (or with"
           + " --once) every counter. docs/metrics.md explains each.",
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class StatsCommand implements Callable<Integer> {
   /** Lines between two headers. */
   private static final int SCREEN_LINES = 20;

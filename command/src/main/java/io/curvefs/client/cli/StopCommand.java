@@ -13,8 +13,7 @@ import picocli.CommandLine.Option;
 /** Ends what quickstart started. */
 @Command(
     name = "stop",
-    description = "End what 'curvefs quickstart' started: unmount, then stop its servers.",
-    mixinStandardHelpOptions = true)
+    description = "End what 'curvefs quickstart' started: unmount, then stop its servers.")
 final class StopCommand implements Callable<Integer> {
   @Option(
       names = "--mount",

@@ -60,7 +60,7 @@ public final class Subcommands {
   /** All commands; only the one that is named where one is, since reading them takes long. */
   CommandLine named(String... args) {
     Command all = annotation(program);
-    CommandSpec bare = CommandSpec.create().name(all.name()).mixinStandardHelpOptions(true);
+    CommandSpec bare = CommandSpec.create().name(all.name());
     if (args.length == 1 && List.of("--version", "-V").contains(args[0])) {
       return new CommandLine(bare);
     }
@@ -76,11 +76,16 @@ public final class Subcommands {
     return Objects.requireNonNull(command.getAnnotation(Command.class));
   }
 
-  /** All commands are of one version. */
-  private static CommandLine withVersion(CommandLine command) {
-    command.getCommandSpec().versionProvider(new Version());
-    command.getSubcommands().values().forEach(Subcommands::withVersion);
+  /** All commands have --help and --version, and are of one version. */
+  private static CommandLine withStandardOptions(CommandLine command) {
+    command.getCommandSpec().mixinStandardHelpOptions(true).versionProvider(Subcommands::version);
+    command.getSubcommands().values().forEach(Subcommands::withStandardOptions);
     return command;
+  }
+
+  private static String[] version() {
+    String version = Subcommands.class.getPackage().getImplementationVersion();
+    return new String[] {"curvefs " + (version == null ? "(not packaged)" : version)};
   }
 
   /**
@@ -89,7 +94,7 @@ public final class Subcommands {
    * @return the exit status
    */
   public int run(String... args) {
-    return withVersion(named(args))
+    return withStandardOptions(named(args))
         .registerConverter(Path.class, RawText::path)
         .setUsageHelpWidth(110)
         .setExecutionExceptionHandler(

@@ -34,11 +34,8 @@ public final class TimeSpan {
       }
     }
     throw new IllegalArgumentException(
-        "option "
-            + option
-            + "="
-            + text
-            + " is no span of time such as 12h or 7d, ten years at most");
+        "option %s=%s is no span of time such as 12h or 7d, ten years at most"
+            .formatted(option, text));
   }
 
   /** As {@link #seconds}, and 0 for {@code off}. */
@@ -64,5 +61,10 @@ public final class TimeSpan {
       unit--;
     }
     return time.toSeconds() / SECONDS[unit] + UNITS.substring(unit, unit + 1);
+  }
+
+  /** How long work takes: {@code 45 s}, {@code 2:05 min}. */
+  static String ofWork(long seconds) {
+    return seconds < 60 ? seconds + " s" : "%d:%02d min".formatted(seconds / 60, seconds % 60);
   }
 }

@@ -17,17 +17,11 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Instant;
-import java.time.ZoneId;
-import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -40,7 +34,6 @@ import picocli.CommandLine.Parameters;
       "long, 'curvefs fs create' and 'curvefs fs set' say (--trash 7d). Paths begin at the root of the",
       "file system. What is in the trash takes space; on full volumes the oldest files go early."
     },
-    mixinStandardHelpOptions = true,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       TrashCommand.ListAll.class,
@@ -58,11 +51,9 @@ final class TrashCommand {
     String name = meta.fileSystem().getName();
     if (meta.fileSystem().getTrashSeconds() == 0) {
       throw new IOException(
-          "'"
-              + name
-              + "' has no trash: 'curvefs fs set "
-              + name
-              + " --trash 7d' has it keep what is removed from then on");
+          ("'%s' has no trash: 'curvefs fs set %s --trash 7d' has it keep what is removed from"
+                  + " then on")
+              .formatted(name, name));
     }
     return new TrashTree(new NamespaceClient(meta, MetaOptions.DEFAULTS));
   }
@@ -77,36 +68,27 @@ final class TrashCommand {
       description = {
         "Show what was removed at a path or below it: when, until when it is kept, its size.",
         "A removed directory counts with all that was removed in it; its own path shows that."
-      },
-      mixinStandardHelpOptions = true)
-  static final class ListAll implements Callable<Integer> {
-    private static final DateTimeFormatter TIME =
-        DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss").withZone(ZoneId.systemDefault());
-
-    @Mixin private FsCommand.Servers servers;
-
-    @Parameters(index = "0", paramLabel = "NAME")
-    private String name;
-
+      })
+  static final class ListAll extends FileSystemCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
     private String path;
 
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
-    private final List<Map<String, Object>> described = new ArrayList<>();
+    private final List<JsonObject> described = new ArrayList<>();
 
     @Override
     public Integer call() throws IOException {
-      try (MetaClient meta = servers.connect(name, "curvefs trash list")) {
+      try (MetaClient meta = connect(name, "curvefs trash list")) {
         long kept = 1000L * meta.fileSystem().getTrashSeconds();
         TrashTree tree = tree(meta);
         if (!json) {
           System.out.printf(
               "%-19s  %-19s %11s %9s  %s%n", "REMOVED", "KEPT UNTIL", "SIZE", "FILES", "PATH");
         }
-        List<Removed> here = tree.at(bytes(path));
-        for (Removed removed : here) {
+
+        for (Removed removed : tree.at(bytes(path))) {
           show(tree, removed, kept);
           if (removed.isDirectory()) {
             tree.inside(removed, same -> showAll(tree, same, kept));
@@ -133,15 +115,15 @@ final class TrashCommand {
       if (!json) {
         System.out.printf(
             "%-19s  %-19s %11s %9d  %s%s%n",
-            TIME.format(time),
-            TIME.format(until),
+            BalanceCommand.TIME.format(time),
+            BalanceCommand.TIME.format(until),
             ByteSize.text((double) totals.bytes()),
             totals.files(),
             Printable.of(removed.text()),
             removed.isDirectory() ? "/" : "");
         return;
       }
-      Map<String, Object> entry = new LinkedHashMap<>();
+      JsonObject entry = new JsonObject();
       entry.put("path", RawText.of(removed.path().toByteArray()));
       entry.put("type", removed.inode().getType().name().toLowerCase(Locale.ROOT));
       entry.put("inode", removed.inode().getId());
@@ -165,14 +147,8 @@ final class TrashCommand {
       footer = {
         "  curvefs trash restore train /images/a.jpg --meta HOST1:6700",
         "  curvefs trash restore train /notes --to /old --meta HOST1:6700    when there is another /notes by now"
-      },
-      mixinStandardHelpOptions = true)
-  static final class Restore implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
-    @Parameters(index = "0", paramLabel = "NAME")
-    private String name;
-
+      })
+  static final class Restore extends FileSystemCommand {
     @Parameters(index = "1", arity = "1..*", paramLabel = "PATH")
     private List<String> paths;
 
@@ -192,7 +168,7 @@ final class TrashCommand {
 
     @Override
     public Integer call() throws IOException {
-      try (MetaClient meta = servers.connect(name, "curvefs trash restore")) {
+      try (MetaClient meta = connect(name, "curvefs trash restore")) {
         TrashTree tree = tree(meta);
         Restorer restorer = new Restorer(meta.trash(), this::left);
         for (String path : paths) {
@@ -226,11 +202,8 @@ final class TrashCommand {
       if (found[0] == 0) {
         left++;
         System.err.println(
-            "curvefs: "
-                + path
-                + " is not in the trash: 'curvefs trash list "
-                + name
-                + "' shows what is");
+            "curvefs: %s is not in the trash: 'curvefs trash list %s' shows what is"
+                .formatted(path, name));
       }
     }
 
@@ -256,14 +229,8 @@ final class TrashCommand {
 
   @Command(
       name = "empty",
-      description = "Let go of what was removed at a path or below it, before its time.",
-      mixinStandardHelpOptions = true)
-  static final class Empty implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
-    @Parameters(index = "0", paramLabel = "NAME")
-    private String name;
-
+      description = "Let go of what was removed at a path or below it, before its time.")
+  static final class Empty extends FileSystemCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
     private String path;
 
@@ -276,7 +243,7 @@ final class TrashCommand {
     @Override
     public Integer call() throws IOException {
       long age = olderThan == null ? 0 : 1000L * TimeSpan.seconds("--older-than", olderThan);
-      try (MetaClient meta = servers.connect(name, "curvefs trash empty")) {
+      try (MetaClient meta = connect(name, "curvefs trash empty")) {
         TrashTree tree = tree(meta);
         Emptier emptier =
             new Emptier(

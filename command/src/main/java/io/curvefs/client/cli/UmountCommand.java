@@ -24,8 +24,7 @@ import picocli.CommandLine.Parameters;
 /** Unmounts and waits until everything written is in the object store and the process is gone. */
 @Command(
     name = "umount",
-    description = "Unmount; returns when all is written and the mount process has ended.",
-    mixinStandardHelpOptions = true)
+    description = "Unmount; returns when all is written and the mount process has ended.")
 final class UmountCommand implements Callable<Integer> {
   private static final int SECONDS_MAX = 300;
   private static final int NOTICE_SECONDS = 5;
@@ -71,9 +70,7 @@ final class UmountCommand implements Callable<Integer> {
       process = process(absolute);
     } catch (DeadMountException e) {
       System.err.println("curvefs: the mount's process is dead; taking the mount away");
-      if (!MountPoint.detach(absolute)) {
-        throw new IOException(absolute + " cannot be unmounted: may this user do so?");
-      }
+      takeOut(absolute);
       return 0;
     }
     Optional<MountHandle.Staged> staged = staged(absolute);
@@ -95,10 +92,8 @@ final class UmountCommand implements Callable<Integer> {
       }
     } else if (!MountPoint.unmount(absolute)) {
       throw new IOException(
-          absolute
-              + " is in use: 'fuser -vm "
-              + absolute
-              + "' shows by whom; end them, or use --lazy");
+          "%s is in use: 'fuser -vm %s' shows by whom; end them, or use --lazy"
+              .formatted(absolute, absolute));
     }
     if (process.isEmpty()) {
       throw new IOException(
@@ -117,6 +112,12 @@ final class UmountCommand implements Callable<Integer> {
     return 0;
   }
 
+  private static void takeOut(Path mountPoint) throws IOException, InterruptedException {
+    if (!MountPoint.detach(mountPoint)) {
+      throw new IOException(mountPoint + " cannot be unmounted: may this user do so?");
+    }
+  }
+
   /**
    * Takes the mount out of the tree, and waits until nothing is being written there.
    *
@@ -127,9 +128,7 @@ final class UmountCommand implements Callable<Integer> {
     Optional<MountHandle.Held> held =
         answering ? Optional.of(MountHandle.containing(mountPoint).hold()) : Optional.empty();
     try {
-      if (!MountPoint.detach(mountPoint)) {
-        throw new IOException(mountPoint + " cannot be unmounted: may this user do so?");
-      }
+      takeOut(mountPoint);
       if (held.isEmpty()
           || process.isEmpty()
           || !(noWait || awaitWritten(held.get(), process.get()))) {
@@ -187,11 +186,9 @@ final class UmountCommand implements Callable<Integer> {
       return;
     }
     System.err.println(
-        "curvefs: up to "
-            + bytesIn(journal)
-            + " bytes in "
-            + journal
-            + " are not in the object store; its process has been left to upload them");
+        ("curvefs: up to %s bytes in %s are not in the object store; its process has been left"
+                + " to upload them")
+            .formatted(bytesIn(journal), journal));
     await(mounted, process, waitSecondsMax);
   }
 
@@ -226,16 +223,14 @@ final class UmountCommand implements Callable<Integer> {
       long now = System.nanoTime();
       if (now - begun > TimeUnit.SECONDS.toNanos(waitSecondsMax)) {
         throw new IOException(
-            mountPoint
-                + " is still mounted: "
-                + describe(left)
-                + " are not in the object store after "
-                + waitSecondsMax
-                + " s"
-                + (left.failure().isEmpty() ? "" : " (" + left.failure() + ")")
-                + ". Wait longer with --wait-max, or leave them in "
-                + left.directory()
-                + " for the next mount on this host with --no-wait");
+            ("%s is still mounted: %s are not in the object store after %s s%s. Wait longer with"
+                    + " --wait-max, or leave them in %s for the next mount on this host with --no-wait")
+                .formatted(
+                    mountPoint,
+                    describe(left),
+                    waitSecondsMax,
+                    left.failure().isEmpty() ? "" : " (" + left.failure() + ")",
+                    left.directory()));
       }
       if (now > notice) {
         notice = now + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
@@ -261,14 +256,9 @@ final class UmountCommand implements Callable<Integer> {
       throw e;
     } catch (IOException e) {
       throw new IOException(
-          mountPoint
-              + " is still mounted: "
-              + describe(before)
-              + " were not in the object store when it last answered ("
-              + e.getMessage()
-              + "). Leave them in "
-              + before.directory()
-              + " for the next mount on this host with --no-wait",
+          ("%s is still mounted: %s were not in the object store when it last answered (%s)."
+                  + " Leave them in %s for the next mount on this host with --no-wait")
+              .formatted(mountPoint, describe(before), e.getMessage(), before.directory()),
           e);
     }
   }
@@ -300,11 +290,9 @@ final class UmountCommand implements Callable<Integer> {
       return;
     }
     String left =
-        bytes
-            + " bytes stay in "
-            + journal
-            + "; others see them once the next mount of this file system on this host has"
-            + " uploaded them";
+        ("%s bytes stay in %s; others see them once the next mount of this file system on this"
+                + " host has uploaded them")
+            .formatted(bytes, journal);
     if (!noWait) {
       throw new IOException(mountPoint + " is unmounted, but " + left);
     }
@@ -341,27 +329,19 @@ final class UmountCommand implements Callable<Integer> {
         if (MountingProcess.hasExited(process)) {
           return;
         }
-        Optional<MountTable.Other> other = MountTable.elsewhere(mounted);
-        if (other.isPresent()) {
+        MountTable.Other other = MountTable.elsewhere(mounted).orElse(null);
+        if (other != null) {
           throw new IOException(
-              mounted.point()
-                  + " is unmounted, but it is still mounted on "
-                  + other.get().point()
-                  + " for process "
-                  + other.get().process().pid()
-                  + ", in a container perhaps: the mount's process "
-                  + process.pid()
-                  + " ends with that",
+              ("%s is unmounted, but it is still mounted on %s for process %s, in a container"
+                      + " perhaps: the mount's process %s ends with that")
+                  .formatted(mounted.point(), other.point(), other.process().pid(), process.pid()),
               e);
         }
         tellItWrites(process);
       }
     }
     throw new IOException(
-        "process "
-            + process.pid()
-            + " has not ended within "
-            + secondsMax
-            + " s: its log says what it waits for");
+        "process %s has not ended within %s s: its log says what it waits for"
+            .formatted(process.pid(), secondsMax));
   }
 }

@@ -1,21 +1,12 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.text.ByteSize;
-import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.ListFsRequest;
-import io.curvefs.proto.Routing;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
 import java.io.IOException;
-import java.time.Duration;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -25,7 +16,6 @@ import picocli.CommandLine.Parameters;
     description =
         "Show, add, expand, readdress and defragment the volumes of a file system, and how they are"
             + " used.",
-    mixinStandardHelpOptions = true,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       VolumeCommand.ListAll.class,
@@ -36,8 +26,6 @@ import picocli.CommandLine.Parameters;
       VolumeDefragCommand.class
     })
 final class VolumeCommand {
-  static final Duration BOUND = Duration.ofSeconds(30);
-
   /** What {@code BlockDevices} can open, as a format. */
   static final String URIS =
       "Volumes, as every host can open them: file:///path, block:///dev/name,"
@@ -50,36 +38,16 @@ final class VolumeCommand {
 
   private VolumeCommand() {}
 
-  @Command(
-      name = "list",
-      description = "List the volumes of a file system.",
-      mixinStandardHelpOptions = true)
-  static final class ListAll implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
-    @Parameters(index = "0", paramLabel = "NAME")
-    private String name;
-
+  @Command(name = "list", description = "List the volumes of a file system.")
+  static final class ListAll extends FileSystemCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
     @Override
     public Integer call() throws IOException {
-      FileSystem fileSystem;
-      try (AdminClient client = servers.connect()) {
-        // As listed, without the passwords in URIs.
-        fileSystem =
-            client
-                .ask(
-                    CoordinateRequest.newBuilder()
-                        .setListFs(ListFsRequest.newBuilder().setName(name)),
-                    BOUND)
-                .getFileSystems(0)
-                .getFileSystem();
-      }
-      VolumeStorage storage =
-          VolumeFileSystems.require(Routing.newBuilder().setFileSystem(fileSystem).build(), BUCKET)
-              .getVolumeStorage();
+      FileSystem fileSystem =
+          FileSystemStatuses.ask(this, name, AdminClient.BOUND).get(0).getFileSystem();
+      VolumeStorage storage = VolumeFileSystems.require(fileSystem, BUCKET).getVolumeStorage();
       if (json) {
         Json.print(storage.getVolumesList().stream().map(ListAll::describe).toList());
         return 0;
@@ -90,20 +58,19 @@ final class VolumeCommand {
             "%6d  %-16s %12s  %s%n",
             volume.getNumber(),
             volume.getPoolSet(),
-            ByteSize.text(SpaceSums.bytes(volume.getBlocks())),
+            SpaceSums.text(volume.getBlocks()),
             volume.getUri());
       }
       return 0;
     }
 
-    private static Map<String, Object> describe(Volume volume) {
-      Map<String, Object> described = new LinkedHashMap<>();
-      described.put("number", volume.getNumber());
-      described.put("uri", volume.getUri());
-      described.put("uuid", volume.getUuid());
-      described.put("pool_set", volume.getPoolSet());
-      described.put("bytes", (long) SpaceSums.bytes(volume.getBlocks()));
-      return described;
+    private static JsonObject describe(Volume volume) {
+      return new JsonObject()
+          .with("number", volume.getNumber())
+          .with("uri", volume.getUri())
+          .with("uuid", volume.getUuid())
+          .with("pool_set", volume.getPoolSet())
+          .with("bytes", SpaceSums.bytes(volume.getBlocks()));
     }
   }
 
@@ -113,14 +80,8 @@ final class VolumeCommand {
         "Format more volumes for a file system. Its mounts use them within seconds, so every host",
         "must reach them already: what a mount writes to one that it does not reach is lost, with EIO.",
         "A volume is never removed again, except with its file system."
-      },
-      mixinStandardHelpOptions = true)
-  static final class Add implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
-    @Parameters(index = "0", paramLabel = "NAME")
-    private String name;
-
+      })
+  static final class Add extends FileSystemCommand {
     @Parameters(index = "1", paramLabel = "URI[,URI...]", split = ",", description = URIS)
     private List<String> uris;
 
@@ -137,7 +98,7 @@ final class VolumeCommand {
 
     @Override
     public Integer call() throws IOException {
-      try (AdminClient client = servers.connect()) {
+      try (AdminClient client = connect()) {
         System.out.println(VolumeFileSystems.add(client, name, uris, poolSet, force));
       }
       return 0;
@@ -150,14 +111,8 @@ final class VolumeCommand {
         "Take over the sizes of volumes whose devices have grown. Enlarge the device first, and have every",
         "host see its new size ('block:' over iSCSI: 'iscsiadm -m session --rescan'): mounts use it within",
         "seconds, and what one writes behind the end that its host sees is lost, with EIO."
-      },
-      mixinStandardHelpOptions = true)
-  static final class Expand implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
-    @Parameters(index = "0", paramLabel = "NAME")
-    private String name;
-
+      })
+  static final class Expand extends FileSystemCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -167,8 +122,8 @@ final class VolumeCommand {
 
     @Override
     public Integer call() throws IOException {
-      try (AdminClient client = servers.connect()) {
-        return VolumeFileSystems.expand(client, name, which, System.out::println) ? 0 : 1;
+      try (AdminClient client = connect()) {
+        return VolumeFileSystems.expand(client, name, which) ? 0 : 1;
       }
     }
   }
@@ -178,14 +133,8 @@ final class VolumeCommand {
       description = {
         "Tell where a volume is now: its server has another address, or its password was changed.",
         "Nothing is copied; the volume must be there."
-      },
-      mixinStandardHelpOptions = true)
-  static final class Settings implements Callable<Integer> {
-    @Mixin private FsCommand.Servers servers;
-
-    @Parameters(index = "0", paramLabel = "NAME")
-    private String name;
-
+      })
+  static final class Settings extends FileSystemCommand {
     @Parameters(index = "1", paramLabel = "NUMBER", description = "See 'curvefs volume list'.")
     private String which;
 
@@ -194,7 +143,7 @@ final class VolumeCommand {
 
     @Override
     public Integer call() throws IOException {
-      try (AdminClient client = servers.connect()) {
+      try (AdminClient client = connect()) {
         System.out.println(VolumeFileSystems.move(client, name, which, uri));
       }
       return 0;

@@ -10,12 +10,9 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.volume.KnownVolumes;
 import io.curvefs.client.volume.Mover;
 import java.io.IOException;
-import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Moves what lies in pieces on volumes. */
 @Command(
@@ -33,14 +30,8 @@ import picocli.CommandLine.Parameters;
     footer = {
       "  curvefs volume defrag fast --meta HOST1:6700 --plan            what would be moved; changes nothing",
       "  curvefs volume defrag fast --meta HOST1:6700 --bandwidth 100M  at most 100 MiB of files a second"
-    },
-    mixinStandardHelpOptions = true)
-final class VolumeDefragCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
-  @Parameters(index = "0", paramLabel = "NAME")
-  private String name;
-
+    })
+final class VolumeDefragCommand extends FileSystemCommand {
   @Option(names = "--plan", description = "Say what would be moved; change nothing.")
   private boolean plan;
 
@@ -58,16 +49,16 @@ final class VolumeDefragCommand implements Callable<Integer> {
   public Integer call() throws IOException, InterruptedException {
     Bandwidth limit =
         Bandwidth.of(bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth));
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       VolumeFileSystems.require(
-          client.route(name, VolumeCommand.BOUND), "objects of a bucket do not lie in pieces");
+          client.route(name, AdminClient.BOUND).getFileSystem(),
+          "objects of a bucket do not lie in pieces");
     }
-    try (MetaClient meta = servers.connect(name, "curvefs volume defrag")) {
+    try (MetaClient meta = connect(name, "curvefs volume defrag")) {
       NamespaceClient namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
       Defragmenter defragmenter = new Defragmenter(namespace);
       if (plan) {
-        DefragReport report = new DefragReport(name, defragmenter.survey());
-        report.print(json);
+        new DefragReport(name, defragmenter.survey()).print(json);
         return 0;
       }
       KnownVolumes volumes = new KnownVolumes(meta);

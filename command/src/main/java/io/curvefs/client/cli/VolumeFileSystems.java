@@ -1,5 +1,7 @@
 package io.curvefs.client.cli;
 
+import static io.curvefs.client.cli.SpaceSums.text;
+
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.volume.KnownVolumes;
 import io.curvefs.error.Refusal;
@@ -8,9 +10,7 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
-import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.PutVolumesRequest;
-import io.curvefs.proto.Routing;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.space.VolumeLayout;
@@ -30,7 +30,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -64,29 +64,17 @@ final class VolumeFileSystems {
    * Formats volumes and makes a file system of them.
    *
    * @param request what is to be said beside the volumes
-   * @param quarantineSeconds how long freed space rests; null: as long as such volumes need
-   * @param force overwrites devices that look used
    * @return what was done, in words
    */
   static String create(
-      AdminClient client,
-      CreateFsRequest.Builder request,
-      List<String> uris,
-      String poolSet,
-      @Nullable Integer quarantineSeconds,
-      boolean force)
+      AdminClient client, CreateFsRequest.Builder request, FsCreateCommand.OnVolumes given)
       throws IOException {
+    List<String> uris = given.uris;
     String name = request.getName();
     FileSystem existing = find(client, name);
     if (existing != null) {
       requireSame(existing, uris);
-      client.ask(
-          CoordinateRequest.newBuilder()
-              .setCreateFs(
-                  request
-                      .setUuid(existing.getUuid())
-                      .setVolumeStorage(existing.getVolumeStorage())),
-          BOUND);
+      create(client, request.setUuid(existing.getUuid()), existing.getVolumeStorage());
       return "'" + name + "' is there already, on these volumes";
     }
     long family = family(client, name);
@@ -94,41 +82,43 @@ final class VolumeFileSystems {
     try (NewVolumes devices = NewVolumes.open(uris)) {
       int usual = quarantineSeconds(uris);
       int quarantine =
-          quarantineSeconds == null
+          given.quarantineSeconds == null
               ? Math.max(usual, (int) devices.restMin().toSeconds())
-              : quarantineSeconds;
+              : given.quarantineSeconds;
       devices.requireRest(quarantine, "--quarantine");
       devices.awaitOthers();
       List<FileSystem> known = all(client);
-      NewVolumes.Leftover leftovers =
+      Predicate<VolumeHeader> leftovers =
           header -> header.fileSystem().getMostSignificantBits() == family && !isAny(known, header);
       devices.refuseUsed(known, leftovers);
       takingBack(
           client,
           devices,
           () -> {
-            List<Volume> volumes = devices.format(uuid, 1, poolSet, force, leftovers);
+            VolumeStorage storage =
+                VolumeStorage.newBuilder()
+                    .setPoolSet(given.poolSet)
+                    .setQuarantineSeconds(quarantine)
+                    .addAllVolumes(devices.format(uuid, 1, given.poolSet, given.force, leftovers))
+                    .build();
             devices.requireOwn();
-            client.ask(
-                CoordinateRequest.newBuilder()
-                    .setCreateFs(
-                        request
-                            .setUuid(uuid.toString())
-                            .setVolumeStorage(
-                                VolumeStorage.newBuilder()
-                                    .setPoolSet(poolSet)
-                                    .setQuarantineSeconds(quarantine)
-                                    .addAllVolumes(volumes))),
-                BOUND);
+            create(client, request.setUuid(uuid.toString()), storage);
           });
       return "created '%s' on %s (%s)"
               .formatted(name, devices.names(), ByteSize.text((double) devices.bytes()))
-          + (quarantineSeconds == null && quarantine > usual
+          + (given.quarantineSeconds == null && quarantine > usual
               ? ("; freed space rests for %d s, for its devices hold writes back so long: map them with"
                       + " a shorter time-out, and it can be %d")
                   .formatted(quarantine, usual)
               : "");
     }
+  }
+
+  private static void create(
+      AdminClient client, CreateFsRequest.Builder request, VolumeStorage storage)
+      throws IOException {
+    client.ask(
+        CoordinateRequest.newBuilder().setCreateFs(request.setVolumeStorage(storage)), BOUND);
   }
 
   /** How long freed blocks rest on such volumes, if nothing else is said. */
@@ -190,12 +180,7 @@ final class VolumeFileSystems {
   }
 
   private static List<FileSystem> all(AdminClient client) throws IOException {
-    return client
-        .ask(CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance()), BOUND)
-        .getFileSystemsList()
-        .stream()
-        .map(FileSystemStatus::getFileSystem)
-        .toList();
+    return client.fileSystems("", BOUND).stream().map(FileSystemStatus::getFileSystem).toList();
   }
 
   /** Formats and tells the coordinator. */
@@ -235,11 +220,9 @@ final class VolumeFileSystems {
       devices.takeBack(all(client));
     } catch (IOException e) {
       System.err.println(
-          "curvefs: "
-              + devices.names()
-              + " may have headers of this attempt ("
-              + e.getMessage()
-              + "): the same command takes them all the same, once it succeeds");
+          ("curvefs: %s may have headers of this attempt (%s): the same command takes them all"
+                  + " the same, once it succeeds")
+              .formatted(devices.names(), e.getMessage()));
     }
   }
 
@@ -248,16 +231,11 @@ final class VolumeFileSystems {
    *
    * @throws IOException when it is not
    */
-  static FileSystem require(Routing routing, String why) throws IOException {
-    FileSystem fileSystem = routing.getFileSystem();
+  static FileSystem require(FileSystem fileSystem, String why) throws IOException {
     if (!fileSystem.hasVolumeStorage()) {
       throw new IOException(
-          "file system '"
-              + fileSystem.getName()
-              + "' keeps its data in bucket "
-              + fileSystem.getObjectStore().getBucket()
-              + ", not on volumes: "
-              + why);
+          "file system '%s' keeps its data in bucket %s, not on volumes: %s"
+              .formatted(fileSystem.getName(), fileSystem.getObjectStore().getBucket(), why));
     }
     return fileSystem;
   }
@@ -271,32 +249,27 @@ final class VolumeFileSystems {
       AdminClient client, String name, List<String> uris, @Nullable String poolSet, boolean force)
       throws IOException {
     FileSystem fileSystem =
-        require(client.route(name, BOUND), "volumes cannot be added to it, a bucket has no end");
+        require(
+            client.route(name, BOUND).getFileSystem(),
+            "volumes cannot be added to it, a bucket has no end");
     List<Volume> before = fileSystem.getVolumeStorage().getVolumesList();
     List<String> wanted = new ArrayList<>(uris);
     wanted.removeAll(before.stream().map(Volume::getUri).toList());
     if (wanted.isEmpty()) {
-      return "'"
-          + name
-          + "' has "
-          + (uris.size() == 1 ? "this volume" : "these volumes")
-          + " already";
+      return "'%s' has %s already"
+          .formatted(name, uris.size() == 1 ? "this volume" : "these volumes");
     }
     UUID uuid = UUID.fromString(fileSystem.getUuid());
     int highest = before.stream().mapToInt(Volume::getNumber).max().orElse(0);
-    NewVolumes.Leftover leftovers =
+    Predicate<VolumeHeader> leftovers =
         header ->
             header.fileSystem().equals(uuid)
                 && before.stream()
                     .noneMatch(volume -> volume.getUuid().equals(header.volume().toString()));
     try (NewVolumes devices = NewVolumes.open(wanted)) {
       devices.awaitOthers();
-      if (!client
-          .route(name, BOUND)
-          .getFileSystem()
-          .getVolumeStorage()
-          .getVolumesList()
-          .equals(before)) {
+      FileSystem now = client.route(name, BOUND).getFileSystem();
+      if (!now.getVolumeStorage().getVolumesList().equals(before)) {
         throw new IOException(
             "the volumes of '"
                 + name
@@ -311,17 +284,12 @@ final class VolumeFileSystems {
                 + " storage may be away for, 'curvefs fs set %s --quarantine %d'%n",
             name, quarantine, name, quarantineSeconds(wanted));
       }
+      String pool = poolSet == null ? fileSystem.getVolumeStorage().getPoolSet() : poolSet;
       takingBack(
           client,
           devices,
           () -> {
-            List<Volume> volumes =
-                devices.format(
-                    uuid,
-                    highest + 1,
-                    poolSet == null ? fileSystem.getVolumeStorage().getPoolSet() : poolSet,
-                    force,
-                    leftovers);
+            List<Volume> volumes = devices.format(uuid, highest + 1, pool, force, leftovers);
             devices.requireOwn();
             put(client, name, volumes);
           });
@@ -348,32 +316,27 @@ final class VolumeFileSystems {
    * Takes over the sizes of devices that have grown.
    *
    * @param which number or URI of a volume; null: all
-   * @param done told what was done, a line for each volume
    * @return whether none has failed; standard error says what has
    */
-  static boolean expand(
-      AdminClient client, String name, @Nullable String which, Consumer<String> done)
+  static boolean expand(AdminClient client, String name, @Nullable String which)
       throws IOException {
     FileSystem fileSystem =
-        require(client.route(name, BOUND), "there is nothing to expand, a bucket has no end");
+        require(
+            client.route(name, BOUND).getFileSystem(),
+            "there is nothing to expand, a bucket has no end");
     boolean all = true;
     for (Volume volume : chosen(fileSystem, which)) {
       try (BlockDevice device = BlockDevices.open(volume.getUri(), DeviceOptions.DEFAULT)) {
         VolumeHeader header = Volumes.grow(device, identity(fileSystem, volume));
         long blocks = VolumeLayout.blocks(header.deviceBytes());
         put(client, name, List.of(volume.toBuilder().setBlocks(blocks).build()));
-        String size = ByteSize.text((double) blocks * VolumeLayout.BLOCK_BYTES);
-        done.accept(
-            "volume %d (%s) ".formatted(volume.getNumber(), device.name())
-                + (blocks == volume.getBlocks()
-                    ? "has not grown: "
-                        + size
-                        + "; enlarge the device first, and rescan it on every host"
-                    : "has %s now, it had %s"
-                        .formatted(
-                            size,
-                            ByteSize.text(
-                                (double) volume.getBlocks() * VolumeLayout.BLOCK_BYTES))));
+        String change =
+            blocks == volume.getBlocks()
+                ? "has not grown: %s; enlarge the device first, and rescan it on every host"
+                    .formatted(text(blocks))
+                : "has %s now, it had %s".formatted(text(blocks), text(volume.getBlocks()));
+        System.out.println(
+            "volume %d (%s) %s".formatted(volume.getNumber(), device.name(), change));
       } catch (IOException e) {
         System.err.println(
             "curvefs: volume " + volume.getNumber() + " is as it was: " + e.getMessage());
@@ -391,7 +354,8 @@ final class VolumeFileSystems {
    * @throws IOException when that volume is not there
    */
   static String move(AdminClient client, String name, String which, String uri) throws IOException {
-    FileSystem fileSystem = require(client.route(name, BOUND), VolumeCommand.BUCKET);
+    FileSystem fileSystem =
+        require(client.route(name, BOUND).getFileSystem(), VolumeCommand.BUCKET);
     Volume volume = chosen(fileSystem, which).get(0);
     try (BlockDevice device = BlockDevices.open(uri, DeviceOptions.DEFAULT)) {
       Volumes.check(device, identity(fileSystem, volume));
@@ -422,13 +386,8 @@ final class VolumeFileSystems {
             .toList();
     if (chosen.isEmpty()) {
       throw new IOException(
-          "file system '"
-              + fileSystem.getName()
-              + "' has no volume "
-              + which
-              + ": 'curvefs volume list "
-              + fileSystem.getName()
-              + "' shows those it has");
+          "file system '%s' has no volume %s: 'curvefs volume list %s' shows those it has"
+              .formatted(fileSystem.getName(), which, fileSystem.getName()));
     }
     return chosen;
   }

@@ -1,6 +1,5 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.id.GroupId;
 import io.curvefs.proto.AssignedBlockGroups;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BlockGroupUsage;
@@ -15,7 +14,6 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.SpaceUsage;
-import io.curvefs.proto.Target;
 import io.curvefs.proto.Volume;
 import java.io.IOException;
 import java.time.Duration;
@@ -49,8 +47,8 @@ public final class VolumeSpace {
 
   /** Of a file system that must have volumes. */
   public static VolumeSpace of(AdminClient client, String fileSystem) throws IOException {
-    Routing routing = client.route(fileSystem, VolumeCommand.BOUND);
-    VolumeFileSystems.require(routing, VolumeCommand.BUCKET);
+    Routing routing = client.route(fileSystem, AdminClient.BOUND);
+    VolumeFileSystems.require(routing.getFileSystem(), VolumeCommand.BUCKET);
     return new VolumeSpace(client, routing);
   }
 
@@ -61,7 +59,12 @@ public final class VolumeSpace {
   /** How each pool set is used. */
   public List<SpaceSums> sums() throws IOException {
     // In this order: what a group got meanwhile is rather missed than counted twice.
-    List<SpaceUsage> held = held().values().stream().flatMap(List::stream).toList();
+    ReadRequest.Builder request =
+        ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance());
+    List<SpaceUsage> held =
+        client.readAll(routing, request, BOUND).values().stream()
+            .flatMap(reply -> reply.getSpaceList().stream())
+            .toList();
     List<BlockGroup> given = given().values().stream().map(Owned::block).toList();
     return SpaceSums.of(volumes(), given, held);
   }
@@ -78,14 +81,10 @@ public final class VolumeSpace {
     SortedMap<Long, Owned> given = new TreeMap<>();
     long after = 0;
     do {
+      ListBlockGroupsRequest.Builder page =
+          ListBlockGroupsRequest.newBuilder().setFileSystem(fileSystem().getId()).setAfter(after);
       CoordinateReply reply =
-          client.ask(
-              CoordinateRequest.newBuilder()
-                  .setListBlockGroups(
-                      ListBlockGroupsRequest.newBuilder()
-                          .setFileSystem(fileSystem().getId())
-                          .setAfter(after)),
-              BOUND);
+          client.ask(CoordinateRequest.newBuilder().setListBlockGroups(page), BOUND);
       for (AssignedBlockGroups ofGroup : reply.getBlockGroupsList()) {
         for (BlockGroup block : ofGroup.getBlockGroupsList()) {
           given.put(block.getAddress(), new Owned(block, ofGroup.getGroup()));
@@ -94,16 +93,6 @@ public final class VolumeSpace {
       after = reply.getBlockGroupsAfter();
     } while (after != 0);
     return given;
-  }
-
-  /** What each data group says of its space, by group. */
-  Map<Integer, List<SpaceUsage>> held() throws IOException {
-    Map<Integer, List<SpaceUsage>> held = new LinkedHashMap<>();
-    client
-        .readAll(
-            routing, ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance()), BOUND)
-        .forEach((group, reply) -> held.put(group, reply.getSpaceList()));
-    return held;
   }
 
   /**
@@ -119,15 +108,7 @@ public final class VolumeSpace {
         ReadRequest.Builder request =
             ReadRequest.newBuilder()
                 .setGetSpace(GetSpace.newBuilder().setByBlockGroup(true).setAfter(after));
-        ReadReply reply =
-            AdminClient.await(
-                client.read(
-                    new GroupId(group),
-                    request
-                        .setTarget(
-                            Target.newBuilder().setGroup(group).setFileSystem(fileSystem().getId()))
-                        .build(),
-                    BOUND));
+        ReadReply reply = AdminClient.await(client.read(group, fileSystem(), request, BOUND));
         for (SpaceUsage usage : reply.getSpaceList()) {
           usage.getBlockGroupsList().forEach(blockGroup -> each.accept(group, blockGroup));
         }
@@ -153,14 +134,11 @@ public final class VolumeSpace {
   /** Lets each data group check its space. */
   Map<Integer, SpaceCheck> check() throws IOException {
     Map<Integer, SpaceCheck> checks = new LinkedHashMap<>();
+    long number = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
+    ReadRequest.Builder request =
+        ReadRequest.newBuilder().setCheckSpace(CheckSpace.newBuilder().setNumber(number));
     client
-        .readAll(
-            routing,
-            ReadRequest.newBuilder()
-                .setCheckSpace(
-                    CheckSpace.newBuilder()
-                        .setNumber(ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE))),
-            CHECK_MAX)
+        .readAll(routing, request, CHECK_MAX)
         .forEach((group, reply) -> checks.put(group, reply.getSpaceCheck()));
     return checks;
   }

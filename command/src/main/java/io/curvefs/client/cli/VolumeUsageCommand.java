@@ -1,6 +1,7 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.text.ByteSize;
+import static io.curvefs.client.cli.SpaceSums.text;
+
 import io.curvefs.proto.Volume;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
@@ -8,16 +9,11 @@ import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** How the volumes of a file system are used. */
 @Command(
@@ -26,14 +22,8 @@ import picocli.CommandLine.Parameters;
       "Show how the volumes of a file system are used, by pool set.",
       "Freed space rests in quarantine for a while before it is free.",
       "Block groups are 128 MiB of a volume, each in the hands of one raft group or not given yet."
-    },
-    mixinStandardHelpOptions = true)
-final class VolumeUsageCommand implements Callable<Integer> {
-  @Mixin private FsCommand.Servers servers;
-
-  @Parameters(index = "0", paramLabel = "NAME")
-  private String name;
-
+    })
+final class VolumeUsageCommand extends FileSystemCommand {
   @Option(names = "--groups", description = "The same of each block group.")
   private boolean groups;
 
@@ -48,7 +38,7 @@ final class VolumeUsageCommand implements Callable<Integer> {
     List<Volume> volumes;
     List<SpaceSums> sums;
     SortedMap<Long, BlockGroupLine> lines = new TreeMap<>();
-    try (AdminClient client = servers.connect()) {
+    try (AdminClient client = connect()) {
       VolumeSpace space = VolumeSpace.of(client, name);
       volumes = space.volumes();
       sums = space.sums();
@@ -102,10 +92,6 @@ final class VolumeUsageCommand implements Callable<Integer> {
           "of the free space in %s, %s is in block groups that no raft group holds yet%n",
           sum.poolSet(), text(sum.notGiven()));
     }
-  }
-
-  private static String text(long blocks) {
-    return ByteSize.text(SpaceSums.bytes(blocks));
   }
 
   private static void printGroups(SortedMap<Long, BlockGroupLine> lines) {
@@ -163,31 +149,25 @@ final class VolumeUsageCommand implements Callable<Integer> {
     return picture;
   }
 
-  private Map<String, Object> described(
-      List<SpaceSums> sums, SortedMap<Long, BlockGroupLine> lines) {
-    Map<String, Object> described = new LinkedHashMap<>();
-    described.put("pool_sets", sums.stream().map(SpaceSums::described).toList());
-    if (groups || map) {
-      described.put("block_groups", lines.values().stream().map(this::described).toList());
-    }
-    return described;
+  private JsonObject described(List<SpaceSums> sums, SortedMap<Long, BlockGroupLine> lines) {
+    return new JsonObject()
+        .with("pool_sets", sums.stream().map(SpaceSums::described).toList())
+        .withIf(
+            groups || map, "block_groups", lines.values().stream().map(this::described).toList());
   }
 
-  private Map<String, Object> described(BlockGroupLine line) {
+  private JsonObject described(BlockGroupLine line) {
     BlockRange first = new BlockRange(line.address(), 1);
-    Map<String, Object> described = new LinkedHashMap<>();
-    described.put("volume", first.volume().value());
-    described.put("index", first.group().index());
-    described.put("raft_group", line.group());
-    described.put("total_bytes", (long) SpaceSums.bytes(line.map().blocks()));
-    described.put("used_bytes", (long) SpaceSums.bytes(line.used()));
-    described.put("reserved_bytes", (long) SpaceSums.bytes(line.reserved()));
-    described.put("quarantined_bytes", (long) SpaceSums.bytes(line.quarantined()));
-    described.put("free_bytes", (long) SpaceSums.bytes(line.map().free()));
-    described.put("largest_free_bytes", (long) SpaceSums.bytes(line.largestFree()));
-    if (map) {
-      described.put("percent_used_of_64ths", line.map().percents());
-    }
-    return described;
+    return new JsonObject()
+        .with("volume", first.volume().value())
+        .with("index", first.group().index())
+        .with("raft_group", line.group())
+        .with("total_bytes", SpaceSums.bytes(line.map().blocks()))
+        .with("used_bytes", SpaceSums.bytes(line.used()))
+        .with("reserved_bytes", SpaceSums.bytes(line.reserved()))
+        .with("quarantined_bytes", SpaceSums.bytes(line.quarantined()))
+        .with("free_bytes", SpaceSums.bytes(line.map().free()))
+        .with("largest_free_bytes", SpaceSums.bytes(line.largestFree()))
+        .withIf(map, "percent_used_of_64ths", line.map().percents());
   }
 }

@@ -34,8 +34,7 @@ import picocli.CommandLine.Parameters;
       "  fail and are named. Symbolic links are followed within the mount, up to 4 on the way of a",
       "  path; pipes, sockets and devices are skipped. A name that is not valid in this locale is",
       "  best given in a list."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class WarmupAddCommand implements Callable<Integer> {
   @Parameters(paramLabel = "PATH", arity = "0..*")
   private List<String> paths = new ArrayList<>();
@@ -112,10 +111,7 @@ final class WarmupAddCommand implements Callable<Integer> {
   public Integer call() throws IOException, InterruptedException {
     String list = list();
     Share share = distribute == null ? Share.ALL : Share.parse(distribute);
-    Storage where = storage;
-    if (where == null) {
-      where = distribute == null ? Storage.DISK : Storage.MEMCACHED;
-    }
+    Storage usual = distribute == null ? Storage.DISK : Storage.MEMCACHED;
     long windowBytes = windowBytes();
     WarmupHandle warmups;
     int id;
@@ -133,17 +129,15 @@ final class WarmupAddCommand implements Callable<Integer> {
               new JobRequest(
                   JobKind.ADD,
                   paths.isEmpty() ? String.valueOf(list) : String.join(" ", paths),
-                  where,
+                  storage == null ? usual : storage,
                   threads,
                   bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth),
                   pin,
                   force,
                   share,
                   windowBytes));
-      WarmupPaths translate = new WarmupPaths(mount);
-      for (String path : paths) {
-        translate.argument(path, request);
-      }
+      WarmupPaths translate = new WarmupPaths(mount.root());
+      translate.arguments(paths, request);
       if (given != null) {
         translate.list(given.fromTheBeginning(), failed.separator(), request);
       }
@@ -192,11 +186,9 @@ final class WarmupAddCommand implements Callable<Integer> {
         new Thread(
             () ->
                 System.err.println(
-                    "\ncurvefs: the job goes on: 'curvefs warmup status"
-                        + call
-                        + " --watch', or 'curvefs warmup cancel"
-                        + call
-                        + "'"));
+                    ("\ncurvefs: the job goes on: 'curvefs warmup status%s --watch', or 'curvefs"
+                            + " warmup cancel%s'")
+                        .formatted(call, call)));
     Runtime.getRuntime().addShutdownHook(leaving);
     JobStatus job;
     try {

@@ -9,10 +9,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** Ends a job. */
-@Command(
-    name = "cancel",
-    description = "End a job; what it has cached stays cached.",
-    mixinStandardHelpOptions = true)
+@Command(name = "cancel", description = "End a job; what it has cached stays cached.")
 final class WarmupCancelCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "JOB")
   private int id;

@@ -7,10 +7,8 @@ import io.curvefs.client.warmup.Storage;
 import io.curvefs.client.warmup.TierCount;
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -22,8 +20,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Count which of the files, and how many of their bytes, each tier has.",
       "Exit status 1: some files could not be looked at, or a tier does not answer."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class WarmupCheckCommand implements Callable<Integer> {
   private static final double PERCENT = 100;
 
@@ -35,7 +32,7 @@ final class WarmupCheckCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupLook.Done done = WarmupLook.at(paths, JobKind.CHECK, Storage.BOTH, true);
+    WarmupCommand.Found done = WarmupLook.at(paths, JobKind.CHECK, Storage.BOTH);
     JobStatus job = done.job();
     if (json) {
       Json.print(values(job));
@@ -67,24 +64,22 @@ final class WarmupCheckCommand implements Callable<Integer> {
         : PERCENT * count.files() / Math.max(1, job.filesCached());
   }
 
-  private static Map<String, Object> values(JobStatus job) {
-    Map<String, Object> values = new LinkedHashMap<>();
-    values.put("files", job.filesCached());
-    values.put("bytes", job.bytesDone());
-    values.put("failed", job.filesFailed());
-    values.put("skipped", job.filesSkipped());
-    Map<String, Object> tiers = new LinkedHashMap<>();
+  private static JsonObject values(JobStatus job) {
+    JsonObject tiers = new JsonObject();
     for (TierCount count : job.tiers()) {
-      Map<String, Object> tier = new LinkedHashMap<>();
-      tier.put("files", count.files());
-      tier.put("bytes", count.bytes());
-      tier.put("percent", percent(job, count));
-      if (!count.problem().isEmpty()) {
-        tier.put("problem", count.problem());
-      }
-      tiers.put(count.tier().name().toLowerCase(Locale.ROOT), tier);
+      tiers.put(
+          count.tier().name().toLowerCase(Locale.ROOT),
+          new JsonObject()
+              .with("files", count.files())
+              .with("bytes", count.bytes())
+              .with("percent", percent(job, count))
+              .withIf(!count.problem().isEmpty(), "problem", count.problem()));
     }
-    values.put("tiers", tiers);
-    return values;
+    return new JsonObject()
+        .with("files", job.filesCached())
+        .with("bytes", job.bytesDone())
+        .with("failed", job.filesFailed())
+        .with("skipped", job.filesSkipped())
+        .with("tiers", tiers);
   }
 }

@@ -24,7 +24,6 @@ import picocli.CommandLine.Command;
       "are gone on with after an unmount or a crash. Users other than root need write permission on",
       "the mount's root directory."
     },
-    mixinStandardHelpOptions = true,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       WarmupAddCommand.class,

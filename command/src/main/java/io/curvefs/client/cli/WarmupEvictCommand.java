@@ -15,10 +15,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** Takes files out of the caches. */
-@Command(
-    name = "evict",
-    description = "Take files out of the caches, pinned or not.",
-    mixinStandardHelpOptions = true)
+@Command(name = "evict", description = "Take files out of the caches, pinned or not.")
 final class WarmupEvictCommand implements Callable<Integer> {
   @Parameters(paramLabel = "PATH", arity = "1..*")
   private List<String> paths = new ArrayList<>();
@@ -34,7 +31,7 @@ final class WarmupEvictCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupLook.Done done = WarmupLook.at(paths, JobKind.EVICT, storage, true);
+    WarmupCommand.Found done = WarmupLook.at(paths, JobKind.EVICT, storage);
     JobStatus job = done.job();
     if (json) {
       Json.print(WarmupReport.json(done.mount(), job));

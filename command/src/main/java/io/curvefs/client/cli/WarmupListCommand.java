@@ -16,10 +16,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** Lists jobs. */
-@Command(
-    name = "list",
-    description = "List the jobs of a mount, or of every mount of this host.",
-    mixinStandardHelpOptions = true)
+@Command(name = "list", description = "List the jobs of a mount, or of every mount of this host.")
 final class WarmupListCommand implements Callable<Integer> {
   @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "In the mount.")
   private @Nullable Path directory;

@@ -14,23 +14,16 @@ import java.util.List;
 final class WarmupLook {
   private WarmupLook() {}
 
-  /** A job that has ended, and where. */
-  record Done(WarmupHandle mount, JobStatus job) {}
-
-  static Done at(List<String> paths, JobKind kind, Storage storage, boolean quiet)
+  static WarmupCommand.Found at(List<String> paths, JobKind kind, Storage storage)
       throws IOException, InterruptedException {
     MountHandle mount = WarmupPaths.mountOf(paths, null, '\n');
     WarmupHandle warmups = new WarmupHandle(mount);
     WarmupHandle.Request request =
         warmups.request(JobRequest.of(kind, String.join(" ", paths), storage));
-    WarmupPaths translate = new WarmupPaths(mount);
-    for (String path : paths) {
-      translate.argument(path, request);
-    }
-    int id = request.begin();
-    JobStatus job = WarmupProgress.await(warmups, id, quiet);
+    new WarmupPaths(mount.root()).arguments(paths, request);
+    JobStatus job = WarmupProgress.await(warmups, request.begin(), true);
     requireDone(job);
-    return new Done(warmups, job);
+    return new WarmupCommand.Found(warmups, job);
   }
 
   /**

@@ -12,7 +12,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -26,10 +25,6 @@ final class WarmupPaths {
 
   private final String root;
   private final String here;
-
-  WarmupPaths(MountHandle mount) {
-    this(mount.root());
-  }
 
   WarmupPaths(Path root) {
     this.root = bytesOf(root);
@@ -77,9 +72,11 @@ final class WarmupPaths {
     return parent == null ? path : parent.toRealPath().resolve(path.getFileName());
   }
 
-  /** An argument of the command line, as the bytes that were typed. */
-  void argument(String argument, WarmupHandle.Request request) throws IOException {
-    request.add(listed(new String(RawText.bytes(argument), BYTES)).getBytes(BYTES));
+  /** Arguments of the command line, as the bytes that were typed. */
+  void arguments(List<String> arguments, WarmupHandle.Request request) throws IOException {
+    for (String argument : arguments) {
+      request.add(listed(new String(RawText.bytes(argument), BYTES)).getBytes(BYTES));
+    }
   }
 
   /**
@@ -143,7 +140,7 @@ final class WarmupPaths {
 
   private static String normalized(String absolute) {
     List<String> names = new ArrayList<>();
-    for (String name : Arrays.asList(absolute.split("/"))) {
+    for (String name : absolute.split("/", -1)) {
       if (name.equals("..")) {
         if (!names.isEmpty()) {
           names.remove(names.size() - 1);

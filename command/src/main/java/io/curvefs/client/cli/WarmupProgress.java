@@ -9,7 +9,6 @@ import io.curvefs.client.warmup.JobStatus;
 import java.io.IOException;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
 
 /** Watches a job to its end: a bar on a terminal, else a line every few seconds. */
 final class WarmupProgress {
@@ -33,7 +32,7 @@ final class WarmupProgress {
     long began = System.nanoTime();
     long silence = SILENCE_NANOS;
     RecentRate recent = new RecentRate();
-    LiveBar bar = null;
+    LiveBar bar = LiveBar.NONE;
     try {
       while (true) {
         JobStatus job = job(mount, id);
@@ -41,42 +40,33 @@ final class WarmupProgress {
         if (!quiet && !totalsTold && isCounted(job)) {
           totalsTold = true;
           System.err.println(
-              job.filesTotal()
-                  + " files, "
-                  + ByteSize.text((double) job.bytesTotal())
-                  + "; job "
-                  + id);
+              "%s files, %s; job %s"
+                  .formatted(job.filesTotal(), ByteSize.text((double) job.bytesTotal()), id));
           if (!job.message().isEmpty() && !job.state().isEnd()) { // else it is told with the end
             System.err.println("curvefs: " + Printable.of(job.message()));
           }
           bar =
               job.bytesTotal() > 0
                   ? LiveBar.ofBytes("warmup", job.bytesTotal())
-                  : LiveBar.ofFiles("warmup", job.filesTotal());
+                  : LiveBar.ofSteps("warmup", job.filesTotal());
         }
         if (job.state().isEnd()) {
           return job;
         }
-        if (bar != null) {
+        if (bar.isShown()) {
           long done = job.bytesTotal() > 0 ? job.bytesDone() : job.filesEnded();
-          bar.show(done, job.filesEnded() + " files, " + rate + failures(job));
+          bar.show(done, job.filesEnded() + " files, " + rate + WarmupReport.failures(job));
         } else if (!quiet && System.nanoTime() - began > silence) {
           silence *= 2;
           System.err.println(
               totalsTold
-                  ? WarmupReport.progress(job) + ", " + rate + failures(job)
+                  ? WarmupReport.progress(job) + ", " + rate + WarmupReport.failures(job)
                   : "curvefs: job " + id + patience(job));
         }
         TimeUnit.MILLISECONDS.sleep(pause);
         pause = Math.min(LOOK_MILLIS_MAX, pause * 2);
       }
     } finally {
-      close(bar);
-    }
-  }
-
-  private static void close(@Nullable LiveBar bar) {
-    if (bar != null) {
       bar.close();
     }
   }
@@ -90,14 +80,9 @@ final class WarmupProgress {
 
   private static boolean isCounted(JobStatus job) {
     return switch (job.state()) {
-      case WAITING, COUNTING -> false;
+      case WAITING, COUNTING, CANCELLED, BROKEN -> false;
       case RUNNING, RETRYING, DONE, REFUSED -> true;
-      case CANCELLED, BROKEN -> false;
     };
-  }
-
-  private static String failures(JobStatus job) {
-    return job.filesFailed() == 0 ? "" : ", " + job.filesFailed() + " failed";
   }
 
   private static JobStatus job(WarmupHandle mount, int id) throws IOException {

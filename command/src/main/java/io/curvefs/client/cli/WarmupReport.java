@@ -1,6 +1,5 @@
 package io.curvefs.client.cli;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.client.mount.WarmupHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.Printable;
@@ -8,6 +7,7 @@ import io.curvefs.client.text.RawText;
 import io.curvefs.client.warmup.JobState;
 import io.curvefs.client.warmup.JobStatus;
 import io.curvefs.client.warmup.WarmupJobs;
+import io.curvefs.client.warmup.WarmupJobs.RecordSource;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -15,7 +15,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -32,13 +31,10 @@ final class WarmupReport {
 
   /** For example {@code 3 of 12 files, 1.2 MiB of 4.0 MiB}. */
   static String progress(JobStatus job) {
-    return job.filesEndedOfTotal()
-        + " of "
-        + job.filesTotal()
-        + " files, "
-        + ByteSize.text((double) job.bytesDone())
-        + " of "
-        + ByteSize.text((double) job.bytesTotal());
+    String done = ByteSize.text((double) job.bytesDone());
+    String all = ByteSize.text((double) job.bytesTotal());
+    return "%s of %s files, %s of %s"
+        .formatted(job.filesEndedOfTotal(), job.filesTotal(), done, all);
   }
 
   /** Rate since the job began, and the time that is left at this rate. */
@@ -63,15 +59,11 @@ final class WarmupReport {
     long bytesLeft = job.bytesTotal() - job.bytesDone();
     long filesLeft = job.filesTotal() - job.filesEndedOfTotal();
     if (bytesLeft > 0 && rate > 0) {
-      left = ", " + time((long) (bytesLeft / rate)) + " left";
+      left = ", " + TimeSpan.ofWork((long) (bytesLeft / rate)) + " left";
     } else if (filesLeft > 0 && files > 0) {
-      left = ", " + time((long) (filesLeft / files)) + " left";
+      left = ", " + TimeSpan.ofWork((long) (filesLeft / files)) + " left";
     }
     return "%s/s, %.0f files/s%s".formatted(ByteSize.text(rate), files, left);
-  }
-
-  private static String time(long seconds) {
-    return seconds < 60 ? seconds + " s" : "%d:%02d min".formatted(seconds / 60, seconds % 60);
   }
 
   static String state(JobStatus job) {
@@ -80,19 +72,20 @@ final class WarmupReport {
 
   /** One line for one job. */
   static String line(JobStatus job) {
-    StringBuilder text = new StringBuilder();
-    text.append(
-        "%-5d %-6s %-9s %-9s %s"
-            .formatted(
-                job.id(),
-                job.request().kind().name().toLowerCase(Locale.ROOT),
-                job.request().storage().name().toLowerCase(Locale.ROOT),
-                state(job),
-                progress(job)));
-    if (job.filesFailed() > 0) {
-      text.append(", ").append(job.filesFailed()).append(" failed");
-    }
-    return text.append("  ").append(Printable.of(job.request().title())).toString();
+    return "%-5d %-6s %-9s %-9s %s%s  %s"
+        .formatted(
+            job.id(),
+            job.request().kind().name().toLowerCase(Locale.ROOT),
+            job.request().storage().name().toLowerCase(Locale.ROOT),
+            state(job),
+            progress(job),
+            failures(job),
+            Printable.of(job.request().title()));
+  }
+
+  /** To stand behind something else. */
+  static String failures(JobStatus job) {
+    return job.filesFailed() == 0 ? "" : ", " + job.filesFailed() + " failed";
   }
 
   /** What a job came to, on standard output; its failures on standard error. */
@@ -105,7 +98,7 @@ final class WarmupReport {
           ByteSize.text((double) job.bytesMoved()),
           job.filesFailed(),
           job.filesSkipped(),
-          time(job.runningMillis() / (long) MILLIS));
+          TimeSpan.ofWork(job.runningMillis() / (long) MILLIS));
     } else {
       System.out.println(
           "job " + job.id() + " is " + state(job) + ": " + progress(job) + " were done");
@@ -113,55 +106,64 @@ final class WarmupReport {
     if (!job.message().isEmpty()) {
       System.err.println("curvefs: " + Printable.of(job.message()));
     }
-    named(mount, job, job.filesFailed(), "failed", mount::failed);
-  }
-
-  @FunctionalInterface
-  interface Source {
-    WarmupJobs.Records read(int job, long offset) throws IOException;
-  }
-
-  private static void named(
-      WarmupHandle mount, JobStatus job, long count, String what, Source source)
-      throws IOException {
-    if (count == 0) {
-      return;
+    if (job.filesFailed() > 0) {
+      nameFailures(mount, job);
     }
-    WarmupPaths paths = new WarmupPaths(mount.mount());
-    WarmupJobs.Records records = source.read(job.id(), 0);
+  }
+
+  /** Takes files, as this host names them, until it has enough. */
+  @FunctionalInterface
+  private interface Visitor {
+    boolean goesOn(byte[] path, String reason) throws IOException;
+  }
+
+  /** Goes through the files that have failed, or were skipped; false: the visitor had enough. */
+  private static boolean visit(
+      WarmupHandle mount, JobStatus job, RecordSource source, Visitor visitor) throws IOException {
+    WarmupPaths paths = new WarmupPaths(mount.mount().root());
+    long offset = 0;
+    do {
+      WarmupJobs.Records records = source.read(job.id(), offset);
+      for (int i = 0; i < records.paths().size(); i++) {
+        byte[] path = paths.shown(records.paths().get(i).toByteArray());
+        if (!visitor.goesOn(path, records.reasons().get(i))) {
+          return false;
+        }
+      }
+      offset = records.next();
+    } while (offset != 0);
+    return true;
+  }
+
+  private static void nameFailures(WarmupHandle mount, JobStatus job) throws IOException {
+    WarmupPaths paths = new WarmupPaths(mount.mount().root());
+    WarmupJobs.Records records = mount.failed(job.id(), 0);
     int named = Math.min(NAMED_MAX, records.paths().size());
     for (int i = 0; i < named; i++) {
-      System.err.println(
-          what + ": " + text(paths, records.paths().get(i)) + ": " + records.reasons().get(i));
+      byte[] path = paths.shown(records.paths().get(i).toByteArray());
+      System.err.println("failed: " + text(path) + ": " + records.reasons().get(i));
     }
-    if (count > named) {
+    if (job.filesFailed() > named) {
       System.err.println(
-          "... and "
-              + (count - named)
-              + " more: 'curvefs warmup status "
-              + job.id()
-              + " --mount "
-              + mount.mount().root()
-              + " --failed-to FILE' lists them");
+          "... and %s more: 'curvefs warmup status %s --mount %s --failed-to FILE' lists them"
+              .formatted(job.filesFailed() - named, job.id(), mount.mount().root()));
     }
   }
 
-  private static String text(WarmupPaths paths, ByteString path) {
-    return Printable.of(new String(paths.shown(path.toByteArray()), StandardCharsets.UTF_8));
+  private static String text(byte[] path) {
+    return Printable.of(new String(path, StandardCharsets.UTF_8));
   }
 
   /** Names the files that were skipped, on standard output. */
   static void skipped(WarmupHandle mount, JobStatus job) throws IOException {
-    WarmupPaths paths = new WarmupPaths(mount.mount());
-    long offset = 0;
-    do {
-      WarmupJobs.Records records = mount.skipped(job.id(), offset);
-      for (int i = 0; i < records.paths().size(); i++) {
-        System.out.println(
-            "skipped: " + text(paths, records.paths().get(i)) + ": " + records.reasons().get(i));
-      }
-      offset = records.next();
-    } while (offset != 0);
+    visit(
+        mount,
+        job,
+        mount::skipped,
+        (path, reason) -> {
+          System.out.println("skipped: " + text(path) + ": " + reason);
+          return true;
+        });
   }
 
   /**
@@ -171,18 +173,18 @@ final class WarmupReport {
    */
   static void failedTo(WarmupHandle mount, JobStatus job, Path file, boolean nulls)
       throws IOException {
-    boolean odd = !nulls && hasNewlines(mount, job);
-    WarmupPaths paths = new WarmupPaths(mount.mount());
+    Visitor hasNoNewline = (path, reason) -> RawText.of(path).indexOf('\n') < 0;
+    boolean odd = !nulls && !visit(mount, job, mount::failed, hasNoNewline);
     try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
-      long offset = 0;
-      do {
-        WarmupJobs.Records records = mount.failed(job.id(), offset);
-        for (ByteString path : records.paths()) {
-          out.write(paths.shown(path.toByteArray()));
-          out.write(nulls || odd ? 0 : '\n');
-        }
-        offset = records.next();
-      } while (offset != 0);
+      visit(
+          mount,
+          job,
+          mount::failed,
+          (path, reason) -> {
+            out.write(path);
+            out.write(nulls || odd ? 0 : '\n');
+            return true;
+          });
     }
     if (odd) {
       System.err.println(
@@ -192,50 +194,26 @@ final class WarmupReport {
     }
   }
 
-  private static boolean hasNewlines(WarmupHandle mount, JobStatus job) throws IOException {
-    long offset = 0;
-    do {
-      WarmupJobs.Records records = mount.failed(job.id(), offset);
-      for (ByteString path : records.paths()) {
-        for (byte b : path) {
-          if (b == '\n') {
-            return true;
-          }
-        }
-      }
-      offset = records.next();
-    } while (offset != 0);
-    return false;
-  }
-
   /** For scripts: the job, and the first ten thousand of its failures and skips. */
-  static Map<String, Object> json(WarmupHandle mount, JobStatus job) throws IOException {
-    Map<String, Object> values = new LinkedHashMap<>();
-    values.put("mount", RawText.of(mount.mount().root()));
-    values.put("job", job);
-    values.put("failed", names(mount, job, mount::failed));
-    values.put("skipped", names(mount, job, mount::skipped));
-    return values;
+  static JsonObject json(WarmupHandle mount, JobStatus job) throws IOException {
+    return new JsonObject()
+        .with("mount", RawText.of(mount.mount().root()))
+        .with("job", job)
+        .with("failed", names(mount, job, mount::failed))
+        .with("skipped", names(mount, job, mount::skipped));
   }
 
-  private static List<Map<String, String>> names(WarmupHandle mount, JobStatus job, Source source)
-      throws IOException {
-    WarmupPaths paths = new WarmupPaths(mount.mount());
+  private static List<Map<String, String>> names(
+      WarmupHandle mount, JobStatus job, RecordSource source) throws IOException {
     List<Map<String, String>> all = new ArrayList<>();
-    long offset = 0;
-    do {
-      WarmupJobs.Records records = source.read(job.id(), offset);
-      for (int i = 0; i < records.paths().size() && all.size() < JSON_NAMES_MAX; i++) {
-        byte[] shown = paths.shown(records.paths().get(i).toByteArray());
-        all.add(
-            Map.of(
-                "path",
-                new String(shown, StandardCharsets.UTF_8),
-                "reason",
-                records.reasons().get(i)));
-      }
-      offset = records.next();
-    } while (offset != 0 && all.size() < JSON_NAMES_MAX);
+    visit(
+        mount,
+        job,
+        source,
+        (path, reason) -> {
+          all.add(Map.of("path", new String(path, StandardCharsets.UTF_8), "reason", reason));
+          return all.size() < JSON_NAMES_MAX;
+        });
     return all;
   }
 

@@ -18,8 +18,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Tell how far a job is, and which files have failed.",
       "Exit status 0: it runs, or all its files are cached or skipped for a good reason."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class WarmupStatusCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "JOB")
   private int id;

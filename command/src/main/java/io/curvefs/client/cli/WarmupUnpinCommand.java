@@ -19,8 +19,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "End all pins in a mount's disk cache, also of files that were removed or have changed.",
       "What was pinned stays until room is needed, and is evicted first then."
-    },
-    mixinStandardHelpOptions = true)
+    })
 final class WarmupUnpinCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "DIR", description = "Any path in the mount.")
   private Path directory;

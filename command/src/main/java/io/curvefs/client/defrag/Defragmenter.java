@@ -36,19 +36,7 @@ public final class Defragmenter {
    * @throws IOException when some could not be looked at
    */
   public Totals survey() throws IOException, InterruptedException {
-    return new Pass(
-            new Work() {
-              @Override
-              public FileLayout file(ByteString path, InodeId inode, FileLayout layout) {
-                return layout;
-              }
-
-              @Override
-              public void failed(ByteString path, RefusedException reason) throws IOException {
-                throw new IOException(text(path) + ": " + reason.getMessage(), reason);
-              }
-            })
-        .run();
+    return new Survey().run();
   }
 
   /**
@@ -58,30 +46,13 @@ public final class Defragmenter {
    * @throws IOException when it was given up, because nothing works any more
    */
   public Totals run(Mover mover, DefragListener listener) throws IOException, InterruptedException {
-    return new Pass(new Moving(mover, listener)).run();
+    return new Moving(mover, listener).run();
   }
 
-  /** What is done with what a walk finds. */
-  private interface Work {
-    /**
-     * @return how the file lies now
-     */
-    FileLayout file(ByteString path, InodeId inode, FileLayout layout)
-        throws IOException, InterruptedException;
-
-    /** A file, or a directory, could not be looked at. */
-    void failed(ByteString path, RefusedException reason) throws IOException;
-  }
-
-  /** One walk through the tree. */
-  private final class Pass implements FileWalk.Visitor {
-    private final Work work;
+  /** One walk through the tree, which adds up what it finds. */
+  private class Survey implements FileWalk.Visitor {
     private final Map<InodeId, ByteString> waiting = new LinkedHashMap<>();
     private Totals totals = Totals.NONE;
-
-    Pass(Work work) {
-      this.work = work;
-    }
 
     Totals run() throws IOException, InterruptedException {
       new FileWalk(namespace, this).walk();
@@ -98,8 +69,14 @@ public final class Defragmenter {
     }
 
     @Override
-    public void unlisted(ByteString path, RefusedException reason) throws IOException {
-      work.failed(path, reason);
+    public void failed(ByteString path, IOException reason) throws IOException {
+      throw new IOException(text(path) + ": " + reason.getMessage(), reason);
+    }
+
+    /** Does whatever is to be done with a file; returns how it lies then. */
+    FileLayout treat(ByteString path, InodeId inode, FileLayout layout)
+        throws IOException, InterruptedException {
+      return layout;
     }
 
     private void flush() throws IOException, InterruptedException {
@@ -109,7 +86,7 @@ public final class Defragmenter {
         layouts = FileLayout.of(namespace, waiting.keySet());
       } catch (RefusedException e) {
         for (ByteString path : waiting.values()) {
-          work.failed(path, e);
+          failed(path, e);
         }
         waiting.clear();
         return;
@@ -117,7 +94,7 @@ public final class Defragmenter {
       for (Map.Entry<InodeId, ByteString> file : waiting.entrySet()) {
         FileLayout layout = layouts.get(file.getKey());
         if (layout != null) {
-          totals = totals.plus(work.file(file.getValue(), file.getKey(), layout));
+          totals = totals.plus(treat(file.getValue(), file.getKey(), layout));
         }
       }
       waiting.clear();
@@ -125,7 +102,7 @@ public final class Defragmenter {
   }
 
   /** Moves files. */
-  private final class Moving implements Work {
+  private final class Moving extends Survey {
     private final Mover mover;
     private final DefragListener listener;
     private int failures;
@@ -136,7 +113,7 @@ public final class Defragmenter {
     }
 
     @Override
-    public FileLayout file(ByteString path, InodeId inode, FileLayout layout)
+    FileLayout treat(ByteString path, InodeId inode, FileLayout layout)
         throws IOException, InterruptedException {
       if (layout.fragmented().isEmpty()) {
         return layout;
@@ -170,11 +147,8 @@ public final class Defragmenter {
     }
 
     @Override
-    public void failed(ByteString path, RefusedException reason) throws IOException {
-      failed(path, (IOException) reason);
-    }
+    public void failed(ByteString path, IOException reason) throws IOException {
 
-    private void failed(ByteString path, IOException reason) throws IOException {
       String message = String.valueOf(reason.getMessage()).replace('\n', ' ');
       listener.ended(new FileEnd(text(path), FileEnd.Kind.FAILED, message));
       if (++failures == FAILURES_MAX) {

@@ -32,14 +32,14 @@ final class FileWalk {
   interface Visitor {
     void file(ByteString path, InodeId inode) throws IOException, InterruptedException;
 
-    /** Names of a directory could not be listed. */
-    void unlisted(ByteString path, RefusedException reason) throws IOException;
+    /** A directory could not be listed, or a file not be looked at. */
+    void failed(ByteString path, IOException reason) throws IOException;
   }
 
   private static final class Frame {
     final ByteString path;
     final InodeId directory;
-    final Deque<Subdirectory> subdirectories = new ArrayDeque<>();
+    final Deque<Frame> subdirectories = new ArrayDeque<>();
     ByteString after = ByteString.EMPTY;
     boolean listed;
 
@@ -48,8 +48,6 @@ final class FileWalk {
       this.directory = directory;
     }
   }
-
-  private record Subdirectory(ByteString path, InodeId inode) {}
 
   FileWalk(NamespaceClient namespace, Visitor visitor) {
     this.namespace = namespace;
@@ -60,9 +58,9 @@ final class FileWalk {
     frames.push(new Frame(ByteString.EMPTY, InodeId.ROOT));
     while (!frames.isEmpty()) {
       Frame frame = frames.getFirst();
-      Subdirectory next = frame.subdirectories.poll();
+      Frame next = frame.subdirectories.poll();
       if (next != null) {
-        frames.push(new Frame(next.path, next.inode));
+        frames.push(next);
       } else if (frame.listed) {
         frames.pop();
       } else {
@@ -78,7 +76,7 @@ final class FileWalk {
     } catch (RefusedException e) {
       frame.listed = true;
       if (e.refusal() != Refusal.ENOENT) {
-        visitor.unlisted(frame.path.isEmpty() ? SLASH : frame.path, e);
+        visitor.failed(frame.path.isEmpty() ? SLASH : frame.path, e);
       }
       return;
     }
@@ -91,7 +89,7 @@ final class FileWalk {
       }
       ByteString path = frame.path.concat(SLASH).concat(entry.name());
       if (attributes.isDirectory()) {
-        frame.subdirectories.add(new Subdirectory(path, attributes.id()));
+        frame.subdirectories.add(new Frame(path, attributes.id()));
       } else if (attributes.isRegular() && isFirst(attributes)) {
         visitor.file(path, attributes.id());
       }

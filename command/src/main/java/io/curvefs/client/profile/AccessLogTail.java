@@ -30,13 +30,12 @@ public final class AccessLogTail implements AutoCloseable {
     this.file = file;
     this.channel = FileChannel.open(file, StandardOpenOption.READ);
     this.key = key();
+    channel.position(channel.size());
   }
 
   /** Follows the log, beginning behind its last byte. */
   public static AccessLogTail open(Path file) throws IOException {
-    AccessLogTail tail = new AccessLogTail(file);
-    tail.channel.position(tail.channel.size());
-    return tail;
+    return new AccessLogTail(file);
   }
 
   private Object key() throws IOException {

@@ -32,6 +32,12 @@ public final class LiveTable {
     int width() {
       return columns.stream().mapToInt(Column::width).sum() + columns.size() - 1;
     }
+
+    String line(Function<Column, String> text) {
+      return columns.stream()
+          .map(column -> padded(text.apply(column), column.width))
+          .collect(Collectors.joining(" "));
+    }
   }
 
   private static final List<Group> COMMON =
@@ -141,15 +147,11 @@ public final class LiveTable {
         shown(interval)
             .map(group -> centred(group.title, group.width()))
             .collect(Collectors.joining(" "));
-    String columns =
-        shown(interval)
-            .map(
-                group ->
-                    group.columns.stream()
-                        .map(column -> padded(column.title, column.width))
-                        .collect(Collectors.joining(" ")))
-            .collect(Collectors.joining("|"));
-    return titles + "\n" + columns;
+    return titles + "\n" + line(interval, Column::title);
+  }
+
+  private String line(Interval interval, Function<Column, String> text) {
+    return shown(interval).map(group -> group.line(text)).collect(Collectors.joining("|"));
   }
 
   private Stream<Group> shown(Interval interval) {
@@ -158,13 +160,7 @@ public final class LiveTable {
 
   /** One line. Rates are for a second. */
   public String row(Interval interval) {
-    return shown(interval)
-        .map(
-            group ->
-                group.columns.stream()
-                    .map(column -> padded(column.cell.apply(interval), column.width))
-                    .collect(Collectors.joining(" ")))
-        .collect(Collectors.joining("|"));
+    return line(interval, column -> column.cell.apply(interval));
   }
 
   private static String centred(String title, int width) {

@@ -6,7 +6,7 @@ import me.tongfei.progressbar.ProgressBarBuilder;
 import me.tongfei.progressbar.ProgressBarStyle;
 import org.jspecify.annotations.Nullable;
 
-/** A bar on a terminal that shows how far something else has come. For one thread. */
+/** Shows how far something else has come, if standard error is a terminal. For one thread. */
 public final class LiveBar implements AutoCloseable {
   private static final int COLUMNS = 110;
   private static final long MIB = 1 << 20;
@@ -14,37 +14,32 @@ public final class LiveBar implements AutoCloseable {
   /** Fewer bytes than so many MiB are shown in KiB. */
   private static final int MIB_MIN = 10;
 
-  private final ProgressBar bar;
+  /** Shows nothing. */
+  public static final LiveBar NONE = new LiveBar(null);
 
-  private LiveBar(ProgressBar bar) {
+  private final @Nullable ProgressBar bar;
+
+  private LiveBar(@Nullable ProgressBar bar) {
     this.bar = bar;
   }
 
   /**
-   * A bar, or null when standard error is no terminal.
-   *
    * @param task what is being done, in a word
    * @param bytes how many there are
    */
-  public static @Nullable LiveBar ofBytes(String task, long bytes) {
+  public static LiveBar ofBytes(String task, long bytes) {
     boolean many = bytes >= MIB_MIN * MIB;
     return onStandardError(task, bytes, many ? " MiB" : " KiB", many ? MIB : MIB / 1024);
   }
 
-  /** As {@link #ofBytes}, of files. */
-  public static @Nullable LiveBar ofFiles(String task, long files) {
-    return onStandardError(task, files, "", 1);
-  }
-
-  /** As {@link #ofBytes}, of steps. */
-  public static @Nullable LiveBar ofSteps(String task, long steps) {
+  /** As {@link #ofBytes}, of steps, files or rows. */
+  public static LiveBar ofSteps(String task, long steps) {
     return onStandardError(task, steps, "", 1);
   }
 
-  private static @Nullable LiveBar onStandardError(
-      String task, long steps, String unit, long unitSteps) {
+  private static LiveBar onStandardError(String task, long steps, String unit, long unitSteps) {
     if (!Terminal.isError()) {
-      return null;
+      return NONE;
     }
     return new LiveBar(
         new ProgressBarBuilder()
@@ -63,12 +58,20 @@ public final class LiveBar implements AutoCloseable {
    * @param more to be shown beside it
    */
   public void show(long done, String more) {
-    bar.stepTo(Math.min(done, bar.getMax()));
-    bar.setExtraMessage(" " + more);
+    if (bar != null) {
+      bar.stepTo(Math.min(done, bar.getMax()));
+      bar.setExtraMessage(" " + more);
+    }
+  }
+
+  public boolean isShown() {
+    return bar != null;
   }
 
   @Override
   public void close() {
-    bar.close();
+    if (bar != null) {
+      bar.close();
+    }
   }
 }

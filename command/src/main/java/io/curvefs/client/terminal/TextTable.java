@@ -19,18 +19,18 @@ public final class TextTable {
   }
 
   /**
-   * @param cells one for each heading; empty where there is nothing to say
+   * @param cells one for each heading, shown as their text; empty where there is nothing to say
    */
-  public TextTable row(List<String> cells) {
+  public TextTable row(List<?> cells) {
     if (cells.size() != rows.get(0).size()) {
       throw new IllegalArgumentException(
           cells.size() + " cells for " + rows.get(0).size() + " headings");
     }
-    rows.add(cells.stream().map(Printable::of).toList());
+    rows.add(cells.stream().map(String::valueOf).map(Printable::of).toList());
     return this;
   }
 
-  public TextTable row(String... cells) {
+  public TextTable row(Object... cells) {
     return row(List.of(cells));
   }
 

@@ -5,13 +5,11 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Locale;
-import java.util.Optional;
 import java.util.UUID;
 
 /**
@@ -58,11 +56,8 @@ public final class CurveFsAttributes {
 
   /** How far the latest job of the inode is. */
   public ByteString get(InodeId inode) throws RefusedException {
-    Optional<JobStatus> job = jobs.latestOf(inode);
-    if (job.isEmpty()) {
-      throw new RefusedException(Refusal.ENODATA);
-    }
-    return ByteString.copyFromUtf8(progress(job.get()));
+    JobStatus job = jobs.latestOf(inode).orElseThrow(() -> new RefusedException(Refusal.ENODATA));
+    return ByteString.copyFromUtf8(progress(job));
   }
 
   private static String progress(JobStatus job) {
@@ -106,12 +101,8 @@ public final class CurveFsAttributes {
   private static ByteString text(List<JobStatus> warmups) {
     StringBuilder text = new StringBuilder();
     for (JobStatus job : warmups) {
-      text.append(job.id())
-          .append(' ')
-          .append(job.request().title().replace('\n', ' '))
-          .append(' ')
-          .append(progress(job))
-          .append('\n');
+      String title = job.request().title().replace('\n', ' ');
+      text.append(job.id() + " " + title + " " + progress(job) + "\n");
     }
     return ByteString.copyFromUtf8(text.toString());
   }
@@ -125,11 +116,8 @@ public final class CurveFsAttributes {
     List<ByteString> fields = lines(value);
     String operation = field(fields, 0);
     if (operation.equals("cancel")) {
-      Optional<JobStatus> job = jobs.latestOf(inode);
-      if (job.isEmpty()) {
-        throw new RefusedException(Refusal.ENOENT);
-      }
-      jobs.cancel(job.get().id());
+      jobs.cancel(
+          jobs.latestOf(inode).orElseThrow(() -> new RefusedException(Refusal.ENOENT)).id());
       return;
     }
     if (!operation.equals("add") || fields.size() < 3) {
@@ -145,33 +133,19 @@ public final class CurveFsAttributes {
         fields.size() > 4 && fields.get(4).startsWith(Paths.ROOT) ? fields.get(4) : mountPoint;
     String token = UUID.randomUUID().toString().replace("-", "");
     switch (field(fields, 1)) {
-      case "single" -> {
-        jobs.upload(token, listed(fields.get(2), mounted, true));
-        add(inode, token, fields.get(2), storage);
-      }
-      case "list" -> {
-        upload(inode, token, mounted);
-        add(inode, token, fields.get(2), storage);
-      }
+      case "single" -> jobs.upload(token, listed(fields.get(2), mounted, true));
+      case "list" -> upload(inode, token, mounted);
       default -> throw invalid("the second line is single or list");
     }
-  }
-
-  private void add(InodeId inode, String token, ByteString path, Storage storage)
-      throws IOException {
-    String title = path.toString(StandardCharsets.UTF_8);
-    jobs.add(JobRequest.of(JobKind.ADD, title, storage), token, inode);
+    jobs.add(JobRequest.of(JobKind.ADD, fields.get(2).toStringUtf8(), storage), token, inode);
   }
 
   private void upload(InodeId list, String token, ByteString mounted) throws IOException {
-    boolean whole = false;
     try {
       uploadList(list, token, mounted);
-      whole = true;
-    } finally {
-      if (!whole) {
-        jobs.drop(token);
-      }
+    } catch (IOException | RuntimeException | Error e) {
+      jobs.drop(token);
+      throw e;
     }
   }
 

@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -50,5 +51,10 @@ record Entry(Kind kind, ByteString path, ByteString after, String reason, long i
 
   static Entry of(Kind kind, ByteString path, String reason) {
     return new Entry(kind, path, ByteString.EMPTY, reason, 0, 0);
+  }
+
+  /** A file or a directory that was found. */
+  static Entry found(Kind kind, ByteString path, InodeId inode, long length) {
+    return new Entry(kind, path, ByteString.EMPTY, "", inode.value(), length);
   }
 }

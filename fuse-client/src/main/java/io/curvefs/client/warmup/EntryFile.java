@@ -127,13 +127,10 @@ final class EntryFile implements AutoCloseable {
     }
   }
 
-  /** Takes entries until it has enough. */
+  /** Takes entries. */
   @FunctionalInterface
   interface Visitor {
-    /**
-     * @return false: no more
-     */
-    boolean visit(Entry entry) throws IOException, InterruptedException;
+    void visit(Entry entry) throws IOException, InterruptedException;
   }
 
   /** Goes through the entries of a file, from the beginning. A file that is not there is empty. */
@@ -142,9 +139,7 @@ final class EntryFile implements AutoCloseable {
       in.skipNBytes(MAGIC.length);
       DataInputStream data = new DataInputStream(in);
       for (Entry entry = next(data); entry != null; entry = next(data)) {
-        if (!visitor.visit(entry)) {
-          return;
-        }
+        visitor.visit(entry);
       }
     } catch (NoSuchFileException | EOFException e) {
       // Nothing, or torn: that was all.
@@ -187,12 +182,8 @@ final class EntryFile implements AutoCloseable {
 
   private static int bytesOf(Entry entry) {
     int reason = entry.reason().getBytes(StandardCharsets.UTF_8).length;
-    return 1
-        + 2 * Long.BYTES
-        + 3 * Integer.BYTES
-        + entry.path().size()
-        + entry.after().size()
-        + reason;
+    int fixed = 1 + 2 * Long.BYTES + 3 * Integer.BYTES;
+    return fixed + entry.path().size() + entry.after().size() + reason;
   }
 
   private static @Nullable Entry next(DataInputStream data) throws IOException {

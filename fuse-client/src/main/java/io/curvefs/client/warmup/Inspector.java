@@ -5,7 +5,6 @@ import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.LastingTiers;
 import io.curvefs.client.data.BlockLists.FilePart;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.EnumSet;
 import java.util.HashSet;
@@ -17,22 +16,20 @@ import java.util.Set;
 final class Inspector implements Parts.Sink {
   private final LastingTiers tiers;
   private final List<CacheTier> wanted;
-  private final Work work;
+
+  /** Whether the blocks that are counted are taken out. */
+  private final boolean evicts;
+
   private final Outcomes outcomes;
   private final Stop stop;
   private final Map<CacheTier, TierCount> counts = new EnumMap<>(CacheTier.class);
 
-  /** What is done with the blocks that are counted. */
-  enum Work {
-    LOOK,
-    EVICT
-  }
-
   /** Tiers of a mount that has none of them are left out. */
-  Inspector(LastingTiers tiers, List<CacheTier> wanted, Work work, Outcomes outcomes, Stop stop) {
+  Inspector(
+      LastingTiers tiers, List<CacheTier> wanted, boolean evicts, Outcomes outcomes, Stop stop) {
     this.tiers = tiers;
     this.wanted = wanted.stream().filter(tiers::exists).toList();
-    this.work = work;
+    this.evicts = evicts;
     this.outcomes = outcomes;
     this.stop = stop;
     this.wanted.forEach(tier -> counts.put(tier, new TierCount(tier, 0, 0)));
@@ -79,7 +76,7 @@ final class Inspector implements Parts.Sink {
       all += blocks.stream().mapToLong(BlockId::length).sum();
       for (CacheTier tier : wanted) {
         try {
-          Set<BlockId> there = counted(tier, blocks);
+          Set<BlockId> there = evicts ? evicted(tier, blocks) : tiers.present(tier, blocks);
           bytes.merge(tier, there.stream().mapToLong(BlockId::length).sum(), Long::sum);
           if (there.size() < new HashSet<>(blocks).size()) {
             incomplete.add(tier);
@@ -90,16 +87,9 @@ final class Inspector implements Parts.Sink {
       }
     }
 
-    private Set<BlockId> counted(CacheTier tier, List<BlockId> blocks) throws IOException {
-      return switch (work) {
-        case LOOK -> tiers.present(tier, blocks);
-        case EVICT -> evicted(tier, blocks);
-      };
-    }
-
     private Set<BlockId> evicted(CacheTier tier, List<BlockId> blocks) throws IOException {
       Set<BlockId> gone = new HashSet<>();
-      for (BlockId block : new ArrayList<>(blocks)) {
+      for (BlockId block : blocks) {
         if (tiers.evict(block, tier)) {
           gone.add(block);
         }
@@ -119,11 +109,10 @@ final class Inspector implements Parts.Sink {
       for (CacheTier tier : wanted) {
         long there = bytes.getOrDefault(tier, 0L);
         String failure = failures.getOrDefault(tier, "");
-        boolean counts =
-            work == Work.EVICT ? there > 0 : !incomplete.contains(tier) && failure.isEmpty();
+        boolean counts = evicts ? there > 0 : !incomplete.contains(tier) && failure.isEmpty();
         count(tier, counts ? 1 : 0, there, failure);
       }
-      boolean isDone = work == Work.EVICT ? failures.isEmpty() : failures.size() < wanted.size();
+      boolean isDone = evicts ? failures.isEmpty() : failures.size() < wanted.size();
       if (isDone || wanted.isEmpty()) {
         outcomes.cached();
         outcomes.done(all, 0);

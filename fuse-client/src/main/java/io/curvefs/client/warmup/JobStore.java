@@ -2,7 +2,7 @@ package io.curvefs.client.warmup;
 
 import java.io.IOException;
 import java.io.InputStream;
-import java.nio.ByteBuffer;
+import java.io.OutputStream;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.channels.OverlappingFileLockException;
@@ -168,25 +168,13 @@ final class JobStore implements AutoCloseable {
     byte[] json = JSON.writeValueAsBytes(job);
     String header = HEADER + checksum(json) + "\n";
     Path temporary = directory.resolve(job.status().id() + ".job.tmp");
-    try (FileChannel out =
-        FileChannel.open(
-            temporary,
-            StandardOpenOption.CREATE,
-            StandardOpenOption.TRUNCATE_EXISTING,
-            StandardOpenOption.WRITE)) {
-      write(out, header.getBytes(StandardCharsets.US_ASCII));
-      write(out, json);
+    try (OutputStream out = Files.newOutputStream(temporary)) {
+      out.write(header.getBytes(StandardCharsets.US_ASCII));
+      out.write(json);
     }
     forcer.force(temporary);
     Files.move(temporary, job(job.status().id()), StandardCopyOption.ATOMIC_MOVE);
     forcer.force(directory);
-  }
-
-  private static void write(FileChannel out, byte[] bytes) throws IOException {
-    ByteBuffer buffer = ByteBuffer.wrap(bytes);
-    while (buffer.hasRemaining()) {
-      out.write(buffer);
-    }
   }
 
   private static String checksum(byte[] json) {
@@ -277,9 +265,9 @@ final class JobStore implements AutoCloseable {
 
   void delete(int id) throws IOException {
     Files.deleteIfExists(job(id));
-    deleteWork(id);
-    Files.deleteIfExists(part(id, Part.FAILED));
-    Files.deleteIfExists(part(id, Part.SKIPPED));
+    for (Part part : Part.values()) {
+      Files.deleteIfExists(part(id, part));
+    }
   }
 
   @Override

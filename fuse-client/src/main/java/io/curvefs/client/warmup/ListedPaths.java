@@ -2,6 +2,8 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient.WholeEntry;
+import io.curvefs.client.meta.NamespaceClient.WholePage;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.HashMap;
@@ -86,16 +88,16 @@ final class ListedPaths {
   private void list(ByteString path, Directory directory) throws IOException {
     directory.lookups = 0;
     Attributes parent = paths.resolve(path.isEmpty() ? Paths.ROOT : path);
-    FileTree.Page page = tree.list(parent.id(), directory.end);
-    makeRoom(directory, page.children().size());
-    for (FileTree.Child child : page.children()) {
+    WholePage page = tree.list(parent.id(), directory.end);
+    makeRoom(directory, page.entries().size());
+    for (WholeEntry child : page.entries()) {
       directory.end = child.name();
       if (child.attributes() != null
           && directory.children.put(child.name(), child.attributes()) == null) {
         names++;
       }
     }
-    directory.whole = page.last() || page.children().isEmpty();
+    directory.whole = page.last() || page.entries().isEmpty();
   }
 
   /**

@@ -5,6 +5,7 @@ import io.curvefs.client.data.BlockLists;
 import io.curvefs.client.data.BlockLists.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.NamespaceClient.WholePage;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import java.util.Collection;
@@ -33,11 +34,8 @@ final class NamespaceTree implements FileTree {
   }
 
   @Override
-  public Page list(InodeId directory, ByteString after) throws RefusedException {
-    NamespaceClient.WholePage page = namespace.listWhole(directory, after);
-    List<Child> children =
-        page.entries().stream().map(entry -> new Child(entry.name(), entry.attributes())).toList();
-    return new Page(children, page.last());
+  public WholePage list(InodeId directory, ByteString after) throws RefusedException {
+    return namespace.listWhole(directory, after);
   }
 
   @Override

@@ -12,7 +12,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -391,16 +390,7 @@ final class OrderedWindow {
   @GuardedBy("this")
   private void passBefore(long place) {
     passedTo = Math.max(passedTo, place);
-    List<Long> passed = new ArrayList<>();
-    Iterator<Long> oldest = ahead.keySet().iterator();
-    while (oldest.hasNext()) {
-      long next = oldest.next();
-      if (next >= place) {
-        break;
-      }
-      passed.add(next);
-    }
-    passed.forEach(this::pass);
+    ahead.keySet().stream().takeWhile(next -> next < place).toList().forEach(this::pass);
   }
 
   @GuardedBy("this")

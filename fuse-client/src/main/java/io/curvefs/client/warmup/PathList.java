@@ -29,21 +29,12 @@ public final class PathList implements AutoCloseable {
   /** The next one; null: that was all. */
   @Nullable ByteString next() throws IOException {
     ByteArrayOutputStream path = new ByteArrayOutputStream();
-    while (true) {
-      int b = in.read();
-      if (b < 0) {
-        return path.size() == 0 ? null : ByteString.copyFrom(path.toByteArray());
-      }
-      if (b == 0) {
-        if (path.size() == 0) {
-          continue;
-        }
-        return ByteString.copyFrom(path.toByteArray());
-      }
-      if (path.size() < PATH_BYTES_MAX) {
+    for (int b = in.read(); b > 0 || (b == 0 && path.size() == 0); b = in.read()) {
+      if (b != 0 && path.size() < PATH_BYTES_MAX) {
         path.write(b);
       }
     }
+    return path.size() == 0 ? null : ByteString.copyFrom(path.toByteArray());
   }
 
   @Override

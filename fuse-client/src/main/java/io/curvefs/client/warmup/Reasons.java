@@ -1,13 +1,13 @@
 package io.curvefs.client.warmup;
 
 import io.curvefs.error.RefusedException;
+import io.curvefs.proto.FileType;
 import java.io.IOException;
 
 /** Why a file was not cached, or a job has not come to its end: in one line. */
 final class Reasons {
   static final String VANISHED = "vanished meanwhile";
   static final String CHANGED = "changed meanwhile, again and again";
-  static final String NO_SUCH_FILE = "no such file or directory";
 
   /** Characters: several of them must go into one attribute, whatever a program has to say. */
   private static final int LENGTH_MAX = 1000;
@@ -27,5 +27,15 @@ final class Reasons {
           case ENOENT, ENOTDIR, ESTALE -> true; // the last: the directory is gone
           default -> false;
         };
+  }
+
+  /** Why what is no regular file is skipped. */
+  static String ofIrregular(FileType type) {
+    return switch (type) {
+      case FIFO -> "a pipe";
+      case SOCKET -> "a socket";
+      case CHARACTER_DEVICE, BLOCK_DEVICE -> "a device";
+      case REGULAR, DIRECTORY, SYMLINK, FILE_TYPE_UNKNOWN, UNRECOGNIZED -> "not a regular file";
+    };
   }
 }

@@ -64,30 +64,22 @@ record Room(CacheTier tier, TierRoom room, long blocksMax, long blocksHeld) {
   private String tooSmallFor(long needed) {
     return switch (tier) {
       case DISK ->
-          "needs "
-              + text(needed)
-              + ", the disk cache can take "
-              + text(room.bytesObtainable())
-              + ": mount with a larger cache_size, evict what is pinned ('curvefs warmup unpin'"
-              + " ends all pins, also of removed files), warm less, or go on with --force";
+          ("needs %s, the disk cache can take %s: mount with a larger cache_size, evict what is"
+                  + " pinned ('curvefs warmup unpin' ends all pins, also of removed files), warm"
+                  + " less, or go on with --force")
+              .formatted(text(needed), text(room.bytesObtainable()));
       case MEMCACHED ->
-          "needs "
-              + text(needed)
-              + ", the memcached servers can take "
-              + text(room.bytesObtainable())
-              + ": give them more memory, add servers, warm less, or go on with --force";
+          ("needs %s, the memcached servers can take %s: give them more memory, add servers,"
+                  + " warm less, or go on with --force")
+              .formatted(text(needed), text(room.bytesObtainable()));
     };
   }
 
   private String tooFewBlocksFor(Need need) {
-    return "needs "
-        + need.blocks()
-        + " files in the disk cache, which can take "
-        + blocksObtainable()
-        + " (with -o passthrough, one from 1 MiB on counts as "
-        + WholeFile.blocksOf(WholeFile.BYTES_MIN)
-        + " or more): mount with a larger cache_files, evict what is pinned, warm less, or go on with"
-        + " --force";
+    return ("needs %s files in the disk cache, which can take %s (with -o passthrough, one from 1 MiB"
+            + " on counts as %s or more): mount with a larger cache_files, evict what is pinned,"
+            + " warm less, or go on with --force")
+        .formatted(need.blocks(), blocksObtainable(), WholeFile.blocksOf(WholeFile.BYTES_MIN));
   }
 
   private static String text(long bytes) {

@@ -73,12 +73,8 @@ final class RoomCheck {
 
   /** Of the files, the part that is there at the same time: within a window, on average. */
   private double partAtOnce() {
-    return request.windowBytes() == 0
-        ? 1
-        : Math.min(
-            1,
-            Math.min(
-                (double) request.windowBytes() / onDisk.bytes(),
-                (double) OrderedWindow.FILES_MAX / files));
+    double ofBytes = (double) request.windowBytes() / onDisk.bytes();
+    double ofFiles = (double) OrderedWindow.FILES_MAX / files;
+    return request.windowBytes() == 0 ? 1 : Math.min(1, Math.min(ofBytes, ofFiles));
   }
 }

@@ -2,13 +2,14 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient.WholeEntry;
+import io.curvefs.client.meta.NamespaceClient.WholePage;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.ArrayDeque;
-import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
@@ -32,24 +33,25 @@ final class TreeWalk {
   private final Deque<Frame> frames = new ArrayDeque<>();
   private final Set<InodeId> linked = new HashSet<>();
 
-  /** What becomes of the names. */
+  /** What becomes of the names; of all but files nothing, unless it is said. */
+  @FunctionalInterface
   interface Visitor {
     /** A regular file, perhaps behind a symbolic link. */
     void file(ByteString path, Attributes attributes) throws InterruptedException;
 
-    void skipped(ByteString path, String reason) throws InterruptedException;
+    default void skipped(ByteString path, String reason) {}
 
     /** What is at the path could not be looked at. */
-    void failed(ByteString path, String reason) throws InterruptedException;
+    default void failed(ByteString path, String reason) {}
 
     /** The names of a directory behind {@code after} could not be listed. */
-    void unlisted(ByteString path, ByteString after, String reason) throws InterruptedException;
+    default void unlisted(ByteString path, ByteString after, String reason) {}
   }
 
   private static final class Frame {
     final ByteString path;
     final InodeId directory;
-    final Deque<Subdirectory> subdirectories = new ArrayDeque<>();
+    final Deque<Frame> subdirectories = new ArrayDeque<>();
     ByteString after;
     boolean listed;
 
@@ -59,8 +61,6 @@ final class TreeWalk {
       this.after = after;
     }
   }
-
-  private record Subdirectory(ByteString name, InodeId inode) {}
 
   TreeWalk(FileTree tree, Paths paths, Visitor visitor) {
     this.tree = tree;
@@ -84,9 +84,9 @@ final class TreeWalk {
     frames.push(new Frame(path, directory, after));
     while (!frames.isEmpty()) {
       Frame frame = frames.getFirst();
-      Subdirectory next = frame.subdirectories.poll();
+      Frame next = frame.subdirectories.poll();
       if (next != null) {
-        enter(Paths.join(frame.path, next.name), next.inode);
+        enter(next);
       } else if (frame.listed) {
         frames.pop();
       } else {
@@ -95,16 +95,16 @@ final class TreeWalk {
     }
   }
 
-  private void enter(ByteString path, InodeId directory) throws InterruptedException {
+  private void enter(Frame frame) {
     if (frames.size() == DEPTH_MAX) {
-      visitor.failed(path, "more than " + DEPTH_MAX + " directories, one within the other");
+      visitor.failed(frame.path, "more than " + DEPTH_MAX + " directories, one within the other");
     } else {
-      frames.push(new Frame(path, directory, ByteString.EMPTY));
+      frames.push(frame);
     }
   }
 
   private void list(Frame frame) throws InterruptedException {
-    FileTree.Page page;
+    WholePage page;
     try {
       page = tree.list(frame.directory, frame.after);
     } catch (RefusedException e) {
@@ -116,25 +116,25 @@ final class TreeWalk {
       }
       return;
     }
-    List<FileTree.Child> children = page.children();
+    List<WholeEntry> children = page.entries();
     frame.listed = page.last() || children.isEmpty();
-    for (FileTree.Child child : children) {
+    for (WholeEntry child : children) {
       Attributes attributes = child.attributes();
       ByteString path = Paths.join(frame.path, child.name());
       frame.after = child.name();
       if (attributes == null) {
         visitor.skipped(path, Reasons.VANISHED);
       } else if (attributes.isDirectory()) {
-        frame.subdirectories.add(new Subdirectory(child.name(), attributes.id()));
+        frame.subdirectories.add(new Frame(path, attributes.id(), ByteString.EMPTY));
       } else if (attributes.type() == FileType.SYMLINK) {
-        follow(frame, child.name(), path);
+        follow(frame, path);
       } else {
         leaf(path, attributes);
       }
     }
   }
 
-  private void follow(Frame frame, ByteString name, ByteString path) throws InterruptedException {
+  private void follow(Frame frame, ByteString path) throws InterruptedException {
     try {
       Attributes target = paths.resolve(path);
       if (!target.isDirectory()) {
@@ -144,7 +144,7 @@ final class TreeWalk {
       } else if (!linked.add(target.id())) {
         visitor.skipped(path, "a symbolic link to a directory that has been walked");
       } else {
-        frame.subdirectories.add(new Subdirectory(name, target.id()));
+        frame.subdirectories.add(new Frame(path, target.id(), ByteString.EMPTY));
       }
     } catch (Paths.NotFollowedException e) {
       visitor.skipped(path, String.valueOf(e.getMessage()));
@@ -158,19 +158,14 @@ final class TreeWalk {
   }
 
   private boolean isOnTheWay(InodeId directory) {
-    List<InodeId> way = new ArrayList<>();
-    frames.forEach(frame -> way.add(frame.directory));
-    return way.contains(directory);
+    return frames.stream().anyMatch(frame -> frame.directory.equals(directory));
   }
 
   private void leaf(ByteString path, Attributes attributes) throws InterruptedException {
-    switch (attributes.type()) {
-      case REGULAR -> visitor.file(path, attributes);
-      case FIFO -> visitor.skipped(path, "a pipe");
-      case SOCKET -> visitor.skipped(path, "a socket");
-      case CHARACTER_DEVICE, BLOCK_DEVICE -> visitor.skipped(path, "a device");
-      case DIRECTORY, SYMLINK, FILE_TYPE_UNKNOWN, UNRECOGNIZED ->
-          visitor.skipped(path, "not a regular file");
+    if (attributes.isRegular()) {
+      visitor.file(path, attributes);
+    } else {
+      visitor.skipped(path, Reasons.ofIrregular(attributes.type()));
     }
   }
 }

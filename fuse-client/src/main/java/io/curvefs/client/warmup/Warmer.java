@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.Hold;
@@ -306,14 +307,10 @@ final class Warmer implements Parts.Sink, AutoCloseable {
         return; // nobody knows what became of it
       }
       if (why != null) {
+        long inode = target.inode().value();
         outcomes.failed(
             new Entry(
-                Entry.Kind.FILE,
-                target.path(),
-                com.google.protobuf.ByteString.EMPTY,
-                why,
-                target.inode().value(),
-                target.length()),
+                Entry.Kind.FILE, target.path(), ByteString.EMPTY, why, inode, target.length()),
             bytes);
       } else if (whyNot != null) {
         outcomes.skipped(target.path(), whyNot);

@@ -3,6 +3,7 @@ package io.curvefs.client.warmup;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.warmup.WarmupJobs.RecordSource;
 import io.curvefs.client.warmup.WarmupMessages.Answer;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
@@ -80,11 +81,6 @@ public final class WarmupAttributes {
     } catch (NumberFormatException e) {
       throw new RefusedException(Refusal.EINVAL);
     }
-  }
-
-  @FunctionalInterface
-  private interface RecordSource {
-    WarmupJobs.Records read(int job, long offset) throws IOException;
   }
 
   private static ByteString records(String jobAndOffset, RecordSource source) throws IOException {

@@ -9,6 +9,7 @@ import io.curvefs.client.warmup.Entry.Kind;
 import io.curvefs.client.warmup.JobStore.Part;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
@@ -35,6 +36,9 @@ final class WarmupJob {
 
   /** So long a disk cache of millions of files may take to be looked through. */
   private static final Duration KNOWN_MAX = Duration.ofMinutes(10);
+
+  private static final String UNNOTED =
+      " files are counted, but not named: too many, or the disk is full";
 
   private static final int TIER_LOOKS_MAX = 300;
   private static final long TIER_LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -73,8 +77,8 @@ final class WarmupJob {
     this.origin = origin;
     this.createdSeconds = createdSeconds;
     this.around = around;
-    this.failed = new EntryFile(around.store.part(id, Part.FAILED), Outcomes.FAILED_BYTES_MAX);
-    this.skipped = new EntryFile(around.store.part(id, Part.SKIPPED), Outcomes.SKIPPED_BYTES_MAX);
+    this.failed = new EntryFile(part(Part.FAILED), Outcomes.FAILED_BYTES_MAX);
+    this.skipped = new EntryFile(part(Part.SKIPPED), Outcomes.SKIPPED_BYTES_MAX);
     this.outcomes = new Outcomes(failed, skipped, around.counters);
   }
 
@@ -168,12 +172,7 @@ final class WarmupJob {
       beganNanos = around.nanoTime.getAsLong();
       work();
       long unnoted = outcomes.unnoted();
-      return Optional.of(
-          end(
-              JobState.DONE,
-              unnoted == 0
-                  ? refusal
-                  : unnoted + " files are counted, but not named: too many, or the disk is full"));
+      return Optional.of(end(JobState.DONE, unnoted == 0 ? refusal : unnoted + UNNOTED));
     } catch (InterruptedException e) {
       OrderedWindow ordered = window;
       if (ordered != null && ordered.isAbandoned()) {
@@ -181,10 +180,7 @@ final class WarmupJob {
         return Optional.of(end(JobState.CANCELLED, why));
       }
       return cancelled ? Optional.of(end(JobState.CANCELLED, "")) : Optional.empty();
-    } catch (IOException e) {
-      log.error("warmup job {} is broken", id, e);
-      return Optional.of(end(JobState.BROKEN, Reasons.of(e)));
-    } catch (RuntimeException | Error e) {
+    } catch (IOException | RuntimeException | Error e) {
       log.error("warmup job {} is broken", id, e);
       return Optional.of(end(JobState.BROKEN, Reasons.of(e)));
     } finally {
@@ -239,10 +235,17 @@ final class WarmupJob {
    */
   private String count() throws IOException, InterruptedException {
     RoomCheck room = new RoomCheck(request, around.tiers);
-    TreeWalk walk = new TreeWalk(around.tree, around.paths, new Counting(room));
+    TreeWalk walk =
+        new TreeWalk(
+            around.tree,
+            around.paths,
+            (path, file) -> {
+              stop.check();
+              count(file, room);
+            });
     ListedPaths listed = new ListedPaths(around.tree, around.paths);
-    try (EntryFile entries = new EntryFile(around.store.part(id, Part.LOOKED_AT), Long.MAX_VALUE);
-        PathList paths = new PathList(around.store.part(id, Part.LIST))) {
+    try (EntryFile entries = new EntryFile(part(Part.LOOKED_AT), Long.MAX_VALUE);
+        PathList paths = new PathList(part(Part.LIST))) {
       entries.clear();
       for (ByteString path = paths.next(); path != null; path = paths.next()) {
         stop.check();
@@ -298,22 +301,17 @@ final class WarmupJob {
     }
     try {
       Attributes found = listed.resolve(path);
-      return switch (found.type()) {
-        case REGULAR ->
-            count(found, room)
-                ? new Entry(
-                    Kind.FILE, path, ByteString.EMPTY, "", found.id().value(), found.length())
-                : Entry.of(Kind.SKIPPED, ByteString.EMPTY, "");
-        case DIRECTORY ->
-            request.windowBytes() > 0
-                ? Entry.of(Kind.SKIPPED, path, "a directory: an order is made of files")
-                : new Entry(Kind.DIRECTORY, path, ByteString.EMPTY, "", found.id().value(), 0);
-        case FIFO -> Entry.of(Kind.SKIPPED, path, "a pipe");
-        case SOCKET -> Entry.of(Kind.SKIPPED, path, "a socket");
-        case CHARACTER_DEVICE, BLOCK_DEVICE -> Entry.of(Kind.SKIPPED, path, "a device");
-        case SYMLINK, FILE_TYPE_UNKNOWN, UNRECOGNIZED ->
-            Entry.of(Kind.SKIPPED, path, "not a regular file");
-      };
+      if (found.isRegular()) {
+        return count(found, room)
+            ? Entry.found(Kind.FILE, path, found.id(), found.length())
+            : Entry.of(Kind.SKIPPED, ByteString.EMPTY, "");
+      }
+      if (!found.isDirectory()) {
+        return Entry.of(Kind.SKIPPED, path, Reasons.ofIrregular(found.type()));
+      }
+      return request.windowBytes() > 0
+          ? Entry.of(Kind.SKIPPED, path, "a directory: an order is made of files")
+          : Entry.found(Kind.DIRECTORY, path, found.id(), 0);
     } catch (Paths.NotFollowedException e) {
       return Entry.of(Kind.SKIPPED, path, String.valueOf(e.getMessage()));
     } catch (IOException e) {
@@ -321,36 +319,10 @@ final class WarmupJob {
     }
   }
 
-  private final class Counting implements TreeWalk.Visitor {
-    private final RoomCheck room;
-
-    Counting(RoomCheck room) {
-      this.room = room;
-    }
-
-    @Override
-    public void file(ByteString path, Attributes attributes) throws InterruptedException {
-      stop.check();
-      count(attributes, room);
-    }
-
-    @Override
-    public void skipped(ByteString path, String reason) {}
-
-    @Override
-    public void failed(ByteString path, String reason) {}
-
-    @Override
-    public void unlisted(ByteString path, ByteString after, String reason) {}
-  }
-
   /** What is held or pinned on disk of the files that were counted. */
   private Need held() throws IOException, InterruptedException {
-    Outcomes unseen =
-        new Outcomes(
-            new EntryFile(around.store.part(id, Part.RETRY), 0),
-            new EntryFile(around.store.part(id, Part.RETRY), 0),
-            around.counters);
+    EntryFile nowhere = new EntryFile(part(Part.RETRY), 0);
+    Outcomes unseen = new Outcomes(nowhere, nowhere, around.counters);
     HeldFiles files = new HeldFiles(around.tiers, request.share(), stop);
     pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, files), unseen);
     return files.held();
@@ -361,8 +333,7 @@ final class WarmupJob {
   private void work() throws IOException, InterruptedException {
     switch (request.kind()) {
       case ADD -> warm();
-      case CHECK -> inspect(Inspector.Work.LOOK);
-      case EVICT -> inspect(Inspector.Work.EVICT);
+      case CHECK, EVICT -> inspect();
       case UNPIN -> unpin();
     }
   }
@@ -373,8 +344,9 @@ final class WarmupJob {
     outcomes.done(bytes, 0);
   }
 
-  private void inspect(Inspector.Work work) throws IOException, InterruptedException {
-    Inspector look = new Inspector(around.tiers, request.storage().tiers(), work, outcomes, stop);
+  private void inspect() throws IOException, InterruptedException {
+    boolean evicts = request.kind() == JobKind.EVICT;
+    Inspector look = new Inspector(around.tiers, request.storage().tiers(), evicts, outcomes, stop);
     inspector = look;
     pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, look), outcomes);
   }
@@ -394,19 +366,15 @@ final class WarmupJob {
               request.windowBytes(),
               around.tiers,
               request.storage().tiers().get(0),
-              around.store.part(id, Part.LOOKED_AT),
+              part(Part.LOOKED_AT),
               stop,
               around.nanoTime);
     }
     Bandwidth bandwidth = new Bandwidth(request.bytesPerSecond(), around.nanoTime, stop::pause);
     try (Warmer warmer =
         new Warmer(around.tiers, request, id, around.inFlight, bandwidth, outcomes, stop, window)) {
-      Parts parts =
-          new Parts(
-              around.tree,
-              request.share(),
-              ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST,
-              warmer);
+      int filesPerRequest = ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST;
+      Parts parts = new Parts(around.tree, request.share(), filesPerRequest, warmer);
       passAndRetry(parts, warmer);
       for (int times = 0; !ordered && times < REPEATS_MAX && generation() != generation; times++) {
         log.info(
@@ -433,13 +401,13 @@ final class WarmupJob {
   private void pass(Parts parts, Outcomes into) throws IOException, InterruptedException {
     TreeWalk walk = new TreeWalk(around.tree, around.paths, new Working(parts, into));
     EntryFile.forEach(
-        around.store.part(id, Part.LOOKED_AT),
+        part(Part.LOOKED_AT),
         entry -> {
           stop.check();
-          InodeId inode = entry.inode() == 0 ? null : new InodeId(entry.inode());
+
           switch (entry.kind()) {
-            case FILE -> parts.add(new Parts.Target(entry.path(), require(inode), entry.length()));
-            case DIRECTORY -> walk.walkDirectory(entry.path(), require(inode), ByteString.EMPTY);
+            case FILE -> parts.add(new Parts.Target(entry.path(), inodeOf(entry), entry.length()));
+            case DIRECTORY -> walk.walkDirectory(entry.path(), inodeOf(entry), ByteString.EMPTY);
             case SKIPPED -> {
               if (!entry.path().isEmpty()) { // else another host's
                 into.skipped(entry.path(), entry.reason());
@@ -447,30 +415,28 @@ final class WarmupJob {
             }
             case MISSING, OUTSIDE, UNLISTED -> into.failed(entry);
           }
-          return true;
         });
     parts.flush();
   }
 
-  private static InodeId require(@Nullable InodeId inode) {
-    if (inode == null) {
+  private static InodeId inodeOf(Entry entry) {
+    if (entry.inode() == 0) {
       throw new IllegalStateException("an entry without its inode");
     }
-    return inode;
+    return new InodeId(entry.inode());
   }
 
   private void retry(Parts parts) throws IOException, InterruptedException {
     state = JobState.RETRYING;
     long unnamed = failed.left();
-    failed.moveTo(around.store.part(id, Part.RETRY));
+    failed.moveTo(part(Part.RETRY));
     outcomes.again(unnamed);
     TreeWalk walk = new TreeWalk(around.tree, around.paths, new Working(parts, outcomes));
     EntryFile.forEach(
-        around.store.part(id, Part.RETRY),
+        part(Part.RETRY),
         entry -> {
           stop.check();
           retry(entry, walk);
-          return true;
         });
     parts.flush();
   }
@@ -533,5 +499,9 @@ final class WarmupJob {
     public void unlisted(ByteString path, ByteString after, String reason) {
       into.failed(new Entry(Kind.UNLISTED, path, after, reason, 0, 0));
     }
+  }
+
+  private Path part(Part part) {
+    return around.store.part(id, part);
   }
 }

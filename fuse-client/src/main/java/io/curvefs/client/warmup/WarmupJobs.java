@@ -71,6 +71,7 @@ public final class WarmupJobs implements AutoCloseable {
   @GuardedBy("this")
   private final Map<Integer, WarmupJob> active = new TreeMap<>();
 
+  /** Read without the lock, which is held while a job is saved: statistics must not hang. */
   private volatile int activeCount;
 
   /** Those of the active ones that wait for their turn, which is what the threads then run. */
@@ -111,16 +112,13 @@ public final class WarmupJobs implements AutoCloseable {
             new Outcomes.Counters(registry),
             clock,
             nanoTime);
-    boolean resumed = false;
     try {
       resume();
-      resumed = true;
-    } finally {
-      if (!resumed) {
-        close(); // another attempt is to find the directory free
-      }
+    } catch (IOException | RuntimeException | Error e) {
+      close(); // another attempt is to find the directory free
+      throw e;
     }
-    Gauge.builder("curvefs.warmup.jobs", this, WarmupJobs::countActive).register(registry);
+    Gauge.builder("curvefs.warmup.jobs", this, jobs -> jobs.activeCount).register(registry);
   }
 
   /**
@@ -200,7 +198,7 @@ public final class WarmupJobs implements AutoCloseable {
     long now = around.nanoTime().getAsLong();
     for (Map.Entry<String, Long> old : List.copyOf(uploads.entrySet())) {
       if (now - old.getValue() > UPLOAD_NANOS_MAX) {
-        dropUpload(old.getKey());
+        drop(old.getKey());
       }
     }
     if (!uploads.containsKey(token) && uploads.size() >= UPLOADS_MAX) {
@@ -213,7 +211,7 @@ public final class WarmupJobs implements AutoCloseable {
       bytes.writeTo(out);
     }
     if (Files.size(file) > UPLOAD_BYTES_MAX) {
-      dropUpload(token);
+      drop(token);
       throw new IOException("a list of paths must not be longer than 1 GiB");
     }
   }
@@ -226,11 +224,6 @@ public final class WarmupJobs implements AutoCloseable {
 
   /** Forgets a list that was not handed over to its end. */
   synchronized void drop(String token) throws IOException {
-    dropUpload(token);
-  }
-
-  @GuardedBy("this")
-  private void dropUpload(String token) throws IOException {
     uploads.remove(token);
     Files.deleteIfExists(store.upload(token));
   }
@@ -260,22 +253,14 @@ public final class WarmupJobs implements AutoCloseable {
             ACTIVE_MAX + " jobs run or wait already: cancel some, or wait for them");
       }
       int id = store.nextId();
-      WarmupJob job =
-          new WarmupJob(
-              id,
-              request,
-              origin == null ? 0 : origin.value(),
-              around.clock().instant().getEpochSecond(),
-              around);
-      boolean saved = false;
+      long now = around.clock().instant().getEpochSecond();
+      WarmupJob job = new WarmupJob(id, request, origin == null ? 0 : origin.value(), now, around);
       try {
         store.take(token, id);
-        save(request, new SavedJob(job.status(), job.origin()));
-        saved = true;
-      } finally {
-        if (!saved) {
-          store.delete(id);
-        }
+        save(new SavedJob(job.status(), job.origin()));
+      } catch (IOException | RuntimeException | Error e) {
+        store.delete(id);
+        throw e;
       }
       start(job);
       return id;
@@ -325,7 +310,7 @@ public final class WarmupJobs implements AutoCloseable {
     SavedJob saved = new SavedJob(end, job.origin());
     ordered.remove(job);
     try {
-      save(job.request(), saved);
+      save(saved);
       store.deleteWork(job.id());
       while (ended.size() >= ENDED_MAX) {
         int forgotten = leastWanted();
@@ -352,8 +337,8 @@ public final class WarmupJobs implements AutoCloseable {
     return looks.size() > LOOKS_MAX ? looks.get(0) : ended.keySet().iterator().next();
   }
 
-  private void save(JobRequest request, SavedJob job) throws IOException {
-    if (request.kind() == JobKind.ADD) {
+  private void save(SavedJob job) throws IOException {
+    if (job.status().request().kind() == JobKind.ADD) {
       store.save(job);
     }
   }
@@ -413,6 +398,12 @@ public final class WarmupJobs implements AutoCloseable {
    */
   public record Records(List<ByteString> paths, List<String> reasons, long next) {}
 
+  /** Tells of the files of a job that have failed, or of those that were skipped. */
+  @FunctionalInterface
+  public interface RecordSource {
+    Records read(int job, long offset) throws IOException;
+  }
+
   /** Files that have failed so far, some at a time. */
   public Records failed(int id, long offset) throws IOException {
     return records(store.part(id, Part.FAILED), offset);
@@ -429,11 +420,6 @@ public final class WarmupJobs implements AutoCloseable {
         page.entries().stream().map(Entry::path).toList(),
         page.entries().stream().map(Entry::reason).toList(),
         page.next());
-  }
-
-  /** Without the lock, which is held while a job is saved: statistics must not hang with a disk. */
-  private int countActive() {
-    return activeCount;
   }
 
   // ---- what the mount's users do ----

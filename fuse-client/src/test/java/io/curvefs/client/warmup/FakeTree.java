@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockId;
 import io.curvefs.client.data.BlockLists.FilePart;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient.WholeEntry;
+import io.curvefs.client.meta.NamespaceClient.WholePage;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
@@ -154,23 +156,23 @@ final class FakeTree implements FileTree {
   }
 
   @Override
-  public synchronized Page list(InodeId directory, ByteString after) throws RefusedException {
+  public synchronized WholePage list(InodeId directory, ByteString after) throws RefusedException {
     AtomicInteger failures = unlistable.get(directory);
     if (failures != null && !after.isEmpty() && failures.getAndDecrement() > 0) {
       throw new RefusedException(Refusal.TIMED_OUT);
     }
-    List<Child> children = new ArrayList<>();
+    List<WholeEntry> children = new ArrayList<>();
     Integer made = madeUp.get(directory.value());
     if (made != null) {
       int from = after.isEmpty() ? 0 : Integer.parseInt(after.toStringUtf8().substring(1)) + 1;
       for (int i = from; i < Math.min(made, from + PAGE); i++) {
         children.add(
-            new Child(
+            new WholeEntry(
                 ByteString.copyFromUtf8("f%08d".formatted(i)),
                 attributes(1_000_000 + i, FileType.REGULAR, 10, "", 0)));
       }
       filesListed.addAndGet(children.size());
-      return new Page(children, from + PAGE >= made);
+      return new WholePage(children, from + PAGE >= made);
     }
     TreeMap<String, Long> names = directories.get(directory.value());
     if (names == null) {
@@ -178,12 +180,12 @@ final class FakeTree implements FileTree {
     }
     for (Map.Entry<String, Long> entry : names.tailMap(after.toStringUtf8(), false).entrySet()) {
       if (children.size() == PAGE) {
-        return new Page(children, false);
+        return new WholePage(children, false);
       }
       children.add(
-          new Child(ByteString.copyFromUtf8(entry.getKey()), inodes.get(entry.getValue())));
+          new WholeEntry(ByteString.copyFromUtf8(entry.getKey()), inodes.get(entry.getValue())));
     }
-    return new Page(children, true);
+    return new WholePage(children, true);
   }
 
   @Override

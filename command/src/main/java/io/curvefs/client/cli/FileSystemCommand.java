@@ -1,0 +1,9 @@
+package io.curvefs.client.cli;
+
+import picocli.CommandLine.Parameters;
+
+/** A command whose first argument is the name of a file system. */
+abstract class FileSystemCommand extends AdminCommand {
+  @Parameters(index = "0", paramLabel = "NAME")
+  String name;
+}
