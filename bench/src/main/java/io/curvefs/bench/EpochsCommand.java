@@ -4,7 +4,7 @@ import io.curvefs.client.cli.Json;
 import io.curvefs.client.epochs.Epochs;
 import io.curvefs.client.epochs.EpochsOptions;
 import io.curvefs.client.epochs.EpochsReport;
-import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.Installation;
 import io.curvefs.client.quickstart.TrainingSet;
 import io.curvefs.client.text.ByteSize;
 import java.io.IOException;
@@ -121,9 +121,9 @@ final class EpochsCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException {
     EpochsReport report;
-    Home home = Home.ofThisProcess();
-    try (Epochs epochs = new Epochs(options(), home, EpochsCommand::say)) {
-      report = epochs.run();
+    EpochsOptions options = options();
+    try (Installation installation = place.open("epochs", Epochs.COMMAND_MAX)) {
+      report = new Epochs(options, installation).run();
     }
     if (json) {
       Json.print(report.values());
@@ -136,10 +136,6 @@ final class EpochsCommand implements Callable<Integer> {
     return 0;
   }
 
-  private static void say(String step) {
-    System.err.println(step);
-  }
-
   private EpochsOptions options() {
     int samples = files != null ? files : brief ? 4_000 : 20_000;
     String shardBytes = largeSize != null ? largeSize : brief ? "128M" : "256M";
@@ -147,8 +143,6 @@ final class EpochsCommand implements Callable<Integer> {
         new TrainingSet.Shape(
             samples, Math.min(DIRECTORIES_MAX, samples), largeFiles, largeBytes(shardBytes));
     return new EpochsOptions(
-        place.directory("epochs"),
-        place.keep(),
         shape,
         readers,
         warmupThreads,

@@ -1,7 +1,11 @@
 package io.curvefs.bench;
 
+import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.Installation;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
@@ -18,16 +22,22 @@ final class MeasuringPlace {
   @Option(names = "--keep", description = "Leave these files behind; logs are among them.")
   private boolean keep;
 
-  boolean keep() {
-    return keep;
-  }
-
   /**
-   * The directory. By default one on a disk: a file system in memory would measure something else.
+   * An installation in which nothing runs yet.
    *
    * @param name of the command, for a directory of its own
    */
-  Path directory(String name) {
+  Installation open(String name, Duration commandMax) throws IOException {
+    Path directory = directory(name);
+    if (directory.toString().matches(".*[\\s,].*")) {
+      throw new IllegalArgumentException(
+          "--data " + directory + ": blanks and commas are not possible in mount options");
+    }
+    return new Installation(Home.ofThisProcess(), directory, keep, commandMax);
+  }
+
+  /** By default one on a disk: a file system in memory would measure something else. */
+  private Path directory(String name) {
     Path chosen = data;
     if (chosen == null) {
       Path parent =

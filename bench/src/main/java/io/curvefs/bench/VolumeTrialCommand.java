@@ -1,7 +1,7 @@
 package io.curvefs.bench;
 
 import io.curvefs.client.cli.Json;
-import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.Installation;
 import io.curvefs.client.trial.TrialOptions;
 import io.curvefs.client.trial.TrialReport;
 import io.curvefs.client.trial.VolumeTrial;
@@ -89,10 +89,9 @@ final class VolumeTrialCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException {
     TrialReport report;
-    Home home = Home.ofThisProcess();
-    try (VolumeTrial trial =
-        new VolumeTrial(options(), home, new TrialInspector(), VolumeTrialCommand::say)) {
-      report = trial.run();
+    TrialOptions options = options();
+    try (Installation installation = place.open("volume-trial", VolumeTrial.COMMAND_MAX)) {
+      report = new VolumeTrial(options, installation).run();
     }
     if (json) {
       Json.print(report.values());
@@ -102,14 +101,8 @@ final class VolumeTrialCommand implements Callable<Integer> {
     return report.anythingWrong() ? 1 : 0;
   }
 
-  private static void say(String step) {
-    System.err.println(step);
-  }
-
   private TrialOptions options() {
     return new TrialOptions(
-        place.directory("volume-trial"),
-        place.keep(),
         volumeMib,
         fillRounds,
         kills,

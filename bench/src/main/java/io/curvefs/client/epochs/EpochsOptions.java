@@ -1,13 +1,11 @@
 package io.curvefs.client.epochs;
 
+import io.curvefs.client.bench.OptionRange;
 import io.curvefs.client.quickstart.TrainingSet;
-import java.nio.file.Path;
 
 /**
  * What to measure.
  *
- * @param directory of everything that is needed meanwhile; made if missing
- * @param keep leave it behind
  * @param shape of the training set
  * @param readers threads that read an epoch
  * @param warmupThreads of a warmup, and of the object store's own rate beside it
@@ -19,8 +17,6 @@ import java.nio.file.Path;
  * @param seed of content and orders
  */
 public record EpochsOptions(
-    Path directory,
-    boolean keep,
     TrainingSet.Shape shape,
     int readers,
     int warmupThreads,
@@ -46,21 +42,10 @@ public record EpochsOptions(
   private static final int SAMPLES_PER_PRACTICE_ROUND = 500;
 
   public EpochsOptions {
-    require("--readers", readers, 1, THREADS_MAX);
-    require("--warmup-threads", warmupThreads, 1, THREADS_MAX);
-    require("--rounds", rounds, 1, ROUNDS_MAX);
-    require("--latency-millis", latencyMillis, 0, LATENCY_MILLIS_MAX);
-    if (directory.toString().matches(".*[\\s,].*")) {
-      throw new IllegalArgumentException(
-          "--data " + directory + ": blanks and commas are not possible in mount options");
-    }
-  }
-
-  private static void require(String option, int value, int min, int max) {
-    if (value < min || value > max) {
-      throw new IllegalArgumentException(
-          option + " must be " + min + " to " + max + ", not " + value);
-    }
+    OptionRange.require("--readers", readers, 1, THREADS_MAX);
+    OptionRange.require("--warmup-threads", warmupThreads, 1, THREADS_MAX);
+    OptionRange.require("--rounds", rounds, 1, ROUNDS_MAX);
+    OptionRange.require("--latency-millis", latencyMillis, 0, LATENCY_MILLIS_MAX);
   }
 
   /** A smaller set of the same kind. */

@@ -57,17 +57,16 @@ public final class EpochsReport {
     if (other == null) {
       return OptionalDouble.empty();
     }
-    List<Pass> own = passes(workload, source);
-    List<Pass> others = passes(workload, other);
-    List<Double> ratios = new ArrayList<>();
-    for (int i = 0; i < own.size(); i++) {
-      ratios.add(own.get(i).bytesPerSecond() / others.get(i).bytesPerSecond());
-    }
-    return OptionalDouble.of(Quantiles.median(ratios));
+    return Quantiles.medianRatio(
+        byteRates(passes(workload, source)), byteRates(passes(workload, other)));
+  }
+
+  private static List<Double> byteRates(List<Pass> rounds) {
+    return rounds.stream().map(Pass::bytesPerSecond).toList();
   }
 
   private static double bytesPerSecond(List<Pass> rounds) {
-    return Quantiles.median(rounds.stream().map(Pass::bytesPerSecond).toList());
+    return Quantiles.median(byteRates(rounds));
   }
 
   private static double readsPerSecond(List<Pass> rounds) {

@@ -1,10 +1,12 @@
 package io.curvefs.client.epochs;
 
 import io.curvefs.client.bench.MountProbe;
+import io.curvefs.client.bench.MountRequests;
 import io.curvefs.client.bench.PageCache;
-import io.curvefs.client.bench.Requests;
 import io.curvefs.client.installation.Children;
+import io.curvefs.client.installation.Installation;
 import io.curvefs.client.installation.ProcessEnd;
+import io.curvefs.client.installation.Trees;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.MountPoint;
 import java.io.IOException;
@@ -17,29 +19,20 @@ import java.util.Optional;
 final class Host implements AutoCloseable {
   private static final Duration END_MAX = Duration.ofSeconds(30);
 
-  /** By default the kernel may use names and attributes that it was told for a second. */
-  private static final long KERNEL_MILLIS = 1_100;
-
+  private final Installation installation;
   private final Path root;
   private final Path cache;
   private final MountHandle mount;
   private final MountProbe probe;
-  private final Forgetting kernel;
-
-  /** Has the kernel forget names and attributes of this mount that nobody uses. */
-  @FunctionalInterface
-  interface Forgetting {
-    void run() throws IOException;
-  }
 
   /**
    * @param root where it is mounted
    * @param cache its cache directory
    */
-  Host(Path root, Path cache, Forgetting kernel) throws IOException {
+  Host(Installation installation, Path root, Path cache) throws IOException {
     this.root = root;
     this.cache = cache;
-    this.kernel = kernel;
+    this.installation = installation;
     this.mount = MountHandle.containing(root);
     this.probe = new MountProbe(mount);
   }
@@ -49,15 +42,17 @@ final class Host implements AutoCloseable {
   }
 
   /** What it has asked of others so far. */
-  Requests requests() throws IOException {
+  MountRequests requests() throws IOException {
     return probe.read().requests();
   }
 
   /** Nothing is cached on this host any more. */
   void makeCold() throws IOException {
     mount.dropCaches();
-    kernel.run();
-    Children.pause(KERNEL_MILLIS);
+    // A remount changes nothing here, but the kernel forgets what it knows of the mount and nobody
+    // uses. The variable has mount(8) make the call of old, which lets FUSE's options pass.
+    installation.run("env", "LIBMOUNT_FORCE_MOUNT2=always", "mount", "-i", "-o", "remount", root);
+    Children.pause(MountProbe.KERNEL_MILLIS);
   }
 
   /**
@@ -67,11 +62,10 @@ final class Host implements AutoCloseable {
    * @param files that the kernel may have pages of
    */
   void makeDiskWarm(Collection<Path> files) throws IOException {
-    PageCache pages = new PageCache();
-    pages.dropMany(files);
+    PageCache.dropMany(files);
     mount.dropMemory();
-    pages.dropMany(FilesBelow.of(cache).keySet());
-    Children.pause(KERNEL_MILLIS);
+    PageCache.dropMany(Trees.files(cache).keySet());
+    Children.pause(MountProbe.KERNEL_MILLIS);
   }
 
   /** Unmounts, and waits for the end of the process. */

@@ -13,7 +13,6 @@ import java.util.concurrent.atomic.AtomicInteger;
  * die.
  */
 final class ChangeTrial {
-  private static final int THREADS_PER_MOUNT = 1;
   private static final int KILL_PAUSE_MILLIS = 500;
   private static final long POLL_MILLIS = 100;
 
@@ -22,19 +21,15 @@ final class ChangeTrial {
   private final Defragger defragger;
 
   ChangeTrial(
-      long seed, Installation installation, List<TrialMount> mounts, Findings findings, Crew crew) {
+      long seed, TrialCluster cluster, List<TrialMount> mounts, Findings findings, Crew crew) {
     this.crew = crew;
-    for (int i = 0; i < mounts.size() * THREADS_PER_MOUNT; i++) {
+    for (int i = 0; i < mounts.size(); i++) {
       changers.add(
-          new Changer(
-              "own-" + i,
-              List.of(mounts.get(i % mounts.size())),
-              findings,
-              new Random(seed(seed, i))));
+          new Changer("own-" + i, List.of(mounts.get(i)), findings, new Random(seed(seed, i))));
     }
     // Of those files that both mounts change in turn there is one writer.
     changers.add(new Changer("shared", mounts, findings, new Random(seed(seed, changers.size()))));
-    defragger = new Defragger(installation, findings, new Random(seed(seed, changers.size())));
+    defragger = new Defragger(cluster, findings, new Random(seed(seed, changers.size())));
   }
 
   private static long seed(long seed, int member) {

@@ -1,5 +1,6 @@
 package io.curvefs.client.trial;
 
+import io.curvefs.client.installation.Children;
 import java.io.IOException;
 import java.nio.file.AtomicMoveNotSupportedException;
 import java.nio.file.DirectoryIteratorException;
@@ -27,6 +28,7 @@ final class Changer {
   private static final int TRANSFER_MAX = 300 << 10;
   private static final int CHANGES_MAX = 6;
   private static final int RETRY_MAX = 100;
+  private static final long RETRY_MILLIS = 100;
 
   private final String directory;
   private final List<TrialMount> mounts;
@@ -60,36 +62,46 @@ final class Changer {
     }
   }
 
-  /** Visits a file, and copes with what becomes of the mount meanwhile. */
-  void change() throws IOException {
+  @FunctionalInterface
+  private interface Work {
+    void through(TrialMount mount) throws IOException;
+  }
+
+  /** Works through any mount, and copes with what becomes of it meanwhile. */
+  private void takeTurn(Work work) throws IOException {
     turn.lock();
     try {
-      changeOne();
+      TrialMount mount = mounts.get(random.nextInt(mounts.size()));
+      mount.awaitAlive();
+      try {
+        work.through(mount);
+      } catch (IOException e) {
+        findings.failedCalls.incrementAndGet();
+        lookAgain(mount, e);
+      }
     } finally {
       turn.unlock();
     }
   }
 
-  private void changeOne() throws IOException {
-    TrialMount mount = mounts.get(random.nextInt(mounts.size()));
-    mount.awaitAlive();
+  /** Visits a file. */
+  void change() throws IOException {
+    takeTurn(this::changeOne);
+  }
+
+  private void changeOne(TrialMount mount) throws IOException {
     try {
-      int what = random.nextInt(10);
-      if (what == 0) {
-        unlink(mount);
-      } else if (what == 1) {
-        rename(mount);
-      } else {
-        visit(mount);
+      switch (random.nextInt(10)) {
+        case 0 -> unlink(mount);
+        case 1 -> rename(mount);
+        default -> visit(mount);
       }
       findings.changes.incrementAndGet();
-    } catch (IOException e) {
-      if (e instanceof FailedCallException failed
-          && failed.errno() == FailedCallException.NO_SPACE) {
-        return; // what dead mounts had reserved is not back yet
+    } catch (FailedCallException e) {
+      // No space is no failure: what dead mounts had reserved is not back yet.
+      if (e.errno() != FailedCallException.NO_SPACE) {
+        throw e;
       }
-      findings.failedCalls.incrementAndGet();
-      lookAgain(mount, e);
     }
   }
 
@@ -121,7 +133,7 @@ final class Changer {
         Files.delete(path(mount, name));
         files.remove(name);
         byte[] bytes = new byte[1 + random.nextInt(TRANSFER_MAX)];
-        file.write(bytes, bytes.length, random.nextInt(LENGTH_MAX - TRANSFER_MAX));
+        file.write(bytes, random.nextInt(LENGTH_MAX - TRANSFER_MAX));
       }
     }
   }
@@ -201,7 +213,7 @@ final class Changer {
     doing = "write " + bytes.length + " at " + offset + " of " + name;
     int done = 0;
     try {
-      done = file.write(bytes, bytes.length, offset);
+      done = file.write(bytes, offset);
     } finally {
       model.write(offset, bytes, done);
     }
@@ -248,21 +260,15 @@ final class Changer {
   private void lookAgain(TrialMount mount, IOException cause) throws IOException {
     IOException last = cause;
     for (int tries = 0; tries < RETRY_MAX; tries++) {
-      int life = mount.awaitAlive();
+      mount.awaitAlive();
+      if (tries > 0) {
+        Children.pause(RETRY_MILLIS);
+      }
       try {
-        if (tries > 0) {
-          Thread.sleep(100);
-        }
         look(mount);
         return;
       } catch (IOException e) {
         last = e;
-        if (mount.life() == life && tries == RETRY_MAX - 1) {
-          break;
-        }
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-        throw new IOException("interrupted", e);
       }
     }
     last.addSuppressed(cause);
@@ -330,19 +336,7 @@ final class Changer {
 
   /** Reads every file between two changes: each of these ended with a close, which keeps bytes. */
   void compare() throws IOException {
-    turn.lock();
-    try {
-      TrialMount mount = mounts.get(random.nextInt(mounts.size()));
-      mount.awaitAlive();
-      try {
-        readAll(mount);
-      } catch (IOException e) {
-        findings.failedCalls.incrementAndGet();
-        lookAgain(mount, e);
-      }
-    } finally {
-      turn.unlock();
-    }
+    takeTurn(this::readAll);
   }
 
   /** Everything is read a last time, by every mount, and removed by the caller. */

@@ -23,19 +23,19 @@ final class Defragger {
           FaultPoint.DEVICES_FLUSHED,
           FaultPoint.BLOCKS_COMMITTED);
 
-  private final Installation installation;
+  private final TrialCluster cluster;
   private final Findings findings;
   private final Random random;
 
-  Defragger(Installation installation, Findings findings, Random random) {
-    this.installation = installation;
+  Defragger(TrialCluster cluster, Findings findings, Random random) {
+    this.cluster = cluster;
     this.findings = findings;
     this.random = random;
   }
 
   /** One run. That metaservers are gone meanwhile is no finding. */
   void run() throws IOException {
-    Children.Ended ended = installation.defrag(wish());
+    Children.Ended ended = cluster.defrag(wish());
     findings.defrags.incrementAndGet();
     if (ended.status() == FaultPoint.EXIT_STATUS) {
       findings.defragKills.incrementAndGet();

@@ -1,5 +1,7 @@
 package io.curvefs.client.trial;
 
+import static io.curvefs.client.bench.Content.PIECE_BYTES;
+
 import io.curvefs.client.bench.Content;
 import io.curvefs.client.bench.Crew;
 import io.curvefs.client.installation.Children;
@@ -26,7 +28,6 @@ final class FillTrial {
   private static final int DIRECTORIES = 24;
 
   private static final int THREADS = 4;
-  private static final int PIECE_BYTES = 1 << 20;
   private static final int BYTES_MIN = 4 << 10;
   private static final int SIZES_LOG = 11; // 4 KiB to 4 MiB
   private static final int KILL_PAUSE_MILLIS = 1_500;
@@ -34,9 +35,9 @@ final class FillTrial {
   private static final long RETRY_MILLIS = 100;
 
   private final TrialOptions options;
-  private final Installation installation;
+  private final TrialCluster cluster;
   private final List<TrialMount> mounts;
-  private final Checks checks;
+  private final SpaceChecks checks;
   private final Findings findings;
   private final Crew crew;
   private final Random random;
@@ -47,13 +48,13 @@ final class FillTrial {
 
   FillTrial(
       TrialOptions options,
-      Installation installation,
+      TrialCluster cluster,
       List<TrialMount> mounts,
-      Checks checks,
+      SpaceChecks checks,
       Findings findings,
       Crew crew) {
     this.options = options;
-    this.installation = installation;
+    this.cluster = cluster;
     this.mounts = mounts;
     this.checks = checks;
     this.findings = findings;
@@ -116,17 +117,17 @@ final class FillTrial {
   void delete(int percent) throws IOException {
     List<Long> doomed = new ArrayList<>(files.keySet());
     Collections.shuffle(doomed, random);
-    delete(doomed.subList(0, doomed.size() * percent / 100));
+    crew.share(THREADS, doomed.subList(0, doomed.size() * percent / 100), this::delete);
   }
 
   /** Deletes all files, and looks whether their space comes back on the disk beneath too. */
   void deleteAll(String name) throws IOException {
-    long used = installation.space().used();
-    long backing = installation.backingBytes();
+    long used = cluster.space().used();
+    long backing = cluster.backingBytes();
     delete(100);
     long freed = used - checks.sum(mounts.get(0), "when all of " + name + " is deleted").used();
     checks.fsck("when all of " + name + " is deleted");
-    long shrunk = backing - installation.backingBytes();
+    long shrunk = backing - cluster.backingBytes();
     findings.filesBytesFreed.addAndGet(freed * BYTES_MIN);
     findings.backingBytesFreed.addAndGet(shrunk);
     findings.say(
@@ -206,7 +207,7 @@ final class FillTrial {
           byte[] bytes = new byte[piece.remaining()];
           piece.get(bytes);
           try {
-            written += out.write(bytes, bytes.length, written);
+            written += out.write(bytes, written);
           } catch (FailedCallException e) {
             if (e.errno() != FailedCallException.NO_SPACE) {
               throw e;
@@ -233,18 +234,12 @@ final class FillTrial {
     for (TrialMount mount : mounts) {
       mount.dropCaches();
     }
-    List<Map.Entry<Long, Long>> all = List.copyOf(files.entrySet());
-    AtomicLong next = new AtomicLong();
-    crew.run(
+    List<Content> contents = Content.forThreads(THREADS, options.seed(), PIECE_BYTES);
+    crew.share(
         THREADS,
-        member -> {
-          Content content = new Content(options.seed(), PIECE_BYTES);
-          int index;
-          while ((index = (int) next.getAndIncrement()) < all.size()) {
-            long file = all.get(index).getKey();
-            verify(member % mounts.size(), file, all.get(index).getValue(), content);
-          }
-        });
+        List.copyOf(files.entrySet()),
+        (member, file) ->
+            verify(member % mounts.size(), file.getKey(), file.getValue(), contents.get(member)));
   }
 
   private void verify(int mount, long file, long length, Content content) throws IOException {
@@ -264,22 +259,13 @@ final class FillTrial {
     findings.verified.incrementAndGet();
   }
 
-  private void delete(List<Long> doomed) throws IOException {
-    AtomicLong next = new AtomicLong();
-    crew.run(
-        THREADS,
-        member -> {
-          int index;
-          while ((index = (int) next.getAndIncrement()) < doomed.size()) {
-            long file = doomed.get(index);
-            try {
-              Files.delete(path(member % mounts.size(), file));
-            } catch (NoSuchFileException e) {
-              findings.say("LOST: file " + file + " of the fill");
-              findings.wrongBytes.incrementAndGet();
-            }
-            files.remove(file);
-          }
-        });
+  private void delete(int member, long file) throws IOException {
+    try {
+      Files.delete(path(member % mounts.size(), file));
+    } catch (NoSuchFileException e) {
+      findings.say("LOST: file " + file + " of the fill");
+      findings.wrongBytes.incrementAndGet();
+    }
+    files.remove(file);
   }
 }

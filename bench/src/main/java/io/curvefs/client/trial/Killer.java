@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /**
  * Ends the lives of processes of one kind, most of them at a point of the way of blocks, and those
@@ -28,17 +29,14 @@ final class Killer {
 
   private final FaultPoint.Role role;
   private final List<? extends Mortal> mortals;
-  private final Victims victims;
-  private final Checks checks;
+
+  /** Whom to kill at whatever moment. */
+  private final Supplier<Mortal> victims;
+
+  private final SpaceChecks checks;
   private final Comparison contents;
   private final Findings findings;
   private final Random random;
-
-  /** Whom to kill at whatever moment. */
-  @FunctionalInterface
-  interface Victims {
-    Mortal next() throws IOException;
-  }
 
   /** Compares files with what they must hold. */
   @FunctionalInterface
@@ -49,8 +47,8 @@ final class Killer {
   Killer(
       FaultPoint.Role role,
       List<? extends Mortal> mortals,
-      Victims victims,
-      Checks checks,
+      Supplier<Mortal> victims,
+      SpaceChecks checks,
       Comparison contents,
       Findings findings,
       Random random) {
@@ -95,7 +93,7 @@ final class Killer {
         }
       }
     }
-    bury(Map.of(victims.next(), Optional.empty()));
+    bury(Map.of(victims.get(), Optional.empty()));
     return 1;
   }
 

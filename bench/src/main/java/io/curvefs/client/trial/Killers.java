@@ -5,7 +5,6 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Random;
 import java.util.function.BooleanSupplier;
-import java.util.stream.IntStream;
 
 /** Metaservers and mounts are killed side by side, each kind by a thread. */
 final class Killers {
@@ -20,22 +19,18 @@ final class Killers {
   private final Killer ofMounts;
 
   Killers(
-      Installation installation,
+      List<TrialServer> servers,
       List<TrialMount> mounts,
-      Checks checks,
+      SpaceChecks checks,
       Killer.Comparison contents,
       Findings findings,
       long seed) {
-    List<TrialServer> servers =
-        IntStream.rangeClosed(1, Installation.SERVERS)
-            .mapToObj(server -> new TrialServer(installation, server))
-            .toList();
     Random serversRandom = new Random(seed);
     ofServers =
         new Killer(
             FaultPoint.Role.METASERVER,
             servers,
-            () -> leader(installation, servers, serversRandom),
+            () -> leader(servers, serversRandom),
             checks,
             contents,
             findings,
@@ -53,12 +48,11 @@ final class Killers {
   }
 
   /** One that leads a data group, if any does. */
-  private static TrialServer leader(
-      Installation installation, List<TrialServer> servers, Random random) throws IOException {
+  private static TrialServer leader(List<TrialServer> servers, Random random) {
     int first = random.nextInt(servers.size());
     for (int i = 0; i < servers.size(); i++) {
       TrialServer server = servers.get((first + i) % servers.size());
-      if (installation.groupsLed(server.number()) > 0) {
+      if (server.leads()) {
         return server;
       }
     }

@@ -1,5 +1,6 @@
 package io.curvefs.client.trial;
 
+import io.curvefs.client.bench.SystemCalls;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -18,15 +19,16 @@ final class OpenFile implements AutoCloseable {
   }
 
   static OpenFile open(Path path) throws IOException {
-    return open(path, LibC.READ_WRITE);
+    return open(path, SystemCalls.READ_WRITE);
   }
 
   static OpenFile create(Path path) throws IOException {
-    return open(path, LibC.READ_WRITE | LibC.CREATE);
+    return open(path, SystemCalls.READ_WRITE | SystemCalls.CREATE);
   }
 
   private static OpenFile open(Path path, int flags) throws IOException {
-    return new OpenFile((int) checked("open", LibC.INSTANCE.open(path.toString(), flags, MODE)));
+    return new OpenFile(
+        (int) checked("open", SystemCalls.INSTANCE.open(path.toString(), flags, MODE)));
   }
 
   private static long checked(String call, long result) throws FailedCallException {
@@ -37,8 +39,9 @@ final class OpenFile implements AutoCloseable {
   }
 
   /** Writes once; returns how much was taken. */
-  int write(byte[] bytes, int count, long offset) throws IOException {
-    return (int) checked("write", LibC.INSTANCE.pwrite(descriptor, bytes, count, offset));
+  int write(byte[] bytes, long offset) throws IOException {
+    return (int)
+        checked("write", SystemCalls.INSTANCE.pwrite(descriptor, bytes, bytes.length, offset));
   }
 
   /** Everything there is. */
@@ -47,7 +50,9 @@ final class OpenFile implements AutoCloseable {
     byte[] piece = new byte[PIECE_BYTES];
     while (true) {
       int count =
-          (int) checked("read", LibC.INSTANCE.pread(descriptor, piece, piece.length, all.length));
+          (int)
+              checked(
+                  "read", SystemCalls.INSTANCE.pread(descriptor, piece, piece.length, all.length));
       if (count == 0) {
         return all;
       }
@@ -58,15 +63,17 @@ final class OpenFile implements AutoCloseable {
   }
 
   void truncate(long length) throws IOException {
-    checked("ftruncate", LibC.INSTANCE.ftruncate(descriptor, length));
+    checked("ftruncate", SystemCalls.INSTANCE.ftruncate(descriptor, length));
   }
 
   void punch(long offset, long length) throws IOException {
-    checked("fallocate", LibC.INSTANCE.fallocate(descriptor, LibC.PUNCH_HOLE, offset, length));
+    checked(
+        "fallocate",
+        SystemCalls.INSTANCE.fallocate(descriptor, SystemCalls.PUNCH_HOLE, offset, length));
   }
 
   void sync() throws IOException {
-    checked("fsync", LibC.INSTANCE.fsync(descriptor));
+    checked("fsync", SystemCalls.INSTANCE.fsync(descriptor));
   }
 
   /** May be repeated. */
@@ -75,7 +82,7 @@ final class OpenFile implements AutoCloseable {
     if (descriptor >= 0) {
       int closing = descriptor;
       descriptor = -1;
-      checked("close", LibC.INSTANCE.close(closing));
+      checked("close", SystemCalls.INSTANCE.close(closing));
     }
   }
 }

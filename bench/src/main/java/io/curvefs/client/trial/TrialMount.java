@@ -8,7 +8,6 @@ import io.curvefs.rpc.Deadline;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /** A mount that dies and comes back at the same place. Thread-safe. */
 final class TrialMount implements Mortal {
@@ -17,26 +16,18 @@ final class TrialMount implements Mortal {
   /** Longer than any killer needs to bring it back. */
   private static final Duration DEAD_MAX = Duration.ofMinutes(10);
 
-  /** An odd number while it is known to be dead. */
-  private final AtomicInteger life = new AtomicInteger();
-
   private final Path root;
   private final DeathWish wish;
-  private final Mounting mounting;
+  private final TrialCluster cluster;
 
   private volatile ProcessHandle process;
+  private volatile boolean knownDead;
 
-  /** Mounts, in a process that listens to a wish. */
-  @FunctionalInterface
-  interface Mounting {
-    void at(Path root, DeathWish wish) throws IOException;
-  }
-
-  TrialMount(Path root, DeathWish wish, Mounting mounting) throws IOException {
+  TrialMount(Path root, DeathWish wish, TrialCluster cluster) throws IOException {
     this.root = root;
     this.wish = wish;
-    this.mounting = mounting;
-    mounting.at(root, wish);
+    this.cluster = cluster;
+    cluster.mountAt(root, wish);
     this.process = serving(root);
   }
 
@@ -59,19 +50,14 @@ final class TrialMount implements Mortal {
     return wish;
   }
 
-  /** Even while it is mounted; another number after each death. */
-  int life() {
-    return life.get();
-  }
-
   @Override
   public boolean isAlive() {
-    return life.get() % 2 == 0 && process.isAlive();
+    return !knownDead && process.isAlive();
   }
 
   @Override
   public synchronized void die() throws IOException {
-    life.incrementAndGet();
+    knownDead = true;
     // Before anything is asked of it: the answer might have to wait for metaservers.
     process.destroyForcibly();
     AbandonedMount.remove(root);
@@ -79,18 +65,17 @@ final class TrialMount implements Mortal {
 
   @Override
   public synchronized void live() throws IOException {
-    mounting.at(root, wish);
+    cluster.mountAt(root, wish);
     process = serving(root);
-    life.incrementAndGet();
+    knownDead = false;
   }
 
-  /** Waits until it is there; returns which life that is. */
-  int awaitAlive() throws IOException {
+  /** Waits until it is there. */
+  void awaitAlive() throws IOException {
     Deadline deadline = Deadline.in(DEAD_MAX);
     while (!deadline.hasPassed()) {
-      int now = life.get();
-      if (isAlive() && life.get() == now) {
-        return now;
+      if (isAlive()) {
+        return;
       }
       Children.pause(POLL_MILLIS);
     }

@@ -4,20 +4,8 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 
 /** What was found, for people and for scripts. */
-public final class TrialReport {
-  private final TrialOptions options;
-  private final Findings findings;
-  private final TruncateTrial.Result truncate;
-  private final double seconds;
-
-  TrialReport(
-      TrialOptions options, Findings findings, TruncateTrial.Result truncate, double seconds) {
-    this.options = options;
-    this.findings = findings;
-    this.truncate = truncate;
-    this.seconds = seconds;
-  }
-
+public record TrialReport(
+    TrialOptions options, Findings findings, TruncateTrial.Result truncate, double seconds) {
   /** Blocks were lost or given twice, bytes were wrong, or fsck said anything else. */
   public boolean anythingWrong() {
     return findings.anythingWrong();
@@ -52,7 +40,7 @@ public final class TrialReport {
     values.put("truncate_call_seconds", truncate.callSeconds());
     values.put("truncate_entries", truncate.entries());
     values.put("truncate_blocks", truncate.blocks());
-    values.put("quarantine_seconds", Installation.QUARANTINE_SECONDS);
+    values.put("quarantine_seconds", TrialCluster.QUARANTINE_SECONDS);
     values.put("volume_bytes", (long) options.volumeMib() << 20);
     values.put("seconds", seconds);
     values.put("seed", options.seed());

@@ -1,32 +1,62 @@
 package io.curvefs.client.trial;
 
+import io.curvefs.client.installation.Children;
+import io.curvefs.client.installation.Commands;
 import io.curvefs.fault.DeathWish;
+import io.curvefs.proto.ServerStatsReply;
+import io.curvefs.proto.ServerStatsRequest;
+import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.RpcClient;
+import io.curvefs.rpc.RpcMethod;
 import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.CompletionException;
 
-/** A metaserver of the installation, by its number. */
-record TrialServer(Installation installation, int number) implements Mortal {
-  @Override
-  public String name() {
-    return "metaserver " + number;
-  }
-
-  @Override
-  public DeathWish wish() {
-    return installation.serverWish(number);
-  }
+/** A metaserver that dies and comes back at the same port. */
+record TrialServer(
+    String name, DeathWish wish, Children.Restartable process, int port, RpcClient rpc)
+    implements Mortal {
+  private static final Duration STATS_MAX = Duration.ofSeconds(5);
 
   @Override
   public boolean isAlive() {
-    return installation.isServerAlive(number);
+    return process.isAlive();
   }
 
   @Override
   public void die() throws IOException {
-    installation.killServer(number);
+    process.kill();
   }
 
   @Override
   public void live() throws IOException {
-    installation.startServer(number);
+    process.begin();
+  }
+
+  /** A data group; not when it does not answer. */
+  boolean leads() {
+    return sumOverDataGroups("curvefs.raft.leader") > 0;
+  }
+
+  /** Of data groups; 0 when it does not answer. */
+  double entriesApplied() {
+    return sumOverDataGroups("curvefs.raft.applied.index");
+  }
+
+  private double sumOverDataGroups(String metric) {
+    HostPort address = HostPort.parse(Commands.address(port));
+    ServerStatsRequest request = ServerStatsRequest.getDefaultInstance();
+    try {
+      ServerStatsReply reply =
+          rpc.call(address, RpcMethod.STATS, request, ServerStatsReply.class, STATS_MAX).join();
+      return reply.getValuesMap().entrySet().stream()
+          .filter(value -> value.getKey().startsWith(metric + "{"))
+          .filter(value -> !value.getKey().contains("group=0"))
+          .mapToDouble(Map.Entry::getValue)
+          .sum();
+    } catch (CompletionException e) {
+      return 0;
+    }
   }
 }

@@ -18,19 +18,19 @@ final class TruncateTrial {
   private static final Duration ROOM_MAX = Duration.ofMinutes(3);
 
   private final TrialOptions options;
-  private final Installation installation;
+  private final TrialCluster cluster;
   private final TrialMount mount;
-  private final Checks checks;
+  private final SpaceChecks checks;
   private final Findings findings;
 
   TruncateTrial(
       TrialOptions options,
-      Installation installation,
+      TrialCluster cluster,
       TrialMount mount,
-      Checks checks,
+      SpaceChecks checks,
       Findings findings) {
     this.options = options;
-    this.installation = installation;
+    this.cluster = cluster;
     this.mount = mount;
     this.checks = checks;
     this.findings = findings;
@@ -56,27 +56,27 @@ final class TruncateTrial {
       file.sync();
     }
     Space written = checks.settled("before the truncate");
-    double entriesBefore = installation.entriesApplied();
+    double entriesBefore = cluster.entriesApplied();
     long begun = System.nanoTime();
     try (OpenFile file = OpenFile.open(path)) {
       file.truncate(0);
     }
     double callSeconds = (System.nanoTime() - begun) / 1e9;
     Deadline deadline = Deadline.in(ROOM_MAX);
-    Space now = installation.space();
+    Space now = cluster.space();
     while (now.used() > before || now.quarantined() > 0) {
       if (deadline.hasPassed()) {
         findings.leaked(now.used() - before + now.quarantined(), "after the truncate: " + now);
         break;
       }
       Children.pause(POLL_MILLIS);
-      now = installation.space();
+      now = cluster.space();
     }
     Result result =
         new Result(
             (System.nanoTime() - begun) / 1e9,
             callSeconds,
-            installation.entriesApplied() - entriesBefore,
+            cluster.entriesApplied() - entriesBefore,
             written.used() - before);
     checks.fsck("after the truncate");
     Files.delete(path);
@@ -95,7 +95,7 @@ final class TruncateTrial {
     Deadline deadline = Deadline.in(ROOM_MAX);
     while (true) {
       try {
-        if (file.write(bytes, bytes.length, offset) == bytes.length) {
+        if (file.write(bytes, offset) == bytes.length) {
           return;
         }
       } catch (FailedCallException e) {

@@ -1,22 +1,17 @@
 package io.curvefs.client.trial;
 
-import io.curvefs.client.bench.Cleanup;
 import io.curvefs.client.bench.Crew;
-import io.curvefs.client.bench.Workplace;
-import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.Installation;
+import io.curvefs.client.installation.Trees;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
-import java.util.function.Consumer;
-import java.util.stream.Stream;
 
-/**
- * The trial: fills, changes under kills, and a long truncate, on two mounts. Whatever happens, and
- * at Ctrl-C too, nothing that it started or made remains, unless its files are to be kept. For one
- * use.
- */
-public final class VolumeTrial implements AutoCloseable {
+/** The trial: fills, changes under kills, and a long truncate, on two mounts. For one use. */
+public final class VolumeTrial {
+  /** How long a command of the installation may take. */
+  public static final Duration COMMAND_MAX = Duration.ofMinutes(10);
+
   private static final int PERCENT_KILLS_IN_FILLS = 30;
 
   /** Of the files of a full volume, deleted before others are changed. */
@@ -28,40 +23,31 @@ public final class VolumeTrial implements AutoCloseable {
   private static final int QUIET_MILLIS = 90_000;
 
   private final TrialOptions options;
-  private final long began = System.nanoTime();
-  private final Cleanup open;
   private final Installation installation;
   private final Findings findings;
-  private final Crew crew;
 
   /**
-   * @param inspector asks about the space
-   * @param log is told of each step
-   * @throws IOException when the directory cannot be used; nothing remains then
+   * @param installation where nothing runs yet; stays the caller's
    */
-  public VolumeTrial(
-      TrialOptions options, Home home, SpaceInspector inspector, Consumer<String> log)
-      throws IOException {
+  public VolumeTrial(TrialOptions options, Installation installation) {
     this.options = options;
-    this.findings =
-        new Findings(step -> log.accept("[%4.0f s] ".formatted(secondsSinceBegin()) + step));
-    Installation started = new Installation(options, home, inspector);
-    open = new Cleanup(log);
-    installation = open.add(started);
-    crew = open.add(new Crew());
+    this.installation = installation;
+    this.findings = new Findings(installation::say);
   }
 
   /** Tries everything, once. */
   public TrialReport run() throws IOException {
     findings.say("starting three metaservers and two mounts");
-    installation.start();
-    List<TrialMount> mounts = List.of(installation.mount("1"), installation.mount("2"));
+    TrialCluster cluster = new TrialCluster(installation);
+    cluster.start(options.volumeMib());
+    Crew crew = installation.own(new Crew());
+    List<TrialMount> mounts = List.of(cluster.mount("1"), cluster.mount("2"));
     TrialMount mount = mounts.get(0);
-    Checks checks = new Checks(installation, findings);
-    FillTrial fills = new FillTrial(options, installation, mounts, checks, findings, crew);
-    ChangeTrial changes = new ChangeTrial(options.seed(), installation, mounts, findings, crew);
+    SpaceChecks checks = new SpaceChecks(cluster, findings);
+    FillTrial fills = new FillTrial(options, cluster, mounts, checks, findings, crew);
+    ChangeTrial changes = new ChangeTrial(options.seed(), cluster, mounts, findings, crew);
     Killers killers =
-        new Killers(installation, mounts, checks, changes::compare, findings, options.seed());
+        new Killers(cluster.servers(), mounts, checks, changes::compare, findings, options.seed());
     fills.begin();
     changes.begin();
     if (options.fillRounds() == 0) {
@@ -75,11 +61,11 @@ public final class VolumeTrial implements AutoCloseable {
     checks.sum(mount, "after the changes");
     findings.say("truncating a long file");
     TruncateTrial.Result truncate =
-        new TruncateTrial(options, installation, mount, checks, findings).run();
-    empty(mount.root());
+        new TruncateTrial(options, cluster, mount, checks, findings).run();
+    Trees.empty(mount.root());
     checks.sum(mount, "at the end");
     checks.fsck("at the end");
-    return new TrialReport(options, findings, truncate, secondsSinceBegin());
+    return new TrialReport(options, findings, truncate, installation.seconds());
   }
 
   /**
@@ -115,7 +101,7 @@ public final class VolumeTrial implements AutoCloseable {
   }
 
   private boolean hasTime(int round) {
-    boolean has = secondsSinceBegin() < options.minutes() * 60.0;
+    boolean has = installation.seconds() < options.minutes() * 60.0;
     if (!has) {
       findings.say("time is up before round %d of %d".formatted(round, options.fillRounds()));
     }
@@ -126,23 +112,5 @@ public final class VolumeTrial implements AutoCloseable {
   private int share(int all, int round) {
     int rounds = options.fillRounds();
     return (int) ((long) all * round / rounds) - (int) ((long) all * (round - 1) / rounds);
-  }
-
-  private static void empty(Path root) throws IOException {
-    try (Stream<Path> entries = Files.list(root)) {
-      for (Path entry : entries.toList()) {
-        Workplace.remove(entry);
-      }
-    }
-  }
-
-  private double secondsSinceBegin() {
-    return (System.nanoTime() - began) / 1e9;
-  }
-
-  /** Ends and removes everything. May be repeated. */
-  @Override
-  public void close() throws IOException {
-    open.close();
   }
 }

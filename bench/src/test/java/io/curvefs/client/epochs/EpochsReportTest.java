@@ -3,14 +3,12 @@ package io.curvefs.client.epochs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.quickstart.TrainingSet;
-import java.nio.file.Path;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class EpochsReportTest {
   private static final TrainingSet.Shape SHAPE = new TrainingSet.Shape(2, 1, 1, 1 << 20);
-  private static final EpochsOptions OPTIONS =
-      new EpochsOptions(Path.of("/nowhere"), false, SHAPE, 8, 16, 3, 20, 0, "", 1);
+  private static final EpochsOptions OPTIONS = new EpochsOptions(SHAPE, 8, 16, 3, 20, 0, "", 1);
 
   private final EpochsReport report = new EpochsReport(OPTIONS, new TrainingSet(1, SHAPE));
 

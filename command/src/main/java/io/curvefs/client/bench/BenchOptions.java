@@ -37,17 +37,11 @@ public record BenchOptions(
   private static final int WARM_UP_SMALL_FILES = 100;
 
   public BenchOptions {
-    require("--big-file-size", bigFileBytes, BIG_BYTES_MAX);
-    require("--small-files", smallFiles, SMALL_FILES_MAX);
-    require("--small-size", smallBytes, SMALL_BYTES_MAX);
-    require("--threads", threads, THREADS_MAX);
-    require("--rounds", rounds, ROUNDS_MAX);
-  }
-
-  private static void require(String option, long value, long max) {
-    if (value < 1 || value > max) {
-      throw new IllegalArgumentException(option + " must be 1 to " + max + ", not " + value);
-    }
+    OptionRange.require("--big-file-size", bigFileBytes, 1, BIG_BYTES_MAX);
+    OptionRange.require("--small-files", smallFiles, 1, SMALL_FILES_MAX);
+    OptionRange.require("--small-size", smallBytes, 1, SMALL_BYTES_MAX);
+    OptionRange.require("--threads", threads, 1, THREADS_MAX);
+    OptionRange.require("--rounds", rounds, 1, ROUNDS_MAX);
   }
 
   /** The same with little data, for a round that does not count. */

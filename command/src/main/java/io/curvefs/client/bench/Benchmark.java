@@ -2,6 +2,8 @@ package io.curvefs.client.bench;
 
 import io.curvefs.client.bench.Results.Place;
 import io.curvefs.client.bench.Results.Series;
+import io.curvefs.client.installation.Cleanup;
+import io.curvefs.client.installation.Trees;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -22,7 +24,7 @@ public final class Benchmark implements AutoCloseable {
 
   private final BenchOptions options;
   private final Crew crew = new Crew();
-  private final Cleanup open = new Cleanup(System.err::println);
+  private final Cleanup open = new Cleanup();
   private final Target directory;
   private final @Nullable Target baseline;
   private final @Nullable RawS3 raw;
@@ -39,8 +41,8 @@ public final class Benchmark implements AutoCloseable {
         throw new IllegalArgumentException(
             "--baseline must be another directory than the measured");
       }
-      directory = target(options.directory());
-      baseline = baselinePath == null ? null : target(baselinePath);
+      directory = Target.in(options.directory(), open);
+      baseline = baselinePath == null ? null : Target.in(baselinePath, open);
       raw = options.rawS3() == null ? null : open.add(new RawS3(options.rawS3(), crew));
       open.add(crew); // ends before what it works on
       ready = true;
@@ -49,11 +51,6 @@ public final class Benchmark implements AutoCloseable {
         close();
       }
     }
-  }
-
-  private Target target(Path path) throws IOException {
-    Workplace workplace = open.add(new Workplace(path));
-    return Target.in(path, workplace.directory());
   }
 
   /** Measures everything, once. */
@@ -95,17 +92,18 @@ public final class Benchmark implements AutoCloseable {
   private record Share(Place place, Target target, Path files, FileWork work) {}
 
   private void round(Round round, Progress progress) throws IOException {
-    FilePlan plan = new FilePlan(round.options, round.threads, round.number);
+    long seed = options.seed() + 1_000L * round.number + round.threads;
+    FileWork work = new FileWork(round.options, round.threads, seed);
     List<Share> shares = new ArrayList<>();
-    shares.add(share(Place.DIRECTORY, directory, round, plan));
+    shares.add(share(Place.DIRECTORY, directory, round, work));
     if (baseline != null) {
-      shares.add(share(Place.BASELINE, baseline, round, plan));
+      shares.add(share(Place.BASELINE, baseline, round, work));
     }
     if (round.number % 2 == 0) {
       Collections.reverse(shares);
     }
     RawS3.@Nullable Objects objects =
-        raw == null ? null : new RawS3.Objects(plan.seed(), round.bigBytes());
+        raw == null ? null : new RawS3.Objects(seed, round.bigBytes());
     for (Item item : Item.values()) {
       for (Share share : shares) {
         if (raw != null && objects != null && share.place == Place.DIRECTORY) {
@@ -115,25 +113,26 @@ public final class Benchmark implements AutoCloseable {
       }
     }
     for (Share share : shares) {
-      Workplace.remove(share.files);
+      Trees.remove(share.files);
     }
     if (raw != null) {
       raw.clear();
     }
   }
 
-  private static Share share(Place place, Target target, Round round, FilePlan plan)
+  private static Share share(Place place, Target target, Round round, FileWork work)
       throws IOException {
     String name = "round-" + round.number + "-threads-" + round.threads;
-    Path files = Files.createDirectory(target.files().resolve(name));
-    return new Share(place, target, files, new FileWork(files, plan, round.options));
+    Path files = target.files().resolve(name);
+    work.prepare(files);
+    return new Share(place, target, files, work);
   }
 
   private void measure(Item item, Share share, Round round, Progress progress) throws IOException {
     String step = round.title(share.target.directory() + ": " + item.title());
     progress.begin(step);
     if (item.cold()) {
-      share.target.caches().drop(share.work.files(item));
+      share.target.makeCold(share.work.files(item, share.files));
     }
     List<Latencies> latencies = new ArrayList<>();
     for (int thread = 0; thread < round.threads; thread++) {
@@ -141,7 +140,9 @@ public final class Benchmark implements AutoCloseable {
     }
     MountProbe.Reading before = share.target.cost();
     double seconds =
-        crew.run(round.threads, thread -> share.work.run(item, thread, latencies.get(thread)));
+        crew.run(
+            round.threads,
+            thread -> share.work.run(item, share.files, thread, latencies.get(thread)));
     MountProbe.Reading cost = share.target.cost().since(before);
     long amount =
         item.big() ? round.bigBytes() : latencies.stream().mapToLong(Latencies::count).sum();

@@ -1,8 +1,12 @@
 package io.curvefs.client.bench;
 
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.nio.channels.FileChannel;
+import java.util.List;
 import java.util.Random;
+import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 
 /**
@@ -11,6 +15,9 @@ import java.util.zip.CRC32C;
  * piece size, same bytes. Owned by one thread at a time; its buffer is overwritten by each call.
  */
 public final class Content {
+  /** Of files: most bytes that are made, written or read at once. */
+  public static final int PIECE_BYTES = 1 << 20;
+
   private static final int STAMP_EVERY_BYTES = 4096;
 
   private final long seed;
@@ -25,6 +32,11 @@ public final class Content {
     byte[] noise = new byte[Math.multiplyExact(pages, STAMP_EVERY_BYTES)];
     new Random(seed).nextBytes(noise);
     buffer = ByteBuffer.allocateDirect(noise.length).order(ByteOrder.LITTLE_ENDIAN).put(noise);
+  }
+
+  /** The same bytes for each of so many threads. */
+  public static List<Content> forThreads(int threads, long seed, int pieceBytes) {
+    return Stream.generate(() -> new Content(seed, pieceBytes)).limit(threads).toList();
   }
 
   /**
@@ -44,11 +56,35 @@ public final class Content {
     return buffer.position(begin).limit(begin + length);
   }
 
+  /** Writes a whole file, piece by piece. */
+  public void write(FileChannel channel, long file, long length) throws IOException {
+    for (long at = 0; at < length; at += buffer.capacity()) {
+      writeAll(channel, piece(file, at, (int) Math.min(buffer.capacity(), length - at)));
+    }
+  }
+
+  static void writeAll(FileChannel channel, ByteBuffer bytes) throws IOException {
+    while (bytes.hasRemaining()) {
+      channel.write(bytes);
+    }
+  }
+
   /** CRC32C of a whole file. */
   public int checksum(long file, long length) {
+    return checksum(file, 0, length);
+  }
+
+  /**
+   * CRC32C of a part of a file.
+   *
+   * @param offset a multiple of 4096
+   */
+  public int checksum(long file, long offset, long length) {
     CRC32C crc = new CRC32C();
-    for (long at = 0; at < length; at += buffer.capacity()) {
-      crc.update(piece(file, at, (int) Math.min(buffer.capacity(), length - at)));
+    for (long at = offset; at < offset + length; ) {
+      int bytes = (int) Math.min(buffer.capacity() - at % buffer.capacity(), offset + length - at);
+      crc.update(piece(file, at, bytes));
+      at += bytes;
     }
     return (int) crc.getValue();
   }

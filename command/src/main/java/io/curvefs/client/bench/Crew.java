@@ -2,12 +2,16 @@ package io.curvefs.client.bench;
 
 import java.io.IOException;
 import java.io.InterruptedIOException;
+import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Threads that begin together. One caller at a time; {@link #close} from any thread. */
@@ -63,6 +67,30 @@ public final class Crew implements AutoCloseable {
     } catch (RejectedExecutionException | InterruptedException e) {
       throw (IOException) new InterruptedIOException("interrupted").initCause(e);
     }
+  }
+
+  /** What a member does with one of several things. */
+  @FunctionalInterface
+  public interface Step<T> {
+    void run(int member, T thing) throws IOException;
+  }
+
+  /** As {@link #run}: things are taken in their order, each by the next member that is free. */
+  public <T> double share(int members, List<T> things, Step<T> step) throws IOException {
+    AtomicInteger next = new AtomicInteger();
+    return run(
+        members,
+        member -> {
+          int index;
+          while ((index = next.getAndIncrement()) < things.size()) {
+            step.run(member, things.get(index));
+          }
+        });
+  }
+
+  /** A direct buffer for each member. */
+  public static List<ByteBuffer> buffers(int members, int bytes) {
+    return Stream.generate(() -> ByteBuffer.allocateDirect(bytes)).limit(members).toList();
   }
 
   private static void interruptOthers(Thread[] running) {

@@ -1,5 +1,6 @@
 package io.curvefs.client.bench;
 
+import static io.curvefs.client.bench.Content.PIECE_BYTES;
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
@@ -12,114 +13,132 @@ import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.LongConsumer;
+import java.util.stream.IntStream;
 import java.util.zip.CRC32C;
 
 /**
- * The files of a plan in one directory, and what is done with them. Each thread has a directory and
- * buffers of its own.
+ * The files of one round and number of threads, and what is done with them: the same in all
+ * directories that are compared. Each thread has a directory and buffers of its own; its file 0 is
+ * the big one, the others are small.
  */
 final class FileWork {
-  private final Path directory;
-  private final FilePlan plan;
   private final BenchOptions options;
-  private final ByteBuffer[] readBuffers;
+  private final int threads;
+  private final List<Content> contents;
+  private final List<ByteBuffer> readBuffers;
 
-  /**
-   * @param directory exists and is empty
-   */
-  FileWork(Path directory, FilePlan plan, BenchOptions options) throws IOException {
-    this.directory = directory;
-    this.plan = plan;
+  /** To find when files are read; by thread and file. */
+  private final int[][] checksums;
+
+  FileWork(BenchOptions options, int threads, long seed) {
     this.options = options;
-    readBuffers = new ByteBuffer[plan.threads()];
-    for (int thread = 0; thread < plan.threads(); thread++) {
-      readBuffers[thread] = ByteBuffer.allocateDirect(FilePlan.PIECE_BYTES);
-      Files.createDirectory(home(thread));
-    }
-  }
-
-  private Path home(int thread) {
-    return directory.resolve("thread-" + thread);
-  }
-
-  private Path big(int thread) {
-    return home(thread).resolve("big");
-  }
-
-  private Path small(int thread, int index) {
-    return home(thread).resolve("small-" + index);
-  }
-
-  /** The files that an item is about. */
-  List<Path> files(Item item) {
-    List<Path> files = new ArrayList<>();
-    for (int thread = 0; thread < plan.threads(); thread++) {
-      if (item.big()) {
-        files.add(big(thread));
-      } else {
-        for (int i = 0; i < options.smallFiles(); i++) {
-          files.add(small(thread, i));
-        }
+    this.threads = threads;
+    contents = Content.forThreads(threads, seed, PIECE_BYTES);
+    readBuffers = Crew.buffers(threads, PIECE_BYTES);
+    checksums = new int[threads][1 + options.smallFiles()];
+    for (int thread = 0; thread < threads; thread++) {
+      for (int file = 0; file <= options.smallFiles(); file++) {
+        long bytes = file == 0 ? options.bigFileBytes() : options.smallBytes();
+        checksums[thread][file] = contents.get(thread).checksum(number(thread, file), bytes);
       }
     }
-    return files;
+  }
+
+  /** Makes a directory for the files. */
+  void prepare(Path directory) throws IOException {
+    Files.createDirectory(directory);
+    for (int thread = 0; thread < threads; thread++) {
+      Files.createDirectory(directory.resolve("thread-" + thread));
+    }
+  }
+
+  private long number(int thread, int file) {
+    return (long) thread * (options.smallFiles() + 1) + file;
+  }
+
+  private static Path path(Path directory, int thread, int file) {
+    return directory.resolve("thread-" + thread).resolve(file == 0 ? "big" : "small-" + (file - 1));
+  }
+
+  /** The files of each thread that an item is about. */
+  private int[] files(Item item) {
+    return item.big() ? new int[] {0} : IntStream.rangeClosed(1, options.smallFiles()).toArray();
+  }
+
+  /** The files of all threads that an item is about. */
+  List<Path> files(Item item, Path directory) {
+    List<Path> paths = new ArrayList<>();
+    for (int thread = 0; thread < threads; thread++) {
+      for (int file : files(item)) {
+        paths.add(path(directory, thread, file));
+      }
+    }
+    return paths;
   }
 
   /** Operations of each thread. */
   int operations(Item item) {
     return item.big()
-        ? Math.toIntExact(
-            (options.bigFileBytes() + FilePlan.PIECE_BYTES - 1) / FilePlan.PIECE_BYTES)
+        ? Math.toIntExact((options.bigFileBytes() + PIECE_BYTES - 1) / PIECE_BYTES)
         : options.smallFiles();
   }
 
   /** One thread's share. */
-  void run(Item item, int thread, Latencies latencies) throws IOException {
-    switch (item) {
-      case BIG_WRITE -> writeBig(thread, latencies);
-      case BIG_READ_COLD, BIG_READ_WARM -> readBig(thread, latencies);
-      case SMALL_CREATE -> createSmall(thread, latencies);
-      case SMALL_READ_COLD, SMALL_READ_WARM -> readSmall(thread, latencies);
-      case SMALL_STAT -> statSmall(thread, latencies);
-      case SMALL_DELETE -> deleteSmall(thread, latencies);
+  void run(Item item, Path directory, int thread, Latencies latencies) throws IOException {
+    for (int file : files(item)) {
+      Path path = path(directory, thread, file);
+      long began = System.nanoTime();
+      switch (item) {
+        case BIG_WRITE -> writeBig(path, thread, latencies);
+        case BIG_READ_COLD, BIG_READ_WARM -> read(path, thread, file, latencies::addSince);
+        case SMALL_CREATE -> createSmall(path, thread, file);
+        case SMALL_READ_COLD, SMALL_READ_WARM -> read(path, thread, file, pieceBegan -> {});
+        case SMALL_STAT -> statSmall(path);
+        case SMALL_DELETE -> Files.delete(path);
+      }
+      if (!item.big()) {
+        latencies.addSince(began);
+      }
     }
   }
 
-  private void writeBig(int thread, Latencies latencies) throws IOException {
-    Content content = plan.content(thread);
-    try (FileChannel channel = FileChannel.open(big(thread), CREATE_NEW, WRITE)) {
-      for (long at = 0; at < options.bigFileBytes(); at += FilePlan.PIECE_BYTES) {
-        int length = (int) Math.min(FilePlan.PIECE_BYTES, options.bigFileBytes() - at);
-        ByteBuffer piece = content.piece(plan.big(thread), at, length);
+  private void writeBig(Path path, int thread, Latencies latencies) throws IOException {
+    try (FileChannel channel = FileChannel.open(path, CREATE_NEW, WRITE)) {
+      for (long at = 0; at < options.bigFileBytes(); at += PIECE_BYTES) {
+        int length = (int) Math.min(PIECE_BYTES, options.bigFileBytes() - at);
+        ByteBuffer piece = contents.get(thread).piece(number(thread, 0), at, length);
         long began = System.nanoTime();
-        writeAll(channel, piece);
+        Content.writeAll(channel, piece);
         latencies.addSince(began);
       }
       channel.force(true);
     }
   }
 
-  private static void writeAll(FileChannel channel, ByteBuffer bytes) throws IOException {
-    while (bytes.hasRemaining()) {
-      channel.write(bytes);
+  private void createSmall(Path path, int thread, int file) throws IOException {
+    try (FileChannel channel = FileChannel.open(path, CREATE_NEW, WRITE)) {
+      contents.get(thread).write(channel, number(thread, file), options.smallBytes());
     }
   }
 
-  private void readBig(int thread, Latencies latencies) throws IOException {
+  /**
+   * @param pieceRead is told after each piece when its reading began
+   */
+  private void read(Path path, int thread, int file, LongConsumer pieceRead) throws IOException {
     CRC32C crc = new CRC32C();
-    ByteBuffer buffer = readBuffers[thread];
-    try (FileChannel channel = FileChannel.open(big(thread), READ)) {
-      while (true) {
-        long began = System.nanoTime();
-        int read = fill(channel, buffer);
-        if (read == 0) {
-          break;
-        }
-        latencies.addSince(began);
+    ByteBuffer buffer = readBuffers.get(thread);
+    try (FileChannel channel = FileChannel.open(path, READ)) {
+      for (long began = System.nanoTime(); fill(channel, buffer) > 0; began = System.nanoTime()) {
+        pieceRead.accept(began);
         crc.update(buffer);
       }
     }
-    requireSame(big(thread), crc, plan.bigChecksum(thread));
+    if ((int) crc.getValue() != checksums[thread][file]) {
+      throw new IOException(
+          "%s reads back wrong: CRC32C %08x instead of %08x"
+              .formatted(path, (int) crc.getValue(), checksums[thread][file]));
+    }
   }
 
   /** Reads until the buffer is full or the file at its end, and flips the buffer. */
@@ -129,65 +148,10 @@ final class FileWork {
     return buffer.flip().remaining();
   }
 
-  private static void requireSame(Path file, CRC32C found, int expected) throws IOException {
-    if ((int) found.getValue() != expected) {
-      throw new IOException(
-          "%s reads back wrong: CRC32C %08x instead of %08x"
-              .formatted(file, (int) found.getValue(), expected));
-    }
-  }
-
-  private void createSmall(int thread, Latencies latencies) throws IOException {
-    Content content = plan.content(thread);
-    for (int i = 0; i < options.smallFiles(); i++) {
-      long file = plan.small(thread, i);
-      Path path = small(thread, i);
-      long began = System.nanoTime();
-      try (FileChannel channel = FileChannel.open(path, CREATE_NEW, WRITE)) {
-        for (int at = 0; at < options.smallBytes(); at += FilePlan.PIECE_BYTES) {
-          int length = Math.min(FilePlan.PIECE_BYTES, options.smallBytes() - at);
-          writeAll(channel, content.piece(file, at, length));
-        }
-      }
-      latencies.addSince(began);
-    }
-  }
-
-  private void readSmall(int thread, Latencies latencies) throws IOException {
-    ByteBuffer buffer = readBuffers[thread];
-    for (int i = 0; i < options.smallFiles(); i++) {
-      CRC32C crc = new CRC32C();
-      Path path = small(thread, i);
-      long began = System.nanoTime();
-      try (FileChannel channel = FileChannel.open(path, READ)) {
-        while (fill(channel, buffer) > 0) {
-          crc.update(buffer);
-        }
-      }
-      latencies.addSince(began);
-      requireSame(path, crc, plan.smallChecksum(thread, i));
-    }
-  }
-
-  private void statSmall(int thread, Latencies latencies) throws IOException {
-    for (int i = 0; i < options.smallFiles(); i++) {
-      Path path = small(thread, i);
-      long began = System.nanoTime();
-      long length = Files.readAttributes(path, BasicFileAttributes.class).size();
-      latencies.addSince(began);
-      if (length != options.smallBytes()) {
-        throw new IOException(
-            path + " has " + length + " bytes instead of " + options.smallBytes());
-      }
-    }
-  }
-
-  private void deleteSmall(int thread, Latencies latencies) throws IOException {
-    for (int i = 0; i < options.smallFiles(); i++) {
-      Path path = small(thread, i);
-      long began = System.nanoTime();
-      Files.delete(path);
-      latencies.addSince(began);
+  private void statSmall(Path path) throws IOException {
+    long length = Files.readAttributes(path, BasicFileAttributes.class).size();
+    if (length != options.smallBytes()) {
+      throw new IOException(path + " has " + length + " bytes instead of " + options.smallBytes());
     }
   }
 }

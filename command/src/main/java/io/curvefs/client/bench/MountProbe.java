@@ -1,5 +1,6 @@
 package io.curvefs.client.bench;
 
+import io.curvefs.client.installation.Children;
 import io.curvefs.client.mount.MountHandle;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,9 +13,15 @@ public final class MountProbe {
 
   private static final int SYSTEM_TICKS = 12;
 
+  /**
+   * How long the kernel may keep names and attributes that it was told: one second unless the mount
+   * was asked for another time.
+   */
+  public static final long KERNEL_MILLIS = 1_100;
+
   private final MountHandle mount;
   private final long pid;
-  private final double ticksPerSecond = LibC.INSTANCE.sysconf(LibC.CLOCK_TICKS);
+  private final double ticksPerSecond = SystemCalls.INSTANCE.sysconf(SystemCalls.CLOCK_TICKS);
 
   public MountProbe(MountHandle mount) throws IOException {
     this.mount = mount;
@@ -27,16 +34,16 @@ public final class MountProbe {
    * @param requests to others
    * @param cpuSeconds of the mount's process
    */
-  public record Reading(Requests requests, double cpuSeconds) {
-    public static final Reading NONE = new Reading(Requests.NONE, 0);
+  public record Reading(MountRequests requests, double cpuSeconds) {
+    public static final Reading NONE = new Reading(MountRequests.NONE, 0);
 
     /** What came after an earlier moment. */
     public Reading since(Reading before) {
-      return new Reading(requests.since(before.requests), cpuSeconds - before.cpuSeconds);
+      return new Reading(requests.plus(before.requests, -1), cpuSeconds - before.cpuSeconds);
     }
 
     Reading plus(Reading other) {
-      return new Reading(requests.plus(other.requests), cpuSeconds + other.cpuSeconds);
+      return new Reading(requests.plus(other.requests, 1), cpuSeconds + other.cpuSeconds);
     }
 
     Reading dividedBy(int parts) {
@@ -45,7 +52,13 @@ public final class MountProbe {
   }
 
   public Reading read() throws IOException {
-    return new Reading(Requests.of(mount.statistics()), cpuSeconds());
+    return new Reading(MountRequests.of(mount.statistics()), cpuSeconds());
+  }
+
+  /** Returns when neither the mount nor the kernel has anything of it cached. */
+  public void makeCold() throws IOException {
+    mount.dropCaches();
+    Children.pause(KERNEL_MILLIS);
   }
 
   long pid() {

@@ -7,20 +7,22 @@ import jnr.ffi.LastError;
 import jnr.ffi.Runtime;
 
 /** The kernel's cache of file content, of which anybody may have single files dropped. */
-public final class PageCache implements CacheDropper {
+public final class PageCache {
   /** ENOENT. */
   private static final int NO_SUCH_FILE = 2;
 
-  @Override
-  public void drop(Collection<Path> files) throws IOException {
+  private PageCache() {}
+
+  /** Content leaves the cache; attributes stay. */
+  public static void drop(Collection<Path> files) throws IOException {
     for (Path file : files) {
       drop(file, true);
     }
   }
 
   /** The same for files so many that it is faster to have everything on the machine written. */
-  public void dropMany(Collection<Path> files) throws IOException {
-    LibC.INSTANCE.sync();
+  public static void dropMany(Collection<Path> files) throws IOException {
+    SystemCalls.INSTANCE.sync();
     for (Path file : files) {
       drop(file, false);
     }
@@ -30,7 +32,7 @@ public final class PageCache implements CacheDropper {
    * @param write it first, since only clean pages go
    */
   private static void drop(Path file, boolean write) throws IOException {
-    int descriptor = LibC.INSTANCE.open(file.toString(), LibC.READ_ONLY);
+    int descriptor = SystemCalls.INSTANCE.open(file.toString(), SystemCalls.READ_ONLY, 0);
     if (descriptor < 0) {
       int errno = LastError.getLastError(Runtime.getSystemRuntime());
       if (errno == NO_SUCH_FILE) {
@@ -39,30 +41,20 @@ public final class PageCache implements CacheDropper {
       throw failed("open", file, errno);
     }
     try {
-      if (write && LibC.INSTANCE.fsync(descriptor) != 0) {
+      if (write && SystemCalls.INSTANCE.fsync(descriptor) != 0) {
         throw failed("fsync", file, LastError.getLastError(Runtime.getSystemRuntime()));
       }
-      int error = LibC.INSTANCE.posix_fadvise(descriptor, 0, 0, LibC.DONT_NEED);
+      int error = SystemCalls.INSTANCE.posix_fadvise(descriptor, 0, 0, SystemCalls.DONT_NEED);
       if (error != 0) {
         throw failed("posix_fadvise", file, error);
       }
     } finally {
-      LibC.INSTANCE.close(descriptor);
+      SystemCalls.INSTANCE.close(descriptor);
     }
   }
 
   private static IOException failed(String call, Path file, int errno) {
     return new IOException(
         file + ": its page cache cannot be dropped: " + call + " failed (errno " + errno + ")");
-  }
-
-  @Override
-  public String key() {
-    return "posix_fadvise";
-  }
-
-  @Override
-  public String explanation() {
-    return "posix_fadvise(DONTNEED) after fsync: content leaves the page cache, attributes stay";
   }
 }

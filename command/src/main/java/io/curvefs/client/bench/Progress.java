@@ -1,7 +1,6 @@
 package io.curvefs.client.bench;
 
 import io.curvefs.client.terminal.Terminal;
-import java.io.PrintStream;
 import me.tongfei.progressbar.ConsoleProgressBarConsumer;
 import me.tongfei.progressbar.ProgressBar;
 import me.tongfei.progressbar.ProgressBarBuilder;
@@ -15,11 +14,9 @@ import org.jspecify.annotations.Nullable;
 public final class Progress implements AutoCloseable {
   private static final int COLUMNS = 100;
 
-  private final PrintStream lines;
   private final @Nullable ProgressBar bar;
 
-  private Progress(PrintStream lines, @Nullable ProgressBar bar) {
-    this.lines = lines;
+  private Progress(@Nullable ProgressBar bar) {
     this.bar = bar;
   }
 
@@ -29,10 +26,9 @@ public final class Progress implements AutoCloseable {
    */
   public static Progress onStandardError(String task, long steps) {
     if (!Terminal.isError()) {
-      return new Progress(System.err, null);
+      return new Progress(null);
     }
     return new Progress(
-        System.err,
         new ProgressBarBuilder()
             .setTaskName(task)
             .setInitialMax(steps)
@@ -60,7 +56,7 @@ public final class Progress implements AutoCloseable {
   public void end(String result) {
     advance();
     if (bar == null) {
-      lines.println(result);
+      System.err.println(result);
     }
   }
 

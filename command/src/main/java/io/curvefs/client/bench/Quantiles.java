@@ -1,6 +1,8 @@
 package io.curvefs.client.bench;
 
 import java.util.List;
+import java.util.OptionalDouble;
+import java.util.stream.IntStream;
 
 /** What a run of numbers comes down to. */
 public final class Quantiles {
@@ -16,6 +18,15 @@ public final class Quantiles {
     return sorted.size() % 2 == 1
         ? sorted.get(middle)
         : (sorted.get(middle - 1) + sorted.get(middle)) / 2;
+  }
+
+  /** Median of the ratios of each round; empty when there is nothing to compare with. */
+  public static OptionalDouble medianRatio(List<Double> own, List<Double> others) {
+    if (others.isEmpty()) {
+      return OptionalDouble.empty();
+    }
+    return OptionalDouble.of(
+        median(IntStream.range(0, own.size()).mapToObj(i -> own.get(i) / others.get(i)).toList()));
   }
 
   /**

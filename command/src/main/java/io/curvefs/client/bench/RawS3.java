@@ -10,7 +10,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 import java.util.zip.CRC32C;
 
 /**
@@ -58,48 +58,35 @@ final class RawS3 implements AutoCloseable {
 
   /** Returns bytes per second. */
   double put(Objects objects) throws IOException {
-    AtomicInteger next = new AtomicInteger();
-    Content[] contents = new Content[IN_FLIGHT];
-    for (int member = 0; member < IN_FLIGHT; member++) {
-      contents[member] = new Content(objects.seed, OBJECT_BYTES);
-    }
-    double seconds =
-        crew.run(
-            IN_FLIGHT,
-            member -> {
-              int index;
-              while ((index = next.getAndIncrement()) < objects.checksums.length) {
-                ByteBuffer body = contents[member].piece(index, 0, objects.length(index));
-                store.putAndWait(key(index), List.of(body));
-              }
-            });
-    return objects.bytes / seconds;
+    List<Content> contents = Content.forThreads(IN_FLIGHT, objects.seed, OBJECT_BYTES);
+    return rate(
+        objects,
+        (member, index) -> {
+          ByteBuffer body = contents.get(member).piece(index, 0, objects.length(index));
+          store.putAndWait(key(index), List.of(body));
+        });
   }
 
   /** Returns bytes per second. */
   double get(Objects objects) throws IOException {
-    AtomicInteger next = new AtomicInteger();
-    ByteBuffer[] buffers = new ByteBuffer[IN_FLIGHT];
-    for (int member = 0; member < IN_FLIGHT; member++) {
-      buffers[member] = ByteBuffer.allocateDirect(OBJECT_BYTES);
-    }
-    double seconds =
-        crew.run(
-            IN_FLIGHT,
-            member -> {
-              int index;
-              while ((index = next.getAndIncrement()) < objects.checksums.length) {
-                int length = objects.length(index);
-                ByteBuffer into = buffers[member].clear().limit(length);
-                store.get(key(index), length, 0, length, List.of(into));
-                CRC32C crc = new CRC32C();
-                crc.update(into);
-                if ((int) crc.getValue() != objects.checksums[index]) {
-                  throw new IOException("object " + key(index) + " reads back wrong");
-                }
-              }
-            });
-    return objects.bytes / seconds;
+    List<ByteBuffer> buffers = Crew.buffers(IN_FLIGHT, OBJECT_BYTES);
+    return rate(
+        objects,
+        (member, index) -> {
+          int length = objects.length(index);
+          ByteBuffer into = buffers.get(member).clear().limit(length);
+          store.get(key(index), length, 0, length, List.of(into));
+          CRC32C crc = new CRC32C();
+          crc.update(into);
+          if ((int) crc.getValue() != objects.checksums[index]) {
+            throw new IOException("object " + key(index) + " reads back wrong");
+          }
+        });
+  }
+
+  private double rate(Objects objects, Crew.Step<Integer> step) throws IOException {
+    List<Integer> indexes = IntStream.range(0, objects.checksums.length).boxed().toList();
+    return objects.bytes / crew.share(IN_FLIGHT, indexes, step);
   }
 
   private String key(int index) {

@@ -13,25 +13,13 @@ import java.util.OptionalDouble;
 import org.jspecify.annotations.Nullable;
 
 /** What a benchmark found, for people and for scripts. */
-public final class Report {
-  private final BenchOptions options;
-  private final Target directory;
-  private final @Nullable Target baseline;
-  private final Results results;
-  private final long residentBytesPeak;
-
-  Report(
-      BenchOptions options,
-      Target directory,
-      @Nullable Target baseline,
-      Results results,
-      long residentBytesPeak) {
-    this.options = options;
-    this.directory = directory;
-    this.baseline = baseline;
-    this.results = results;
-    this.residentBytesPeak = residentBytesPeak;
-  }
+public record Report(
+    BenchOptions options,
+    Target directory,
+    @Nullable Target baseline,
+    Results results,
+    long residentBytesPeak) {
+  private static final List<Item> ITEMS = List.of(Item.values());
 
   static String rate(Item item, double perSecond) {
     return item.big() ? ByteSize.text(perSecond) + "/s" : "%.0f files/s".formatted(perSecond);
@@ -86,7 +74,7 @@ public final class Report {
             .formatted(
                 target.directory(),
                 target.probe() == null ? "" : " (CurveFS)",
-                target.caches().explanation()));
+                target.coldExplanation()));
     List<String> headings = new ArrayList<>(List.of("ITEM"));
     for (int threads : options.crews()) {
       headings.add(threads == 1 ? "1 THREAD" : threads + " THREADS");
@@ -123,17 +111,21 @@ public final class Report {
     return table;
   }
 
+  /** Each item by each number of threads. */
+  private List<Series> series(List<Item> items) {
+    return items.stream()
+        .flatMap(item -> options.crews().stream().map(threads -> new Series(item, threads)))
+        .toList();
+  }
+
   private TextTable rawRatios() {
     TextTable table = new TextTable("ITEM", "MOUNT", "OBJECT STORE", "RATIO");
-    for (Item item : Benchmark.RAW_ITEMS) {
-      for (int threads : options.crews()) {
-        Series series = new Series(item, threads);
-        table.row(
-            Benchmark.title(item.title(), threads),
-            rate(item, results.summary(Place.DIRECTORY, series).perSecond()),
-            rate(item, results.raw(series).orElse(0)),
-            ratio(results.ratioToRaw(series)));
-      }
+    for (Series series : series(Benchmark.RAW_ITEMS)) {
+      table.row(
+          series.title(),
+          rate(series.item(), results.summary(Place.DIRECTORY, series).perSecond()),
+          rate(series.item(), results.raw(series).orElse(0)),
+          ratio(results.ratioToRaw(series)));
     }
     return table;
   }
@@ -144,30 +136,23 @@ public final class Report {
 
   private TextTable costs() {
     TextTable table = new TextTable("ITEM", "CPU", "S3 PUT", "S3 GET", "METADATA", "OPERATIONS");
-    for (Item item : Item.values()) {
-      for (int threads : options.crews()) {
-        MountProbe.Reading cost =
-            results.summary(Place.DIRECTORY, new Series(item, threads)).cost();
-        table.row(
-            Benchmark.title(item.title(), threads),
-            "%.2f s".formatted(cost.cpuSeconds()),
-            Long.toString(cost.requests().s3("PUT")),
-            Long.toString(cost.requests().s3("GET")),
-            Long.toString(cost.requests().metadataTotal()),
-            cost.requests().metadataText());
-      }
+    for (Series series : series(ITEMS)) {
+      MountProbe.Reading cost = results.summary(Place.DIRECTORY, series).cost();
+      table.row(
+          series.title(),
+          "%.2f s".formatted(cost.cpuSeconds()),
+          Long.toString(cost.requests().s3("PUT")),
+          Long.toString(cost.requests().s3("GET")),
+          Long.toString(cost.requests().metadataTotal()),
+          cost.requests().metadataText());
     }
     return table;
   }
 
   private double cpuSecondsAll() {
     double seconds = 0;
-    for (Item item : Item.values()) {
-      for (int threads : options.crews()) {
-        seconds +=
-            results.summary(Place.DIRECTORY, new Series(item, threads)).cost().cpuSeconds()
-                * options.rounds();
-      }
+    for (Series series : series(ITEMS)) {
+      seconds += results.summary(Place.DIRECTORY, series).cost().cpuSeconds() * options.rounds();
     }
     return seconds;
   }
@@ -189,58 +174,41 @@ public final class Report {
     }
     MountProbe probe = directory.probe();
     if (probe != null) {
-      values.put(
-          "mount_process",
-          ordered(
-              "pid", probe.pid(),
-              "cpu_seconds", cpuSecondsAll(),
-              "resident_bytes_peak", residentBytesPeak));
+      Map<String, Object> process = new LinkedHashMap<>();
+      process.put("pid", probe.pid());
+      process.put("cpu_seconds", cpuSecondsAll());
+      process.put("resident_bytes_peak", residentBytesPeak);
+      values.put("mount_process", process);
     }
     return values;
   }
 
   private Map<String, Object> place(Place place, Target target) {
-    List<Map<String, Object>> items = new ArrayList<>();
-    for (Item item : Item.values()) {
-      for (int threads : options.crews()) {
-        items.add(item(place, target, new Series(item, threads)));
-      }
-    }
-    return ordered(
-        "path",
-        target.directory().toString(),
-        "curvefs",
-        target.probe() != null,
-        "caches_dropped_by",
-        target.caches().key(),
-        "items",
-        items);
+    Map<String, Object> values = new LinkedHashMap<>();
+    values.put("path", target.directory().toString());
+    values.put("curvefs", target.probe() != null);
+    values.put("caches_dropped_by", target.probe() == null ? "posix_fadvise" : "curvefs");
+    values.put("items", series(ITEMS).stream().map(series -> item(place, target, series)).toList());
+    return values;
   }
 
   private Map<String, Object> item(Place place, Target target, Series series) {
     Measured.Summary summary = results.summary(place, series);
     String unit = series.item().big() ? "bytes_per_second" : "files_per_second";
-    Map<String, Object> values =
-        ordered(
-            "item",
-            series.item().key(),
-            "threads",
-            series.threads(),
-            unit,
-            summary.perSecond(),
-            unit + "_of_rounds",
-            summary.rounds(),
-            "latency_median_micros",
-            summary.medianNanos() / 1e3,
-            "latency_p99_micros",
-            summary.p99Nanos() / 1e3);
+    Map<String, Object> values = new LinkedHashMap<>();
+    values.put("item", series.item().key());
+    values.put("threads", series.threads());
+    values.put(unit, summary.perSecond());
+    values.put(unit + "_of_rounds", summary.rounds());
+    values.put("latency_median_micros", summary.medianNanos() / 1e3);
+    values.put("latency_p99_micros", summary.p99Nanos() / 1e3);
     if (place == Place.DIRECTORY) {
       results.ratioToBaseline(series).ifPresent(ratio -> values.put("ratio_to_baseline", ratio));
       results.raw(series).ifPresent(rate -> values.put("raw_s3_bytes_per_second", rate));
       results.ratioToRaw(series).ifPresent(ratio -> values.put("ratio_to_raw_s3", ratio));
     }
     if (target.probe() != null) {
-      Requests requests = summary.cost().requests();
+      MountRequests requests = summary.cost().requests();
       values.put("mount_cpu_seconds", summary.cost().cpuSeconds());
       values.put("s3_requests", lowerCase(requests.s3()));
       values.put("s3_bytes_sent", requests.bytesSent());
@@ -254,13 +222,5 @@ public final class Report {
     Map<String, Double> lower = new LinkedHashMap<>();
     values.forEach((name, value) -> lower.put(name.toLowerCase(Locale.ROOT), value));
     return lower;
-  }
-
-  private static Map<String, Object> ordered(Object... keysAndValues) {
-    Map<String, Object> map = new LinkedHashMap<>();
-    for (int i = 0; i < keysAndValues.length; i += 2) {
-      map.put((String) keysAndValues[i], keysAndValues[i + 1]);
-    }
-    return map;
   }
 }

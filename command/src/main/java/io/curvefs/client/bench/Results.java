@@ -18,7 +18,11 @@ final class Results {
   }
 
   /** What, and by how many threads. */
-  record Series(Item item, int threads) {}
+  record Series(Item item, int threads) {
+    String title() {
+      return Benchmark.title(item.title(), threads);
+    }
+  }
 
   void add(Place place, Series series, Measured result) {
     measured
@@ -43,25 +47,17 @@ final class Results {
 
   /** The directory's rate by the baseline's: median of the ratios of each round. */
   OptionalDouble ratioToBaseline(Series series) {
-    return ratio(
-        rounds(Place.DIRECTORY, series),
-        rounds(Place.BASELINE, series).stream().map(Measured::perSecond).toList());
+    return Quantiles.medianRatio(rates(Place.DIRECTORY, series), rates(Place.BASELINE, series));
   }
 
   /** The directory's rate by the object store's: median of the ratios of each round. */
   OptionalDouble ratioToRaw(Series series) {
-    return ratio(rounds(Place.DIRECTORY, series), raw.getOrDefault(series, List.of()));
+    return Quantiles.medianRatio(
+        rates(Place.DIRECTORY, series), raw.getOrDefault(series, List.of()));
   }
 
-  private static OptionalDouble ratio(List<Measured> rounds, List<Double> others) {
-    if (others.isEmpty()) {
-      return OptionalDouble.empty();
-    }
-    List<Double> ratios = new ArrayList<>();
-    for (int i = 0; i < rounds.size(); i++) {
-      ratios.add(rounds.get(i).perSecond() / others.get(i));
-    }
-    return OptionalDouble.of(Quantiles.median(ratios));
+  private List<Double> rates(Place place, Series series) {
+    return rounds(place, series).stream().map(Measured::perSecond).toList();
   }
 
   /** Median of the object store's rates, in bytes per second. */

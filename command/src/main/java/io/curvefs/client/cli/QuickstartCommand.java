@@ -1,8 +1,8 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.installation.Home;
-import io.curvefs.client.quickstart.Layout;
 import io.curvefs.client.quickstart.Quickstart;
+import io.curvefs.client.quickstart.QuickstartPaths;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.rpc.HostPort;
@@ -38,7 +38,11 @@ final class QuickstartCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    new Quickstart(Layout.of(data, mount), Home.ofThisProcess(), QuickstartCommand::ask, System.out)
+    new Quickstart(
+            QuickstartPaths.of(data, mount),
+            Home.ofThisProcess(),
+            QuickstartCommand::ask,
+            System.out)
         .run();
     return 0;
   }

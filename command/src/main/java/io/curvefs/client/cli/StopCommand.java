@@ -1,7 +1,7 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.installation.Home;
-import io.curvefs.client.quickstart.Layout;
+import io.curvefs.client.quickstart.QuickstartPaths;
 import io.curvefs.client.quickstart.Teardown;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -32,7 +32,7 @@ final class StopCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    new Teardown(Layout.of(data, mount), StopCommand::unmount, System.out)
+    new Teardown(QuickstartPaths.of(data, mount), StopCommand::unmount, System.out)
         .run(purge, Home.ofThisProcess());
     return 0;
   }

@@ -44,10 +44,9 @@ public final class Children implements AutoCloseable {
   }
 
   /** Starts a server and returns once it answers at its port of the loopback address. */
-  public Process serve(String name, int port, List<String> command) throws IOException {
+  public void serve(String name, int port, List<String> command) throws IOException {
     Process process = start(command, Redirect.from(NOTHING), logOf(name), logOf(name));
     awaitAnswer(name, port, process::isAlive);
-    return process;
   }
 
   private Path logOf(String name) {
@@ -127,16 +126,6 @@ public final class Children implements AutoCloseable {
   public record Ended(int status, String text) {}
 
   /**
-   * Runs a command to its end.
-   *
-   * @return its standard output
-   * @throws IOException with what it said, if it fails or takes longer
-   */
-  public String run(Duration max, List<String> command) throws IOException {
-    return run(max, 0, command).text();
-  }
-
-  /**
    * Runs a command that may end with that status or a lower one.
    *
    * @throws IOException with what it said, if it fails otherwise or takes longer
@@ -146,7 +135,7 @@ public final class Children implements AutoCloseable {
     Path errors = Files.createTempFile(logs, "command-", ".err");
     try {
       Process process = start(command, Redirect.from(NOTHING), out, errors);
-      if (!ended(process, max)) {
+      if (!ProcessEnd.awaitStatus(process, max)) {
         throw new IOException(
             "'" + String.join(" ", command) + "' takes more than " + max.toSeconds() + " s");
       }
@@ -184,25 +173,13 @@ public final class Children implements AutoCloseable {
     return process;
   }
 
-  private static boolean ended(Process process, Duration max) throws IOException {
-    try {
-      return process.waitFor(max.toMillis(), TimeUnit.MILLISECONDS);
-    } catch (InterruptedException e) {
-      throw interrupted(e);
-    }
-  }
-
   public static void pause(long millis) throws IOException {
     try {
       TimeUnit.MILLISECONDS.sleep(millis);
     } catch (InterruptedException e) {
-      throw interrupted(e);
+      Thread.currentThread().interrupt();
+      throw (IOException) new InterruptedIOException("interrupted").initCause(e);
     }
-  }
-
-  private static IOException interrupted(InterruptedException e) {
-    Thread.currentThread().interrupt();
-    return (IOException) new InterruptedIOException("interrupted").initCause(e);
   }
 
   private static String lastWords(Path log) throws IOException {

@@ -1,5 +1,6 @@
 package io.curvefs.client.quickstart;
 
+import io.curvefs.client.installation.Commands;
 import io.curvefs.client.installation.Home;
 import io.curvefs.client.installation.ProcessEnd;
 import java.io.IOException;
@@ -21,12 +22,11 @@ final class Background {
   private static final String MAIN_CLASS = "io.curvefs.client.cli.Curvefs";
   private static final Duration TERMINATE_MAX = Duration.ofSeconds(20);
   private static final Duration KILL_MAX = Duration.ofSeconds(10);
-  private static final int LOG_TAIL_LINES = 1;
 
   private final String title;
   private final String name;
   private final List<String> command;
-  private final Layout layout;
+  private final QuickstartPaths paths;
 
   /** The one that we started ourselves, which is a shell for its first moments. */
   private @Nullable Process started;
@@ -36,11 +36,26 @@ final class Background {
    * @param name of its files
    * @param command subcommand of curvefs and its arguments, which tell it from all others
    */
-  Background(String title, String name, List<String> command, Layout layout) {
+  private Background(String title, String name, List<String> command, QuickstartPaths paths) {
     this.title = title;
     this.name = name;
     this.command = List.copyOf(command);
-    this.layout = layout;
+    this.paths = paths;
+  }
+
+  static Background s3(QuickstartPaths paths, Settings settings) {
+    List<String> command = Commands.s3(paths.s3(), Settings.BUCKET, settings.s3Port());
+    return new Background("S3 store", "s3", command, paths);
+  }
+
+  static Background metaserver(QuickstartPaths paths, Settings settings) {
+    List<String> command = Commands.metaserver(1, settings.metaPort(), paths.metaserver());
+    return new Background("metaserver", "metaserver", command, paths);
+  }
+
+  static Background mount(QuickstartPaths paths, Settings settings) {
+    List<String> command = Commands.line("mount", settings.source(), paths.mount());
+    return new Background("mount", "mount", command, paths);
   }
 
   String title() {
@@ -48,14 +63,14 @@ final class Background {
   }
 
   Path log() {
-    return layout.log(name);
+    return paths.log(name);
   }
 
   /** Its process, if it lives. */
   Optional<ProcessHandle> running() throws IOException {
     long pid;
     try {
-      pid = Long.parseLong(Files.readString(layout.pid(name)).strip());
+      pid = Long.parseLong(Files.readString(paths.pid(name)).strip());
     } catch (NoSuchFileException | NumberFormatException e) {
       return Optional.empty();
     }
@@ -78,17 +93,14 @@ final class Background {
 
   /** Starts it in a session of its own, so that no terminal ends it. */
   void start(Home home) throws IOException {
-    ProcessBuilder builder = new ProcessBuilder("setsid", home.curvefs());
-    builder.command().addAll(command);
-    Process process =
-        builder
+    started =
+        new ProcessBuilder(Commands.line("setsid", home.curvefs(), command))
             .directory(Path.of("/").toFile())
             .redirectInput(Path.of("/dev/null").toFile())
             .redirectErrorStream(true)
             .redirectOutput(ProcessBuilder.Redirect.appendTo(log().toFile()))
             .start();
-    started = process;
-    remember(process.pid());
+    remember(started.pid());
   }
 
   boolean hasEnded() throws IOException {
@@ -96,19 +108,18 @@ final class Background {
   }
 
   void remember(long pid) throws IOException {
-    Files.writeString(layout.pid(name), pid + "\n");
+    Files.writeString(paths.pid(name), pid + "\n");
   }
 
   void forget() throws IOException {
-    Files.deleteIfExists(layout.pid(name));
+    Files.deleteIfExists(paths.pid(name));
   }
 
   /** What it said last. */
   String lastWords() {
     try {
       List<String> lines = Files.readAllLines(log(), StandardCharsets.ISO_8859_1);
-      return String.join(
-          " ", lines.subList(Math.max(0, lines.size() - LOG_TAIL_LINES), lines.size()));
+      return lines.isEmpty() ? "" : lines.get(lines.size() - 1);
     } catch (IOException e) {
       return "";
     }

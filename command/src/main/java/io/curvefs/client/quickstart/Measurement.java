@@ -1,23 +1,19 @@
 package io.curvefs.client.quickstart;
 
 import io.curvefs.client.bench.MountProbe;
+import io.curvefs.client.bench.MountRequests;
 import io.curvefs.client.bench.PageCache;
-import io.curvefs.client.bench.Requests;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.terminal.TextTable;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Path;
-import java.util.concurrent.TimeUnit;
 
 /** Writes a training set into the mount, reads epochs of it, and tells what that took. */
 final class Measurement {
   static final String DIRECTORY = "training";
   private static final long SEED = 1;
   private static final int THREADS_MAX = 4;
-
-  /** The kernel may use names and attributes that it was told for a second. */
-  private static final long KERNEL_MILLIS = 1_100;
 
   private final MountHandle mount;
   private final MountProbe probe;
@@ -45,10 +41,9 @@ final class Measurement {
       } else {
         measure("write", copy::write);
       }
-      mount.dropCaches();
-      waitForKernel();
+      probe.makeCold();
       measure("cold", () -> copy.read(1));
-      new PageCache().drop(copy.files());
+      PageCache.drop(copy.files());
       measure("warm, client's caches", () -> copy.read(2));
       measure("warm, page cache", () -> copy.read(3));
     }
@@ -69,7 +64,7 @@ final class Measurement {
     double seconds = phase.run();
     out.printf("  %s: %.1f s%n", title, seconds);
     MountProbe.Reading cost = probe.read().since(before);
-    Requests requests = cost.requests();
+    MountRequests requests = cost.requests();
     table.row(
         title,
         "%.0f".formatted(set.samples().size() / seconds),
@@ -79,14 +74,5 @@ final class Measurement {
         Long.toString(requests.metadataTotal()),
         "%.1f s".formatted(cost.cpuSeconds()),
         requests.metadataText());
-  }
-
-  private static void waitForKernel() throws IOException {
-    try {
-      TimeUnit.MILLISECONDS.sleep(KERNEL_MILLIS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new IOException("interrupted", e);
-    }
   }
 }

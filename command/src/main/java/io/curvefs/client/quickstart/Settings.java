@@ -1,5 +1,7 @@
 package io.curvefs.client.quickstart;
 
+import io.curvefs.client.installation.Commands;
+import io.curvefs.client.mount.MountTable;
 import java.io.IOException;
 import java.io.Reader;
 import java.io.Writer;
@@ -43,16 +45,16 @@ public record Settings(int s3Port, int metaPort, Path mount) {
     }
   }
 
-  void remember(Layout layout) throws IOException {
+  void remember(QuickstartPaths paths) throws IOException {
     Properties values = new Properties();
     values.setProperty(S3_PORT, Integer.toString(s3Port));
     values.setProperty(META_PORT, Integer.toString(metaPort));
     values.setProperty(MOUNT, mount.toString());
-    Path temporary = layout.settings().resolveSibling("quickstart.properties.new");
+    Path temporary = paths.settings().resolveSibling("quickstart.properties.new");
     try (Writer writer = Files.newBufferedWriter(temporary)) {
       values.store(writer, "curvefs quickstart");
     }
-    Files.move(temporary, layout.settings(), StandardCopyOption.ATOMIC_MOVE);
+    Files.move(temporary, paths.settings(), StandardCopyOption.ATOMIC_MOVE);
   }
 
   Settings mountedAt(Path newMount) {
@@ -61,11 +63,17 @@ public record Settings(int s3Port, int metaPort, Path mount) {
 
   /** The mount's source. */
   String source() {
-    return "127.0.0.1:" + metaPort + "/" + FILE_SYSTEM;
+    return Commands.address(metaPort) + "/" + FILE_SYSTEM;
+  }
+
+  boolean isMounted(Path directory) throws IOException {
+    return MountTable.at(directory)
+        .filter(entry -> entry.isCurveFs() && entry.source().equals(source()))
+        .isPresent();
   }
 
   String endpoint() {
-    return "http://127.0.0.1:" + s3Port;
+    return Commands.endpoint(s3Port);
   }
 
   static final String FILE_SYSTEM = "quickstart";

@@ -1,21 +1,21 @@
 package io.curvefs.client.quickstart;
 
 import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.Trees;
 import io.curvefs.client.mount.MountPoint;
 import io.curvefs.client.text.ByteSize;
 import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 
 /** The end of a {@link Quickstart}: of its processes, and of its data if that is wanted. */
 public final class Teardown {
-  private final Layout layout;
+  private final QuickstartPaths paths;
   private final Unmounter unmounter;
   private final PrintStream out;
 
@@ -26,8 +26,8 @@ public final class Teardown {
     void unmount(Path directory) throws Exception;
   }
 
-  public Teardown(Layout layout, Unmounter unmounter, PrintStream out) {
-    this.layout = layout;
+  public Teardown(QuickstartPaths paths, Unmounter unmounter, PrintStream out) {
+    this.paths = paths;
     this.unmounter = unmounter;
     this.out = out;
   }
@@ -39,19 +39,17 @@ public final class Teardown {
    * @param home for the line that deletes it
    */
   public void run(boolean purge, Home home) throws Exception {
-    Optional<Settings> settings = Settings.remembered(layout.data());
+    Optional<Settings> settings = Settings.remembered(paths.data());
     if (settings.isEmpty()) {
-      out.println("There is no quickstart in " + layout.data() + ": nothing to stop");
+      out.println("There is no quickstart in " + paths.data() + ": nothing to stop");
       return;
     }
-    Turn turn = Turn.take(layout);
+    FileChannel turn = paths.takeTurn();
     try {
       unmount(settings.get());
-      for (Background server :
-          List.of(Cluster.metaserver(layout, settings.get()), Cluster.s3(layout, settings.get()))) {
-        stop(server);
-      }
-      Cluster.removeMountPoint(layout);
+      stop(Background.metaserver(paths, settings.get()));
+      stop(Background.s3(paths, settings.get()));
+      Quickstart.removeMountPoint(paths);
     } finally {
       turn.close();
     }
@@ -62,25 +60,25 @@ public final class Teardown {
     out.printf(
         "%s keeps %s of objects, metadata, caches and logs; 'curvefs quickstart' goes on with"
             + " them.%nThis deletes them:%n  %s stop --purge%s%n",
-        layout.data(), ByteSize.text((double) bytes()), home.curvefs(), layout.dataOption());
+        paths.data(), ByteSize.text((double) bytes()), home.curvefs(), paths.dataOption());
   }
 
   private void unmount(Settings settings) throws Exception {
-    Path point = layout.mount();
-    if (!Cluster.isMounted(settings, point) && Cluster.isMounted(settings, settings.mount())) {
+    Path point = paths.mount();
+    if (!settings.isMounted(point) && settings.isMounted(settings.mount())) {
       throw new IOException(
           "this quickstart is mounted at " + settings.mount() + ": leave --mount away");
     }
-    Background process = Cluster.mount(layout, settings);
-    if (!Cluster.isMounted(settings, point)) {
+    Background process = Background.mount(paths, settings);
+    if (!settings.isMounted(point)) {
       stop(process);
       return;
     }
-    if (Cluster.metaserver(layout, settings).running().isEmpty()) {
+    if (Background.metaserver(paths, settings).running().isEmpty()) {
       out.println(
           "The metaserver is dead: the mount cannot be asked, what it had not written is lost");
       stop(process);
-      if (Cluster.isMounted(settings, point)) {
+      if (settings.isMounted(point)) {
         MountPoint.detach(point);
       }
       return;
@@ -103,52 +101,28 @@ public final class Teardown {
 
   private List<Path> ours() {
     return List.of(
-        layout.s3(),
-        layout.metaserver(),
-        layout.cache(),
-        layout.logs(),
-        layout.run(),
-        layout.settings());
+        paths.s3(), paths.metaserver(), paths.cache(), paths.logs(), paths.run(), paths.settings());
   }
 
   private long bytes() throws IOException {
     long bytes = 0;
     for (Path part : ours()) {
-      for (Path file : tree(part)) {
-        bytes += Files.isRegularFile(file) ? Files.size(file) : 0;
-      }
+      bytes += Trees.files(part).values().stream().mapToLong(Long::longValue).sum();
     }
     return bytes;
   }
 
-  /** A directory with everything in it, from the deepest up; links are not followed. */
-  private static List<Path> tree(Path part) throws IOException {
-    if (!Files.exists(part)) {
-      return List.of();
-    }
-    try (Stream<Path> all = Files.walk(part)) {
-      return all.sorted(Comparator.reverseOrder()).toList();
-    }
-  }
-
   /** Deletes what a quickstart made and nothing else, the file that names it last. */
   private void purge() throws IOException {
-    long bytes = bytes();
+    String size = ByteSize.text((double) bytes());
     for (Path part : ours()) {
-      for (Path file : tree(part)) {
-        Files.deleteIfExists(file);
-      }
+      Trees.remove(part);
     }
     try {
-      Files.deleteIfExists(layout.data());
-      out.println(layout.data() + " is deleted (" + ByteSize.text((double) bytes) + ")");
+      Files.deleteIfExists(paths.data());
+      out.println(paths.data() + " is deleted (" + size + ")");
     } catch (DirectoryNotEmptyException e) {
-      out.println(
-          "Deleted "
-              + ByteSize.text((double) bytes)
-              + "; "
-              + layout.data()
-              + " has files of others and stays");
+      out.println("Deleted " + size + "; " + paths.data() + " has files of others and stays");
     }
   }
 }

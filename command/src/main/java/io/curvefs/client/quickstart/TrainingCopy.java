@@ -21,7 +21,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.zip.CRC32C;
@@ -38,15 +37,13 @@ public final class TrainingCopy implements AutoCloseable {
   private final Path directory;
   private final int threads;
   private final Crew crew = new Crew();
-  private final List<ByteBuffer> buffers = new ArrayList<>();
+  private final List<ByteBuffer> buffers;
 
   public TrainingCopy(TrainingSet set, Path directory, int threads) {
     this.set = set;
     this.directory = directory;
     this.threads = threads;
-    for (int i = 0; i < threads; i++) {
-      buffers.add(ByteBuffer.allocateDirect(TrainingSet.PIECE_BYTES));
-    }
+    buffers = Crew.buffers(threads, Content.PIECE_BYTES);
   }
 
   /** An earlier run has written it to its end. */
@@ -65,10 +62,7 @@ public final class TrainingCopy implements AutoCloseable {
     for (Sample sample : set.samples()) {
       Files.createDirectories(directory.resolve(sample.name()).getParent());
     }
-    List<Content> contents = new ArrayList<>();
-    for (int i = 0; i < threads; i++) {
-      contents.add(set.content());
-    }
+    List<Content> contents = set.contents(threads);
     double seconds =
         share("writing", set.samples(), (thread, sample) -> write(sample, contents.get(thread)));
     Files.writeString(directory.resolve(COMPLETE), set.label());
@@ -78,13 +72,7 @@ public final class TrainingCopy implements AutoCloseable {
   private void write(Sample sample, Content content) throws IOException {
     Path file = directory.resolve(sample.name());
     try (FileChannel channel = FileChannel.open(file, CREATE, TRUNCATE_EXISTING, WRITE)) {
-      for (int at = 0; at < sample.bytes(); at += TrainingSet.PIECE_BYTES) {
-        int length = Math.min(TrainingSet.PIECE_BYTES, sample.bytes() - at);
-        ByteBuffer piece = content.piece(sample.number(), at, length);
-        while (piece.hasRemaining()) {
-          channel.write(piece);
-        }
-      }
+      content.write(channel, sample.number(), sample.bytes());
     }
   }
 
@@ -182,23 +170,14 @@ public final class TrainingCopy implements AutoCloseable {
     return (int) crc.getValue() == part.checksum();
   }
 
-  /** What one thread does with one of several things. */
-  @FunctionalInterface
-  private interface Step<T> {
-    void run(int thread, T thing) throws IOException;
-  }
-
-  private <T> double share(String what, List<T> order, Step<T> step) throws IOException {
-    AtomicInteger next = new AtomicInteger();
+  private <T> double share(String what, List<T> order, Crew.Step<T> step) throws IOException {
     try (Progress progress = Progress.onStandardError(what, order.size())) {
-      return crew.run(
+      return crew.share(
           threads,
-          thread -> {
-            int index;
-            while ((index = next.getAndIncrement()) < order.size()) {
-              step.run(thread, order.get(index));
-              progress.advance();
-            }
+          order,
+          (thread, thing) -> {
+            step.run(thread, thing);
+            progress.advance();
           });
     }
   }

@@ -4,7 +4,6 @@ import io.curvefs.client.bench.Content;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
-import java.util.zip.CRC32C;
 
 /**
  * Files such as a training reads: many small samples in class directories, of sizes whose
@@ -18,9 +17,6 @@ public final class TrainingSet {
 
   /** Records begin at multiples of this. */
   private static final int RECORD_STEP_BYTES = 4 << 10;
-
-  /** Most bytes of {@link #content} that are asked for at once. */
-  static final int PIECE_BYTES = 1 << 20;
 
   private final Shape shape;
   private final long seed;
@@ -84,7 +80,7 @@ public final class TrainingSet {
     this.shape = shape;
     this.seed = seed;
     Random random = new Random(seed);
-    Content content = content();
+    Content content = new Content(seed, Content.PIECE_BYTES);
     int perDirectory = (shape.samples + shape.directories - 1) / shape.directories;
     for (int i = 0; i < shape.samples; i++) {
       String name = "class-%02d/sample-%03d".formatted(i / perDirectory, i % perDirectory);
@@ -106,8 +102,8 @@ public final class TrainingSet {
   }
 
   /** What the files consist of, by the samples' numbers; one for each thread. */
-  Content content() {
-    return new Content(seed, PIECE_BYTES);
+  List<Content> contents(int threads) {
+    return Content.forThreads(threads, seed, Content.PIECE_BYTES);
   }
 
   /** Small and large files. */
@@ -128,30 +124,18 @@ public final class TrainingSet {
   /** The large files cut into records of 128 KiB to 1 MiB, but for the last of each. */
   public List<Part> records() {
     Random random = new Random(~seed);
-    Content content = content();
+    Content content = new Content(seed, Content.PIECE_BYTES);
     List<Part> records = new ArrayList<>();
     for (Sample shard : samples.subList(shape.samples, samples.size())) {
       int steps = (RECORD_BYTES_MAX - RECORD_BYTES_MIN) / RECORD_STEP_BYTES + 1;
       for (int at = 0; at < shard.bytes; ) {
         int wanted = RECORD_BYTES_MIN + random.nextInt(steps) * RECORD_STEP_BYTES;
         int bytes = Math.min(wanted, shard.bytes - at);
-        records.add(new Part(shard, at, bytes, checksum(shard, at, bytes, content)));
+        records.add(new Part(shard, at, bytes, content.checksum(shard.number, at, bytes)));
         at += bytes;
       }
     }
     return records;
-  }
-
-  /** Content is made in pieces, of which a part may have to do with two. */
-  private static int checksum(Sample sample, int offset, int bytes, Content content) {
-    CRC32C crc = new CRC32C();
-    for (int at = offset; at < offset + bytes; ) {
-      int piece = at - at % PIECE_BYTES;
-      int pieceEnd = Math.min(offset + bytes, piece + PIECE_BYTES);
-      crc.update(content.piece(sample.number, piece, pieceEnd - piece).position(at - piece));
-      at = pieceEnd;
-    }
-    return (int) crc.getValue();
   }
 
   /** Of all files together. */

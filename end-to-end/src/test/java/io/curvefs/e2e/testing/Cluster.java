@@ -1,24 +1,20 @@
 package io.curvefs.e2e.testing;
 
+import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.Trees;
 import io.curvefs.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.io.UncheckedIOException;
 import java.net.URI;
-import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
-import java.nio.file.attribute.BasicFileAttributes;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 
 /** Metaservers and an S3 endpoint as processes of their own, on loopback. */
 public final class Cluster implements AutoCloseable {
@@ -97,18 +93,9 @@ public final class Cluster implements AutoCloseable {
         Daemon.start(
             directory.resolve("s3.log"),
             "serving S3",
-            List.of(
-                "s3",
-                "--data",
-                directory.resolve("s3"),
-                "--bucket",
-                BUCKET,
-                "--access-key",
-                ACCESS_KEY,
-                "--secret-key",
-                SECRET_KEY,
-                "--listen",
-                "127.0.0.1:" + s3Port));
+            Commands.line(
+                Commands.s3(directory.resolve("s3"), BUCKET, s3Port),
+                Commands.keys(ACCESS_KEY, SECRET_KEY)));
   }
 
   public Daemon s3() {
@@ -116,7 +103,7 @@ public final class Cluster implements AutoCloseable {
   }
 
   public String endpoint() {
-    return "http://127.0.0.1:" + s3Port;
+    return Commands.endpoint(s3Port);
   }
 
   /**
@@ -137,35 +124,20 @@ public final class Cluster implements AutoCloseable {
   }
 
   public void startMetaserver(int id) {
-    boolean isFirst = id <= first;
-    String others =
-        isFirst
-            ? IntStream.rangeClosed(1, first)
-                .mapToObj(peer -> peer + "=" + address(peer))
-                .collect(Collectors.joining(","))
-            : metaservers.keySet().stream()
-                .filter(other -> metaserver(other).isAlive())
-                .map(this::address)
-                .collect(Collectors.joining(","));
-    metaservers.put(
-        id,
-        Daemon.start(
-            directory.resolve("metaserver-" + id + ".log"),
-            "metaserver " + id,
-            List.of(
-                "metaserver",
-                "--id",
-                id,
-                "--listen",
-                address(id),
-                "--data-dir",
-                dataDirectory(id),
-                isFirst ? "--peers" : "--join",
-                others,
-                "--election-millis",
-                1500,
-                "--metrics",
-                "127.0.0.1:0")));
+    List<String> command =
+        Commands.line(
+            Commands.metaserver(id, ports.get(id - 1), dataDirectory(id)),
+            id <= first ? Commands.peers(ports.subList(0, first)) : List.of("--join", running()),
+            List.of("--election-millis", 1500, "--metrics", "127.0.0.1:0"));
+    Path log = directory.resolve("metaserver-" + id + ".log");
+    metaservers.put(id, Daemon.start(log, "metaserver " + id, command));
+  }
+
+  private String running() {
+    return metaservers.keySet().stream()
+        .filter(id -> metaserver(id).isAlive())
+        .map(this::address)
+        .collect(Collectors.joining(","));
   }
 
   /** Where a metaserver's metrics are to be read, as it says itself. */
@@ -190,11 +162,11 @@ public final class Cluster implements AutoCloseable {
 
   /** Addresses of all metaservers, separated by commas. */
   public String addresses() {
-    return ports.stream().map(port -> "127.0.0.1:" + port).collect(Collectors.joining(","));
+    return Commands.addresses(ports);
   }
 
   public String address(int id) {
-    return "127.0.0.1:" + ports.get(id - 1);
+    return Commands.address(ports.get(id - 1));
   }
 
   public Shell.Result fs(Object... arguments) {
@@ -260,21 +232,9 @@ public final class Cluster implements AutoCloseable {
   }
 
   private void createOnBucket(String name, String... more) {
-    List<Object> arguments =
-        new ArrayList<>(
-            List.of(
-                "create",
-                name,
-                "--bucket",
-                BUCKET,
-                "--endpoint",
-                endpoint(),
-                "--access-key",
-                ACCESS_KEY,
-                "--secret-key",
-                SECRET_KEY));
-    arguments.addAll(List.of(more));
-    fs(arguments.toArray()).ok();
+    List<String> bucket = Commands.bucket(BUCKET, s3Port);
+    List<String> keys = Commands.keys(ACCESS_KEY, SECRET_KEY);
+    fs(Commands.line("create", name, bucket, keys, List.of(more)).toArray()).ok();
   }
 
   /** A sparse file that can be a volume; an existing one gets that length. */
@@ -329,29 +289,11 @@ public final class Cluster implements AutoCloseable {
 
   /** Objects of the bucket, by path in the endpoint's directory. Some may go meanwhile. */
   public List<Path> objects() {
-    List<Path> found = new ArrayList<>();
     try {
-      Files.walkFileTree(
-          directory.resolve("s3").resolve(BUCKET),
-          new SimpleFileVisitor<>() {
-            @Override
-            public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) {
-              found.add(file);
-              return FileVisitResult.CONTINUE;
-            }
-
-            @Override
-            public FileVisitResult visitFileFailed(Path file, IOException why) throws IOException {
-              if (why instanceof NoSuchFileException) {
-                return FileVisitResult.CONTINUE;
-              }
-              throw why;
-            }
-          });
+      return new ArrayList<>(Trees.files(directory.resolve("s3").resolve(BUCKET)).keySet());
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
-    return found;
   }
 
   @Override
@@ -362,10 +304,8 @@ public final class Cluster implements AutoCloseable {
     mounts.forEach(Mount::forget);
     metaservers.values().forEach(Daemon::kill);
     s3.kill();
-    try (Stream<Path> files = Files.walk(directory)) {
-      for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-        Files.deleteIfExists(file);
-      }
+    try {
+      Trees.remove(directory);
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }

@@ -26,7 +26,7 @@ public final class Daemon {
    *
    * @param ready what the line begins with
    */
-  public static Daemon start(Path log, String ready, List<Object> arguments) {
+  public static Daemon start(Path log, String ready, List<?> arguments) {
     try {
       Files.createDirectories(log.getParent());
       Files.deleteIfExists(log);

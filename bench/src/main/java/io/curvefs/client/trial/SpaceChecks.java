@@ -1,12 +1,14 @@
 package io.curvefs.client.trial;
 
+import io.curvefs.client.bench.MountProbe;
+import io.curvefs.client.cli.FsckReport;
 import io.curvefs.client.installation.Children;
 import io.curvefs.rpc.Deadline;
 import java.io.IOException;
 import java.time.Duration;
 
 /** Looks at whose the blocks are. */
-final class Checks {
+final class SpaceChecks {
   /**
    * Until a dead mount's session has ended, its blocks have rested, and files that it held open.
    */
@@ -14,23 +16,26 @@ final class Checks {
 
   private static final long POLL_MILLIS = 500;
 
-  /** By default the kernel may use attributes that it was told for a second. */
-  private static final long KERNEL_MILLIS = 1_100;
-
-  private final Installation installation;
+  private final TrialCluster cluster;
   private final Findings findings;
 
-  Checks(Installation installation, Findings findings) {
-    this.installation = installation;
+  SpaceChecks(TrialCluster cluster, Findings findings) {
+    this.cluster = cluster;
     this.findings = findings;
   }
 
   /** What fsck says; may be asked while everything is in use. */
   void fsck(String when) throws IOException {
-    SpaceFindings found = installation.check();
+    FsckReport found = cluster.check();
     findings.checks.incrementAndGet();
-    findings.leaked(found.leaked(), when);
-    findings.doublyOwned(found.doublyOwned(), when);
+    long leaked = 0;
+    long doublyOwned = 0;
+    for (var group : found.raftGroups()) {
+      leaked += group.check().getLeaked();
+      doublyOwned += group.check().getDoublyOwned() + group.check().getUnmarked();
+    }
+    findings.leaked(leaked, when);
+    findings.doublyOwned(doublyOwned, when);
     if (!found.problems().isEmpty()) {
       findings.unsoundChecks.incrementAndGet();
       findings.say("fsck " + when + ": " + found.problems());
@@ -41,7 +46,7 @@ final class Checks {
   Space settled(String when) throws IOException {
     Deadline deadline = Deadline.in(SETTLED_MAX);
     while (true) {
-      Space space = installation.space();
+      Space space = cluster.space();
       if (space.isSettled()) {
         return space;
       }
@@ -60,9 +65,9 @@ final class Checks {
     settled(when);
     Deadline deadline = Deadline.in(SETTLED_MAX);
     while (true) {
-      Children.pause(KERNEL_MILLIS);
-      long files = installation.fileBlocks(mount.root());
-      Space space = installation.space();
+      Children.pause(MountProbe.KERNEL_MILLIS);
+      long files = cluster.fileBlocks(mount.root());
+      Space space = cluster.space();
       if (files == space.used() && space.isSettled()) {
         return space;
       }

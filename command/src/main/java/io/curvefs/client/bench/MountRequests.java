@@ -15,19 +15,19 @@ import java.util.stream.Collectors;
  * @param bytesSent to the object store
  * @param bytesReceived from the object store
  */
-public record Requests(
+public record MountRequests(
     Map<String, Double> s3, Map<String, Double> metadata, double bytesSent, double bytesReceived) {
   private static final Pattern S3 = Pattern.compile("curvefs\\.s3\\.requests\\{verb=(\\w+)}");
   private static final Pattern METADATA =
       Pattern.compile("curvefs\\.meta\\.requests\\{operation=(\\w+)}");
 
-  public static final Requests NONE = new Requests(Map.of(), Map.of(), 0, 0);
+  public static final MountRequests NONE = new MountRequests(Map.of(), Map.of(), 0, 0);
 
   /**
    * @param statistics as a mount tells them
    */
-  static Requests of(Map<String, Double> statistics) {
-    return new Requests(
+  static MountRequests of(Map<String, Double> statistics) {
+    return new MountRequests(
         matching(S3, statistics),
         matching(METADATA, statistics),
         statistics.getOrDefault("curvefs.s3.bytes.sent", 0.0),
@@ -46,27 +46,20 @@ public record Requests(
     return found;
   }
 
-  /** Both together. */
-  Requests plus(Requests other) {
-    return new Requests(
-        combined(s3, other.s3, 1),
-        combined(metadata, other.metadata, 1),
-        bytesSent + other.bytesSent,
-        bytesReceived + other.bytesReceived);
-  }
-
-  /** What came after an earlier moment. */
-  Requests since(Requests before) {
-    return new Requests(
-        combined(s3, before.s3, -1),
-        combined(metadata, before.metadata, -1),
-        bytesSent - before.bytesSent,
-        bytesReceived - before.bytesReceived);
+  /**
+   * @param sign 1: both together; -1: what came after the other, an earlier moment
+   */
+  MountRequests plus(MountRequests other, int sign) {
+    return new MountRequests(
+        combined(s3, other.s3, sign),
+        combined(metadata, other.metadata, sign),
+        bytesSent + sign * other.bytesSent,
+        bytesReceived + sign * other.bytesReceived);
   }
 
   /** A part of it, such as the mean of several rounds. */
-  Requests dividedBy(int parts) {
-    return new Requests(
+  MountRequests dividedBy(int parts) {
+    return new MountRequests(
         divided(s3, parts), divided(metadata, parts), bytesSent / parts, bytesReceived / parts);
   }
 

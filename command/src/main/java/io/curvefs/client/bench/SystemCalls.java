@@ -1,4 +1,4 @@
-package io.curvefs.client.trial;
+package io.curvefs.client.bench;
 
 import jnr.ffi.LibraryLoader;
 import jnr.ffi.annotations.In;
@@ -7,9 +7,12 @@ import jnr.ffi.types.off_t;
 import jnr.ffi.types.size_t;
 import jnr.ffi.types.ssize_t;
 
-/** What programs ask of a file system; see the manual pages of these names. Public for jnr-ffi. */
-public interface LibC {
-  LibC INSTANCE = LibraryLoader.create(LibC.class).load("c");
+/** What Java does not offer of the C library; see the manual pages of these names. */
+public interface SystemCalls {
+  SystemCalls INSTANCE = LibraryLoader.create(SystemCalls.class).load("c");
+
+  /** {@code O_RDONLY | O_CLOEXEC}. */
+  int READ_ONLY = 0x80000;
 
   /** {@code O_RDWR | O_CLOEXEC}. */
   int READ_WRITE = 0x80002;
@@ -19,6 +22,12 @@ public interface LibC {
 
   /** {@code FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE}. */
   int PUNCH_HOLE = 3;
+
+  /** {@code POSIX_FADV_DONTNEED}. */
+  int DONT_NEED = 4;
+
+  /** {@code _SC_CLK_TCK}. */
+  int CLOCK_TICKS = 2;
 
   int open(String path, int flags, int mode);
 
@@ -35,4 +44,11 @@ public interface LibC {
   int fallocate(int descriptor, int mode, @off_t long offset, @off_t long length);
 
   int fsync(int descriptor);
+
+  void sync();
+
+  /** Returns the error instead of setting errno. */
+  int posix_fadvise(int descriptor, long offset, long length, int advice);
+
+  long sysconf(int name);
 }

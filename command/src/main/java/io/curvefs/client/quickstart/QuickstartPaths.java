@@ -1,6 +1,11 @@
 package io.curvefs.client.quickstart;
 
+import static java.nio.file.StandardOpenOption.CREATE;
+import static java.nio.file.StandardOpenOption.WRITE;
+
 import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
@@ -11,8 +16,8 @@ import org.jspecify.annotations.Nullable;
  * @param data directory of servers, caches and logs
  * @param mount directory where the file system appears
  */
-public record Layout(Path data, Path mount) {
-  public Layout {
+public record QuickstartPaths(Path data, Path mount) {
+  public QuickstartPaths {
     data = plain("--data", data);
     mount = plain("--mount", mount);
     if (data.startsWith(mount) || mount.startsWith(data)) {
@@ -26,13 +31,13 @@ public record Layout(Path data, Path mount) {
    *
    * @throws IOException when what an earlier run left cannot be read
    */
-  public static Layout of(@Nullable Path data, @Nullable Path mount) throws IOException {
+  public static QuickstartPaths of(@Nullable Path data, @Nullable Path mount) throws IOException {
     Path chosen = data == null ? dataDefault() : data.toAbsolutePath().normalize();
     Optional<Settings> remembered = Settings.remembered(chosen);
     if (mount != null) {
-      return new Layout(chosen, mount);
+      return new QuickstartPaths(chosen, mount);
     }
-    return new Layout(
+    return new QuickstartPaths(
         chosen, remembered.map(Settings::mount).orElse(homeDirectory().resolve("curvefs")));
   }
 
@@ -57,6 +62,20 @@ public record Layout(Path data, Path mount) {
           option + " " + absolute + ": blanks, commas and wildcards are not possible here");
     }
     return absolute;
+  }
+
+  /** One command at a time works on a data directory: until it closes what is returned. */
+  FileChannel takeTurn() throws IOException {
+    FileChannel channel =
+        FileChannel.open(Files.createDirectories(run()).resolve("lock"), CREATE, WRITE);
+    if (channel.tryLock() == null) {
+      channel.close();
+      throw new IOException(
+          "another 'curvefs quickstart' or 'curvefs stop' is at work on "
+              + data
+              + ": try again when it has ended");
+    }
+    return channel;
   }
 
   /** Objects of the S3 store. */

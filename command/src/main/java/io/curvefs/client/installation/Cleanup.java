@@ -1,10 +1,10 @@
-package io.curvefs.client.bench;
+package io.curvefs.client.installation;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -15,18 +15,14 @@ public final class Cleanup implements AutoCloseable {
   @GuardedBy("this")
   private final Deque<AutoCloseable> open = new ArrayDeque<>();
 
-  private final Consumer<String> log;
   private final Thread hook = new Thread(this::closeAtExit, "cleanup");
 
-  /**
-   * @param log is told what remains when the process ends
-   */
-  public Cleanup(Consumer<String> log) {
-    this.log = log;
+  public Cleanup() {
     Runtime.getRuntime().addShutdownHook(hook);
   }
 
   /** Takes over the duty to close it. */
+  @CanIgnoreReturnValue
   public synchronized <T extends AutoCloseable> T add(T resource) {
     open.push(resource);
     return resource;
@@ -36,7 +32,7 @@ public final class Cleanup implements AutoCloseable {
     try {
       closeAll();
     } catch (IOException e) { // the process ends all the same
-      log.accept("curvefs: not all of the benchmark could be removed: " + e.getMessage());
+      System.err.println("curvefs: not all of the benchmark could be removed: " + e.getMessage());
     }
   }
 

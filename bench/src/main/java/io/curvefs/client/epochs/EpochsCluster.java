@@ -1,0 +1,129 @@
+package io.curvefs.client.epochs;
+
+import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.Installation;
+import io.curvefs.client.installation.Ports;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.S3Location;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.net.InetAddress;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Everything a CurveFS needs, on this machine: a slow S3 store, a metaserver, memcached servers, a
+ * file system that is bound to them. One caller at a time.
+ */
+final class EpochsCluster {
+  private static final int FLUSH_MILLIS_MAX = 10_000;
+  private static final String BUCKET = "epochs";
+  private static final String FILE_SYSTEM = "epochs";
+  private static final String CLUSTER = "epochs";
+
+  /** The store lets everybody in, but an S3 client must name somebody. */
+  private static final String KEY = "epochs";
+
+  private static final int MEMCACHED_SERVERS = 2;
+  private static final int S3_PORT_PREFERRED = 19_000;
+  private static final int META_PORT_PREFERRED = 16_700;
+  private static final int MEMCACHED_PORT_PREFERRED = 21_211;
+
+  /** What a memcached server needs beside the values. */
+  private static final double MEMCACHED_SPARE = 1.5;
+
+  private static final int MEMCACHED_MIB_MIN = 128;
+
+  private final Installation installation;
+  private final int s3Port = Ports.free(S3_PORT_PREFERRED, 1);
+  private final int metaPort = Ports.free(META_PORT_PREFERRED, Commands.METASERVER_PORTS);
+  private final List<Integer> memcachedPorts = new ArrayList<>();
+
+  EpochsCluster(Installation installation) throws IOException {
+    this.installation = installation;
+  }
+
+  /**
+   * Starts all servers.
+   *
+   * @param bytes that memcached is to hold
+   */
+  void start(EpochsOptions options, long bytes) throws IOException {
+    List<String> s3 = Commands.s3(installation.path("s3"), BUCKET, s3Port);
+    List<String> slow =
+        Commands.line(
+            "--latency-millis", options.latencyMillis(), "--bandwidth", options.s3BytesPerSecond());
+    installation.children().serve("s3", s3Port, installation.curvefs(s3, slow));
+    List<String> metaserver = Commands.metaserver(1, metaPort, installation.path("metaserver"));
+    installation.children().serve("metaserver", metaPort, installation.curvefs(metaserver));
+    administer(
+        "fs", "create", FILE_SYSTEM, Commands.bucket(BUCKET, s3Port), Commands.keys(KEY, KEY));
+    startMemcached(bytes);
+    administer("cachecluster", "add", CLUSTER, Commands.addresses(memcachedPorts));
+    administer("cachecluster", "bind", CLUSTER, "--fs", FILE_SYSTEM);
+  }
+
+  private void startMemcached(long bytes) throws IOException {
+    long mib =
+        Math.max(MEMCACHED_MIB_MIN, (long) (bytes * MEMCACHED_SPARE / MEMCACHED_SERVERS) >> 20);
+    for (int i = 0; i < MEMCACHED_SERVERS; i++) {
+      int port = Ports.free(MEMCACHED_PORT_PREFERRED + i, 1);
+      List<String> command =
+          Commands.line(
+              "memcached", "-u", "nobody", "-l", "127.0.0.1", "-U", 0, "-p", port, "-m", mib);
+      installation.children().serve("memcached-" + i, port, command);
+      memcachedPorts.add(port);
+    }
+  }
+
+  private void administer(Object... words) throws IOException {
+    installation.run(installation.curvefs(words), "--meta", Commands.address(metaPort));
+  }
+
+  /** Where a client finds the bucket. */
+  S3Location bucket() {
+    return new S3Location(
+        BUCKET, Commands.endpoint(s3Port), "us-east-1", S3Credentials.of(KEY, KEY));
+  }
+
+  /** Where the store keeps the bucket's objects, as files named by their keys. */
+  Path objects() {
+    return installation.path("s3").resolve(BUCKET);
+  }
+
+  /**
+   * Mounts the file system once more.
+   *
+   * @param more options, separated by commas; may be empty
+   */
+  Host mount(String name, String more) throws IOException {
+    Path root = installation.mountPoint(name);
+    Path cache = Files.createDirectories(installation.path("cache-" + name));
+    String options = "cache_dir=" + cache + (more.isEmpty() ? "" : "," + more);
+    installation.run(
+        installation.mounting(Commands.address(metaPort) + "/" + FILE_SYSTEM, root, options));
+    return new Host(installation, root, cache);
+  }
+
+  /** The memcached servers forget everything. */
+  void flushMemcached() throws IOException {
+    for (int port : memcachedPorts) {
+      try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port)) {
+        socket.setSoTimeout(FLUSH_MILLIS_MAX);
+        OutputStream out = socket.getOutputStream();
+        out.write("flush_all\r\n".getBytes(StandardCharsets.US_ASCII));
+        byte[] expected = "OK\r\n".getBytes(StandardCharsets.US_ASCII);
+        String answer =
+            new String(
+                socket.getInputStream().readNBytes(expected.length), StandardCharsets.US_ASCII);
+        if (!answer.equals("OK\r\n")) {
+          throw new IOException("memcached at port " + port + " does not flush: " + answer);
+        }
+      }
+    }
+  }
+}
