@@ -77,7 +77,7 @@ final class MountCommand implements Callable<Integer> {
             System.getProperty("user.name").equals("root"),
             Path.of(System.getProperty("user.home")));
     MountProcess mount =
-        MountProcess.start(
+        new MountProcess(
             MountSpec.parse(spec),
             directory,
             parsed,

@@ -2,9 +2,7 @@ package io.curvefs.client.content;
 
 import io.curvefs.client.siblings.SiblingReadAhead;
 import io.curvefs.id.InodeId;
-import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** The bytes of all files of a mount. Thread-safe. */
@@ -31,18 +29,9 @@ public interface Contents extends AutoCloseable {
    */
   List<String> flushAll();
 
-  /** What is written here, acknowledged, and not yet where it belongs; empty: never anything. */
-  Optional<StagedUsage> staged();
-
-  /** Somebody waits until nothing is {@link #staged}: files that stay open do not hold that up. */
-  default void hurry() {}
-
-  /**
-   * Waits until nothing is {@link #staged}.
-   *
-   * @return whether that is so
-   */
-  boolean awaitUploaded(Duration bound) throws InterruptedException;
+  default Backlog backlog() {
+    return Backlog.NONE;
+  }
 
   /** Call {@link #flushAll} first. */
   @Override

@@ -4,7 +4,6 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -100,9 +99,7 @@ public final class OpenContents<F extends FileContent> {
   }
 
   public synchronized List<F> all() {
-    List<F> all = new ArrayList<>(files.size());
-    files.values().forEach(held -> all.add(held.file));
-    return all;
+    return files.values().stream().map(held -> held.file).toList();
   }
 
   /**

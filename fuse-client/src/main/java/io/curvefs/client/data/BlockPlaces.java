@@ -1,16 +1,13 @@
 package io.curvefs.client.data;
 
-import io.curvefs.client.content.Contents;
-import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.content.Backlog;
 import io.curvefs.id.InodeId;
-import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Consumer;
 
 /** Where the files of a mount have their blocks made durable. Thread-safe. */
-public interface BlockPlaces extends AutoCloseable {
+public interface BlockPlaces extends Backlog, AutoCloseable {
   /** The bucket alone. */
   Opener BUCKET =
       (store, timer, drained) ->
@@ -32,19 +29,6 @@ public interface BlockPlaces extends AutoCloseable {
   /** Files of which an earlier mount has left blocks that are durable and not committed. */
   default List<InodeId> left() {
     return List.of();
-  }
-
-  /** See {@link Contents#staged}. */
-  default Optional<StagedUsage> staged() {
-    return Optional.empty();
-  }
-
-  /** See {@link Contents#hurry}. */
-  default void hurry() {}
-
-  /** See {@link Contents#awaitUploaded}. */
-  default boolean awaitUploaded(Duration bound) throws InterruptedException {
-    return true;
   }
 
   /** What is durable stays so. */

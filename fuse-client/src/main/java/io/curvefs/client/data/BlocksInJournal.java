@@ -61,30 +61,18 @@ final class BlocksInJournal {
 
   /** Whether some of those up to a turn are. */
   boolean hasUnsafe(long turn) {
-    for (PendingBlock block : queue) {
-      if (!block.goesThrough() && !block.journal.safe && block.turn <= turn) {
-        return true;
-      }
-    }
-    return false;
+    return queue.stream()
+        .anyMatch(block -> !block.goesThrough() && !block.journal.safe && block.turn <= turn);
   }
 
   boolean hasNoneBefore(long sequence) {
-    for (PendingBlock block : queue) {
-      if (!block.goesThrough() && block.journal.sequence < sequence) {
-        return false;
-      }
-    }
-    return true;
+    return queue.stream()
+        .noneMatch(block -> !block.goesThrough() && block.journal.sequence < sequence);
   }
 
   /** Sequence number of the last one in the journal; 0: none is. */
   long last() {
-    long last = 0;
-    for (PendingBlock block : queue) {
-      last = Math.max(last, block.journal.sequence);
-    }
-    return last;
+    return queue.stream().mapToLong(block -> block.journal.sequence).max().orElse(0);
   }
 
   /** Notes that somebody closes the file as it is with all of these. */

@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.IntConsumer;
 
 /**
  * The committed extents of one file, as far as they are known, all of one data version.
@@ -121,6 +122,13 @@ final class ChunkMap {
   /** {@code Inode.born} of the file; negative: not known yet. */
   synchronized int born() {
     return born;
+  }
+
+  /** Has a request say which file of this inode id it means, if that is known. */
+  synchronized void tellBorn(IntConsumer request) {
+    if (born >= 0) {
+      request.accept(born);
+    }
   }
 
   /** The file is this one. */

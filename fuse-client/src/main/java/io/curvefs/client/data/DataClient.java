@@ -2,11 +2,11 @@ package io.curvefs.client.data;
 
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.BlockSource;
+import io.curvefs.client.content.Backlog;
 import io.curvefs.client.content.ContentListener;
 import io.curvefs.client.content.Contents;
 import io.curvefs.client.content.FileContent;
 import io.curvefs.client.content.OpenContents;
-import io.curvefs.client.content.StagedUsage;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.siblings.SiblingReadAhead;
@@ -21,7 +21,6 @@ import io.netty.util.concurrent.DefaultThreadFactory;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -72,7 +71,7 @@ public final class DataClient implements Contents {
             objects,
             cache,
             buffer,
-            new SliceIds(namespace.meta(), clock),
+            new SliceIds(namespace.meta()::session, clock.micros()),
             namespace.meta().fileSystem().getUuid(),
             clock,
             background,
@@ -140,18 +139,8 @@ public final class DataClient implements Contents {
   }
 
   @Override
-  public Optional<StagedUsage> staged() {
-    return places.staged();
-  }
-
-  @Override
-  public void hurry() {
-    places.hurry();
-  }
-
-  @Override
-  public boolean awaitUploaded(Duration bound) throws InterruptedException {
-    return places.awaitUploaded(bound);
+  public Backlog backlog() {
+    return places;
   }
 
   /** Call {@link #flushAll} first. */

@@ -164,12 +164,10 @@ class FileCommits implements BlockPlace {
       due = isCommitDue(1); // it may have been written to while this was waiting
     }
     try {
-      boolean more = due && commitUploaded();
-      while (more) {
+      while (due && commitUploaded()) {
         synchronized (state) {
-          more = isCommitDue();
+          due = isCommitDue();
         }
-        more = more && commitUploaded();
       }
     } catch (RefusedException e) {
       log.error("inode {}: what was written could not be committed: {}", inode, e.getMessage());
@@ -255,9 +253,7 @@ class FileCommits implements BlockPlace {
       blocks.forEach(block -> block.sent = true);
       commit = commitOf(blocks);
       attributes = state.attributes.get();
-      if (chunks.born() >= 0) {
-        commit.setBorn(chunks.born());
-      }
+      chunks.tellBorn(commit::setBorn);
     }
     Attributes after = null;
     RefusedException refused = null;
@@ -270,7 +266,10 @@ class FileCommits implements BlockPlace {
         state.committing = false;
         if (after != null) {
           state.attributes.committed(attributes);
-          committed(blocks, after, commit);
+          chunks.committed(after, commit.getChunksList());
+          state.pending.removeAll(blocks);
+          committedUpTo(blocks.get(blocks.size() - 1));
+          state.gone();
         } else {
           notCommitted(blocks, refused);
         }
@@ -296,15 +295,6 @@ class FileCommits implements BlockPlace {
   CommitExtents.Builder commitOf(List<PendingBlock> blocks) {
     return PendingBlocks.commit(inode, blocks)
         .setChanged(state.changed); // programs have seen it, and must not see it change
-  }
-
-  @GuardedBy("state")
-  private void committed(
-      List<PendingBlock> blocks, Attributes after, CommitExtents.Builder commit) {
-    chunks.committed(after, commit.getChunksList());
-    state.pending.removeAll(blocks);
-    committedUpTo(blocks.get(blocks.size() - 1));
-    state.gone();
   }
 
   /** Others see this block now, and all before it. */
@@ -338,9 +328,7 @@ class FileCommits implements BlockPlace {
 
   /** See {@link FileContent#takeAlong}. */
   final boolean takeAlong(SetAttributes.Builder set) {
-    if (chunks.born() >= 0) {
-      set.setBorn(chunks.born());
-    }
+    chunks.tellBorn(set::setBorn);
     synchronized (state) {
       PendingBlock last = lastCommittedSoon();
       if (state.committing || (state.active.isEmpty() && last == null)) {
@@ -388,7 +376,7 @@ class FileCommits implements BlockPlace {
   @Override
   public void abandon() {
     synchronized (state) {
-      if (!state.active.isEmpty() || state.pending.hasGoingThrough()) {
+      if (state.hasUndurable()) {
         log.error("inode {}: what was written last could not be sent and is lost", inode);
         state.fail();
       }

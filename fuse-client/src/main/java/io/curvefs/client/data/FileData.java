@@ -48,8 +48,8 @@ public final class FileData implements FileContent {
     this.chunks = new ChunkMap(store.namespace(), inode, listener);
     this.written = new WriteState(store, inode, chunks);
     this.commits = places.of(inode, chunks, written);
-    this.writer = new FileWriter(store, inode, chunks, written, commits);
-    this.reader = new FileReader(store, writer, chunks);
+    this.writer = new FileWriter(store, inode, written, commits);
+    this.reader = new FileReader(store, written, chunks);
   }
 
   @Override
@@ -166,9 +166,7 @@ public final class FileData implements FileContent {
     if (set.getLength() > 0) {
       commits.lengthening();
     }
-    if (chunks.born() >= 0) {
-      set.setBorn(chunks.born());
-    }
+    chunks.tellBorn(set::setBorn);
     return action.get();
   }
 
@@ -183,9 +181,7 @@ public final class FileData implements FileContent {
     }
     for (long at = offset; at < end; ) {
       CommitExtents.Builder holes = CommitExtents.newBuilder().setInode(inode.value());
-      if (chunks.born() >= 0) {
-        holes.setBorn(chunks.born());
-      }
+      chunks.tellBorn(holes::setBorn);
       for (int i = 0; i < HOLES_PER_REQUEST && at < end; i++) {
         int from = Layout.chunkOffset(at);
         int count = (int) Math.min(Layout.CHUNK_BYTES - from, end - at);

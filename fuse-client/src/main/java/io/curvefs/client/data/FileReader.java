@@ -12,6 +12,7 @@ import io.curvefs.slice.Layout;
 import io.curvefs.slice.Overlay;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -31,12 +32,12 @@ final class FileReader {
   private static final ByteBuffer ZEROS = ByteBuffer.allocateDirect(128 << 10).asReadOnlyBuffer();
 
   private final FileStore store;
-  private final FileWriter writer;
+  private final WriteState state;
   private final ChunkMap chunks;
 
-  FileReader(FileStore store, FileWriter writer, ChunkMap chunks) {
+  FileReader(FileStore store, WriteState state, ChunkMap chunks) {
     this.store = store;
-    this.writer = writer;
+    this.state = state;
     this.chunks = chunks;
   }
 
@@ -50,7 +51,10 @@ final class FileReader {
       prefetch(advice.ahead().get(), advice.goesOn());
     }
     int from = dst.position();
-    List<Gathering.Gathered> gathered = writer.gathered(offset, length);
+    List<Gathering.Gathered> gathered;
+    synchronized (state) { // before the extents are looked at: bytes may leave for those meanwhile
+      gathered = state.active.copy(offset, length);
+    }
     for (int attempt = 1; ; attempt++) {
       try {
         readSent(offset, dst.duplicate().limit(from + length), advice);
@@ -65,7 +69,9 @@ final class FileReader {
     for (Gathering.Gathered part : gathered) {
       dst.put(from + part.at(), part.bytes(), 0, part.bytes().capacity());
     }
-    writer.overlay(offset, dst, from, length);
+    synchronized (state) {
+      state.active.overlay(offset, dst, from, length);
+    }
     dst.position(from + length);
     return length;
   }
@@ -77,13 +83,45 @@ final class FileReader {
       int from = Layout.chunkOffset(at);
       int to = Math.min(Layout.CHUNK_BYTES, from + dst.remaining());
       int done = from;
-      for (Extent piece : Overlay.of(writer.extents(chunk)).pieces(from, to)) {
+      for (Extent piece : Overlay.of(extents(chunk)).pieces(from, to)) {
         zeros(dst, piece.getChunkOffset() - done);
         readPiece(piece, dst, advice);
         done = piece.getChunkOffset() + piece.getLength();
       }
       zeros(dst, to - done);
       at += to - from;
+    }
+  }
+
+  /** The committed extents of a chunk with those that are sent on top of them. */
+  private List<Extent> extents(int chunk) throws RefusedException {
+    while (true) {
+      long before;
+      List<Extent> sent;
+      synchronized (state) {
+        before = state.generation;
+        sent = state.pending.extents(chunk);
+      }
+      List<Extent> committed = chunks.extents(chunk);
+      synchronized (state) {
+        if (state.generation != before) {
+          continue; // a block has moved from one list to the other
+        }
+      }
+      if (sent.isEmpty()) {
+        return committed;
+      }
+      List<Extent> both = new ArrayList<>(committed);
+      both.addAll(sent);
+      return both;
+    }
+  }
+
+  /** Fills dst from a block that is being uploaded; false when it is not one of those. */
+  private boolean readPending(BlockId id, int offset, ByteBuffer dst) {
+    synchronized (state) {
+      PendingBlock block = state.pending.find(id);
+      return block != null && block.read(offset, dst);
     }
   }
 
@@ -105,7 +143,7 @@ final class FileReader {
       int within = at % Layout.BLOCK_BYTES;
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
-      if (!writer.readPending(id, within, part)) {
+      if (!readPending(id, within, part)) {
         readBlock(id, within, part, advice);
       }
       dst.position(dst.position() + count);
@@ -145,7 +183,7 @@ final class FileReader {
         int from = Layout.chunkOffset(at);
         int to = (int) Math.min(Layout.CHUNK_BYTES, from + (end - at));
         Blocks.within(
-            writer.extents(Layout.chunkIndex(at)),
+            extents(Layout.chunkIndex(at)),
             from,
             to,
             id -> {

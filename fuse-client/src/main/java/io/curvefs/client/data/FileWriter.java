@@ -16,29 +16,26 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.function.IntConsumer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Writes of one file: gathered in windows, and frozen into blocks that a {@link BlockPlace} makes
- * durable. What readers see on top of what is committed comes from here. Thread-safe; the file's
- * lock is never held over a request.
+ * durable. Thread-safe; the file's lock is never held over a request.
  */
 final class FileWriter implements WriteBuffer.Writer {
   private static final Logger log = LoggerFactory.getLogger(FileWriter.class);
 
   private final FileStore store;
   private final InodeId inode;
-  private final ChunkMap chunks;
   private final WriteState state;
   private final BlockPlace place;
 
-  FileWriter(FileStore store, InodeId inode, ChunkMap chunks, WriteState state, BlockPlace place) {
+  FileWriter(FileStore store, InodeId inode, WriteState state, BlockPlace place) {
     this.store = store;
     this.inode = inode;
-    this.chunks = chunks;
     this.state = state;
     this.place = place;
   }
@@ -67,7 +64,7 @@ final class FileWriter implements WriteBuffer.Writer {
       throws RefusedException {
     long number = at / Window.BYTES;
     synchronized (state) {
-      if (state.active.isEmpty() && !state.pending.hasGoingThrough()) {
+      if (!state.hasUndurable()) {
         state.firstWriteNanos = System.nanoTime(); // what is durable is not waiting
       }
       Window window = state.active.at(number);
@@ -81,51 +78,40 @@ final class FileWriter implements WriteBuffer.Writer {
         return;
       }
     }
+    sendWindow(number, Window::isReady);
+  }
+
+  /** Freezes and sends a window, if it is still there and due; returns the bytes sent. */
+  private int sendWindow(long number, Predicate<Window> isDue) throws RefusedException {
     SliceId fresh = store.sliceIds().next();
-    PendingBlock full = null;
+    PendingBlock block;
     synchronized (state) {
       Window window = state.active.find(number);
-      if (window != null && window.isReady()) {
-        full = freeze(number, window, fresh);
+      if (window == null || !isDue.test(window)) {
+        return 0;
       }
+      block = freeze(number, window, fresh);
     }
-    if (full != null) {
-      place.send(full);
-    }
+    place.send(block);
+    return block.id.length();
   }
 
   @Override
   public long send() throws RefusedException {
-    long[] sent = {0};
-    sendAll(bytes -> sent[0] += bytes);
-    return sent[0];
-  }
-
-  /** Sends what is gathered by now. */
-  private void sendAll(IntConsumer sent) throws RefusedException {
     List<Long> gathered;
     synchronized (state) {
       gathered = state.active.numbers();
     }
+    long sent = 0;
     for (long number : gathered) {
-      SliceId fresh = store.sliceIds().next();
-      PendingBlock block = null;
-      synchronized (state) {
-        Window window = state.active.find(number);
-        if (window != null) {
-          block = freeze(number, window, fresh);
-        }
-      }
-      if (block != null) {
-        sent.accept(block.id.length());
-        place.send(block);
-      }
+      sent += sendWindow(number, window -> true);
     }
     synchronized (state) {
       if (state.active.isEmpty()) {
         store.buffer().sent(this);
       }
     }
+    return sent;
   }
 
   /** Makes a window into a block that waits to be committed after those before it. */
@@ -188,10 +174,9 @@ final class FileWriter implements WriteBuffer.Writer {
   /** Sends and commits what has been waiting for too long. */
   void flushOlderThan(Duration age) {
     synchronized (state) {
-      boolean durable = state.active.isEmpty() && !state.pending.hasGoingThrough();
       boolean young =
           state.writtenEnd == 0 || System.nanoTime() - state.firstWriteNanos < age.toNanos();
-      if (durable || young || state.flushingOld) {
+      if (!state.hasUndurable() || young || state.flushingOld) {
         return;
       }
       state.flushingOld = true;
@@ -219,7 +204,7 @@ final class FileWriter implements WriteBuffer.Writer {
       written = state.writtenSinceFlush;
       state.writtenSinceFlush = false;
     }
-    sendAll(bytes -> {});
+    send();
     place.awaitDurable();
     if (written) {
       place.throttle();
@@ -228,56 +213,7 @@ final class FileWriter implements WriteBuffer.Writer {
 
   /** Returns once everything written before is in the object store and committed. */
   void drain() throws IOException {
-    sendAll(bytes -> {});
+    send();
     place.awaitCommitted();
-  }
-
-  /**
-   * What is gathered but not sent of a range, as it is now. A reader takes it before it looks at
-   * the extents: bytes may leave for those meanwhile.
-   */
-  List<Gathering.Gathered> gathered(long offset, int length) {
-    synchronized (state) {
-      return state.active.copy(offset, length);
-    }
-  }
-
-  /** Copies what is gathered but not sent over the bytes that are there. */
-  void overlay(long offset, ByteBuffer dst, int dstFrom, int length) {
-    synchronized (state) {
-      state.active.overlay(offset, dst, dstFrom, length);
-    }
-  }
-
-  /** The committed extents of a chunk with those that are sent on top of them. */
-  List<Extent> extents(int chunk) throws RefusedException {
-    while (true) {
-      long before;
-      List<Extent> sent;
-      synchronized (state) {
-        before = state.generation;
-        sent = state.pending.extents(chunk);
-      }
-      List<Extent> committed = chunks.extents(chunk);
-      synchronized (state) {
-        if (state.generation != before) {
-          continue; // a block has moved from one list to the other
-        }
-      }
-      if (sent.isEmpty()) {
-        return committed;
-      }
-      List<Extent> both = new ArrayList<>(committed);
-      both.addAll(sent);
-      return both;
-    }
-  }
-
-  /** Fills dst from a block that is being uploaded; false when it is not one of those. */
-  boolean readPending(BlockId id, int offset, ByteBuffer dst) {
-    synchronized (state) {
-      PendingBlock block = state.pending.find(id);
-      return block != null && block.read(offset, dst);
-    }
   }
 }

@@ -119,9 +119,7 @@ final class OrderedChanges {
     List<PendingBlock> dropped;
     synchronized (commits.state) {
       commits.awaitNotCommitting();
-      if (commits.state.pending.hasGoingThrough()
-          || commits.staged.hasUnsafe()
-          || !commits.state.active.isEmpty()) {
+      if (commits.state.hasUndurable() || commits.staged.hasUnsafe()) {
         return Optional.empty();
       }
       commits.state.committing = true; // nobody else does until this is over

@@ -70,11 +70,7 @@ final class PendingBlock {
 
   /** What its extents take in a commit, with what is around each of them. */
   long commitBytes() {
-    long bytes = 0;
-    for (Extent extent : extents) {
-      bytes += extent.getSerializedSize() + EXTENT_FRAME_BYTES;
-    }
-    return bytes;
+    return extents.stream().mapToLong(one -> one.getSerializedSize() + EXTENT_FRAME_BYTES).sum();
   }
 
   /** Its bytes, which must still be here. */

@@ -73,37 +73,19 @@ final class PendingBlocks {
 
   /** Whether some of those up to a turn do. */
   boolean hasGoingThrough(long turn) {
-    for (PendingBlock block : queue) {
-      if (block.goesThrough() && block.turn <= turn) {
-        return true;
-      }
-    }
-    return false;
+    return queue.stream().anyMatch(block -> block.goesThrough() && block.turn <= turn);
   }
 
   /** Drops the end of the queue that goes through. */
   void dropGoingThrough() {
-    List<PendingBlock> kept = new ArrayList<>();
-    for (PendingBlock block : queue) {
-      if (block.goesThrough()) {
-        break;
-      }
-      kept.add(block);
-    }
+    List<PendingBlock> kept = queue.stream().takeWhile(block -> !block.goesThrough()).toList();
     queue.clear();
     queue.addAll(kept);
   }
 
   /** How many at the head are uploaded. */
   int uploadedPrefix() {
-    int count = 0;
-    for (PendingBlock block : queue) {
-      if (!block.uploaded) {
-        break;
-      }
-      count++;
-    }
-    return count;
+    return (int) queue.stream().takeWhile(block -> block.uploaded).count();
   }
 
   /**
@@ -157,11 +139,7 @@ final class PendingBlocks {
 
   /** Where the bytes of all of them end in the file; 0: there are none. */
   long end() {
-    long end = 0;
-    for (PendingBlock block : queue) {
-      end = Math.max(end, block.fileEnd);
-    }
-    return end;
+    return queue.stream().mapToLong(block -> block.fileEnd).max().orElse(0);
   }
 
   /**

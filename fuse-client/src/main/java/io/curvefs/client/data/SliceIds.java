@@ -1,11 +1,9 @@
 package io.curvefs.client.data;
 
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
-import io.curvefs.time.WallClock;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -26,10 +24,6 @@ final class SliceIds {
   @FunctionalInterface
   interface Sessions {
     SessionId current() throws RefusedException;
-  }
-
-  SliceIds(MetaClient meta, WallClock clock) {
-    this(meta::session, clock.micros());
   }
 
   /**

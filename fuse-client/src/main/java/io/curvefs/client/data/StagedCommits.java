@@ -12,7 +12,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -225,38 +224,35 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   public void lookForFile() {
-    store
-        .background()
-        .execute(
-            () -> {
-              try {
-                store.namespace().freshAttributes(inode);
-              } catch (RefusedException e) {
-                if (e.refusal() == Refusal.ENOENT) {
-                  vanished();
-                }
-              }
-            });
+    store.background().execute(this::vanishIfGone);
+  }
+
+  private void vanishIfGone() {
+    try {
+      store.namespace().freshAttributes(inode);
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.ENOENT) {
+        vanished();
+      }
+    }
   }
 
   /** Objects that nothing will refer to. */
   private void delete(List<BlockId> unwanted) {
-    if (unwanted.isEmpty()) {
-      return;
+    if (!unwanted.isEmpty()) {
+      store.background().execute(() -> deleteNow(unwanted));
     }
-    store
-        .background()
-        .execute(
-            () -> {
-              try {
-                store.objects().delete(unwanted.stream().map(store::key).toList());
-              } catch (IOException e) {
-                log.warn(
-                    "{} objects that nothing refers to stay in the bucket: {}",
-                    unwanted.size(),
-                    e.getMessage());
-              }
-            });
+  }
+
+  private void deleteNow(List<BlockId> unwanted) {
+    try {
+      store.objects().delete(unwanted.stream().map(store::key).toList());
+    } catch (IOException e) {
+      log.warn(
+          "{} objects that nothing refers to stay in the bucket: {}",
+          unwanted.size(),
+          e.getMessage());
+    }
   }
 
   // ---- when and what is committed ----
@@ -437,15 +433,11 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   /** Blocks that are not pending any more, and whose objects nothing will refer to. */
   void dropFromJournal(List<PendingBlock> dropped) {
-    List<BlockId> uploaded = new ArrayList<>();
-    long upTo = 0;
+    List<BlockId> uploaded;
+    long upTo;
     synchronized (state) {
-      for (PendingBlock block : dropped) {
-        upTo = Math.max(upTo, block.journal.sequence);
-        if (block.uploaded) {
-          uploaded.add(block.id);
-        }
-      }
+      uploaded = dropped.stream().filter(block -> block.uploaded).map(block -> block.id).toList();
+      upTo = dropped.stream().mapToLong(block -> block.journal.sequence).max().orElse(0);
     }
     delete(uploaded);
     told(upTo);

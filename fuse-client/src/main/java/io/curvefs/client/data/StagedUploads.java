@@ -242,11 +242,7 @@ final class StagedUploads implements AutoCloseable {
 
   private void run() {
     try {
-      while (true) {
-        Item item = next();
-        if (item == null) {
-          return;
-        }
+      for (Item item = next(); item != null; item = next()) {
         send(item);
       }
     } catch (InterruptedException e) {
@@ -336,7 +332,7 @@ final class StagedUploads implements AutoCloseable {
       item.owner.uploadedFromJournal(item.block, true);
       return;
     }
-    failed(String.valueOf(why.getMessage()));
+    failed(null, String.valueOf(why.getMessage()));
     item.owner.lookForFile();
     again(item, item.unread + 1);
     item.owner.uploadedFromJournal(item.block, false);
@@ -373,7 +369,7 @@ final class StagedUploads implements AutoCloseable {
       settled(item.block);
       succeeded();
     } else {
-      failed("uploading block " + item.block.id + ": " + cause(problem).getMessage());
+      failed(null, "uploading block " + item.block.id + ": " + cause(problem).getMessage());
       again(item, 0);
     }
     item.owner.uploadedFromJournal(item.block, problem == null);
@@ -392,24 +388,9 @@ final class StagedUploads implements AutoCloseable {
     }
   }
 
-  private void failed(String told) {
-    boolean telling;
-    synchronized (this) {
-      telling = failedNow();
-      uploadFailure = told;
-    }
-    tell(telling, told);
-  }
-
   /** A commit did not come through, and will be tried again. */
   void commitFailed(InodeId inode, Throwable problem) {
-    String told = "committing inode " + inode + ": " + cause(problem).getMessage();
-    boolean telling;
-    synchronized (this) {
-      telling = failedNow();
-      commitFailures.put(inode, told);
-    }
-    tell(telling, told);
+    failed(inode, "committing inode " + inode + ": " + cause(problem).getMessage());
   }
 
   private static Throwable cause(Throwable problem) {
@@ -418,17 +399,24 @@ final class StagedUploads implements AutoCloseable {
         : problem;
   }
 
-  /** Counts a failure; true when the log is to tell of it. Called before it is noted. */
-  @GuardedBy("this")
-  private boolean failedNow() {
-    failures++;
-    long now = System.nanoTime();
-    boolean telling = !closed && (failure() == null || now - toldNanos > TELL_EVERY.toNanos());
-    toldNanos = telling ? now : toldNanos;
-    return telling;
-  }
-
-  private void tell(boolean telling, String told) {
+  /**
+   * Counts and notes a failure; the log tells of the first, and then now and again.
+   *
+   * @param committed the file whose commit has failed; null: an upload has
+   */
+  private void failed(@Nullable InodeId committed, String told) {
+    boolean telling;
+    synchronized (this) {
+      failures++;
+      long now = System.nanoTime();
+      telling = !closed && (failure() == null || now - toldNanos > TELL_EVERY.toNanos());
+      toldNanos = telling ? now : toldNanos;
+      if (committed == null) {
+        uploadFailure = told;
+      } else {
+        commitFailures.put(committed, told);
+      }
+    }
     if (telling) {
       log.error(
           "write-back: {}. {} bytes wait in {}, and are tried again",

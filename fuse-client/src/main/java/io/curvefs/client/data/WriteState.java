@@ -104,6 +104,12 @@ final class WriteState {
     chunks.lost();
   }
 
+  /** Whether something is gathered, or goes through: a failure would lose it. */
+  @GuardedBy("this")
+  boolean hasUndurable() {
+    return !active.isEmpty() || pending.hasGoingThrough();
+  }
+
   /** Some blocks are not pending any more. */
   @GuardedBy("this")
   void gone() {

@@ -1,15 +1,14 @@
 package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.content.Backlog;
 import io.curvefs.client.vfs.ControlAttributes;
 import io.curvefs.client.warmup.CurveFsAttributes;
 import io.curvefs.client.warmup.WarmupMessages;
 import io.curvefs.id.InodeId;
+import io.curvefs.metrics.MeterValues;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
-import java.util.Map;
-import java.util.Optional;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** What commands can ask of a mount through attributes, mostly of its root. Thread-safe. */
@@ -34,13 +33,11 @@ final class MountControl implements ControlAttributes {
   private final String bucket;
   private final String accessLog;
 
-  /** Set once the mount is wired; a kernel cannot ask before. */
-  private volatile @Nullable Supplier<Map<String, Double>> statistics;
-
-  private volatile @Nullable Dropper dropper;
-  private volatile @Nullable MountWarmup warmup;
-  private volatile @Nullable Supplier<Optional<StagedUsage>> staged;
-  private volatile @Nullable Runnable leaver;
+  private final MeterRegistry registry;
+  private final Backlog backlog;
+  private final MountWarmup warmup;
+  private final Dropper dropper;
+  private final Runnable leaver;
 
   /** The value of {@link #DROP_CACHES} that means blocks in memory alone; any other means all. */
   static final String MEMORY_ONLY = "memory";
@@ -58,47 +55,43 @@ final class MountControl implements ControlAttributes {
   /**
    * @param bucket endpoint and bucket, for people
    * @param accessLog path of the access log; empty: there is none
+   * @param leaver has what is staged stay in the journal at the end of the mount
    */
-  MountControl(String bucket, String accessLog) {
+  MountControl(
+      String bucket,
+      String accessLog,
+      MeterRegistry registry,
+      Backlog backlog,
+      MountWarmup warmup,
+      Dropper dropper,
+      Runnable leaver) {
     this.bucket = bucket;
     this.accessLog = accessLog;
-  }
-
-  /**
-   * @param newLeaver has what is staged stay in the journal at the end of the mount
-   */
-  void wire(
-      Supplier<Map<String, Double>> newStatistics,
-      Dropper newDropper,
-      MountWarmup newWarmup,
-      Supplier<Optional<StagedUsage>> newStaged,
-      Runnable newLeaver) {
-    statistics = newStatistics;
-    dropper = newDropper;
-    warmup = newWarmup;
-    staged = newStaged;
-    leaver = newLeaver;
+    this.registry = registry;
+    this.backlog = backlog;
+    this.warmup = warmup;
+    this.dropper = dropper;
+    this.leaver = leaver;
   }
 
   @Override
   public @Nullable ByteString get(Asker asker, InodeId inode, String name) throws IOException {
-    MountWarmup warming = warmup;
-    if (name.startsWith(DROP_CACHES_BY_ASKING) && warming != null) {
-      warming.rights().require(asker); // the kernel asks for read permission only
+    if (name.startsWith(DROP_CACHES_BY_ASKING)) {
+      warmup.rights().require(asker); // the kernel asks for read permission only
       drop(name.substring(DROP_CACHES_BY_ASKING.length()));
       return ByteString.EMPTY;
     }
-    if (name.startsWith(WarmupMessages.PREFIX) && warming != null) {
+    if (name.startsWith(WarmupMessages.PREFIX)) {
       return switch (name) {
-        case CurveFsAttributes.OP -> warming.curveFs().get(inode);
-        case CurveFsAttributes.LIST -> warming.curveFs().list();
-        case PROBLEM -> ByteString.copyFromUtf8(warming.problem());
+        case CurveFsAttributes.OP -> warmup.curveFs().get(inode);
+        case CurveFsAttributes.LIST -> warmup.curveFs().list();
+        case PROBLEM -> ByteString.copyFromUtf8(warmup.problem());
         default -> {
           String asked = name.substring(WarmupMessages.PREFIX.length());
           if (WarmupMessages.commandsOrNames(asked)) {
-            warming.rights().require(asker); // the kernel asks for read permission only
+            warmup.rights().require(asker); // the kernel asks for read permission only
           }
-          yield warming.attributes().get(asked);
+          yield warmup.attributes().get(asked);
         }
       };
     }
@@ -107,19 +100,14 @@ final class MountControl implements ControlAttributes {
       case BUCKET -> ByteString.copyFromUtf8(bucket);
       case ACCESS_LOG -> ByteString.copyFromUtf8(accessLog);
       case STATS -> {
-        Supplier<Map<String, Double>> wired = statistics;
         StringBuilder text = new StringBuilder();
-        if (wired != null) {
-          wired
-              .get()
-              .forEach((key, value) -> text.append(key).append(' ').append(value).append('\n'));
-        }
+        MeterValues.of(registry)
+            .forEach((key, value) -> text.append(key).append(' ').append(value).append('\n'));
         yield ByteString.copyFromUtf8(text.toString());
       }
       case WRITEBACK -> {
-        Supplier<Optional<StagedUsage>> wired = staged;
-        yield ByteString.copyFromUtf8(
-            wired == null ? "" : wired.get().map(StagedText::of).orElse(""));
+        backlog.hurry(); // umount asks until there is nothing; stats asks once
+        yield ByteString.copyFromUtf8(backlog.staged().map(StagedText::of).orElse(""));
       }
       default -> null;
     };
@@ -127,32 +115,23 @@ final class MountControl implements ControlAttributes {
 
   @Override
   public boolean set(Asker asker, InodeId inode, String name, ByteString value) throws IOException {
-    MountWarmup warming = warmup;
-    if (warming == null) {
-      return false; // the mount is about to begin
-    }
-    warming.rights().require(asker); // the kernel has looked at this inode, and knows less
+    warmup.rights().require(asker); // the kernel has looked at this inode, and knows less
     if (name.equals(CurveFsAttributes.OP)) {
-      warming.curveFs().set(inode, value);
+      warmup.curveFs().set(inode, value);
       return true;
     }
     if (name.startsWith(WarmupMessages.PREFIX)) {
-      return warming.attributes().set(name.substring(WarmupMessages.PREFIX.length()), value);
+      return warmup.attributes().set(name.substring(WarmupMessages.PREFIX.length()), value);
     }
-    Runnable leaving = leaver;
-    if (name.equals(WRITEBACK) && value.toStringUtf8().equals(LEAVE) && leaving != null) {
-      leaving.run();
+    if (name.equals(WRITEBACK) && value.toStringUtf8().equals(LEAVE)) {
+      leaver.run();
       return true;
     }
     return name.equals(DROP_CACHES) && drop(value.toStringUtf8());
   }
 
   private boolean drop(String what) throws IOException {
-    Dropper wired = dropper;
-    if (wired == null) {
-      return false;
-    }
-    wired.drop(what.equals(MEMORY_ONLY));
+    dropper.drop(what.equals(MEMORY_ONLY));
     return true;
   }
 }

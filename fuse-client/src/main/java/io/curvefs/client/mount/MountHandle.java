@@ -4,7 +4,6 @@ import io.curvefs.client.text.RawText;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -21,7 +20,7 @@ public final class MountHandle {
   /** EOPNOTSUPP and ENODATA: the file system is not one of ours, or an older one. */
   private static final int NOT_SUPPORTED = 95;
 
-  private static final int NO_DATA = 61;
+  static final int NO_DATA = 61;
 
   /** ENOTCONN: the one answer that says that no process is there; any other came from one. */
   private static final int NOT_CONNECTED = 107;
@@ -32,7 +31,7 @@ public final class MountHandle {
   private static final int NOT_PERMITTED = 1;
 
   /** EROFS: the kernel lets nobody set anything. */
-  private static final int READ_ONLY = 30;
+  static final int READ_ONLY = 30;
 
   /** O_PATH and O_CLOEXEC. */
   private static final int PLACE_ONLY = 0x280000;
@@ -75,11 +74,9 @@ public final class MountHandle {
 
   /** All CurveFS mounts of this host, as far as this process sees them. */
   public static List<MountHandle> all() throws IOException {
-    List<MountHandle> all = new ArrayList<>();
-    for (MountTable.Entry entry : MountTable.all()) {
-      all.add(new MountHandle(entry.point(), entry.source()));
-    }
-    return all;
+    return MountTable.all().stream()
+        .map(entry -> new MountHandle(entry.point(), entry.source()))
+        .toList();
   }
 
   public Path root() {
@@ -165,13 +162,10 @@ public final class MountHandle {
   /** Everything it counts; docs/metrics.md explains each. */
   public Map<String, Double> statistics() throws IOException {
     Map<String, Double> values = new TreeMap<>();
-    get(MountControl.STATS)
-        .lines()
-        .forEach(
-            line -> {
-              int blank = line.lastIndexOf(' ');
-              values.put(line.substring(0, blank), Double.parseDouble(line.substring(blank + 1)));
-            });
+    for (String line : get(MountControl.STATS).lines().toList()) {
+      int blank = line.lastIndexOf(' ');
+      values.put(line.substring(0, blank), Double.parseDouble(line.substring(blank + 1)));
+    }
     return values;
   }
 

@@ -13,13 +13,6 @@ import java.util.Map;
  * @param help what it does, in one line of any length
  */
 record MountOption<T>(String name, OptionForm<T> form, String standard, String least, String help) {
-  MountOption(String name, OptionForm<T> form, String standard, String help) {
-    this(name, form, standard, "", help);
-  }
-
-  MountOption<T> atLeast(String value) {
-    return new MountOption<>(name, form, standard, value, help);
-  }
 
   /** As it is written: {@code cache_size=SIZE}. */
   String usage() {

@@ -33,6 +33,7 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
@@ -43,7 +44,7 @@ public final class MountProcess implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
 
   /** Memory for blocks that are on their way into the cache or out of it. */
-  private static final long PASSING_BYTES = 32L << 20;
+  static final long PASSING_BYTES = 32L << 20;
 
   private static final Duration PATIENCE_MARGIN = Duration.ofSeconds(10);
 
@@ -62,14 +63,22 @@ public final class MountProcess implements AutoCloseable {
   private final Path mountPoint;
   private final JnrFuseMount fuse;
   private final MountTable.Entry entry;
+  private final DataPath path;
   private final Contents data;
+  private final Vfs vfs;
   private final MountWarmup warmup;
   private final CountDownLatch ended = new CountDownLatch(1);
 
   /** What is in the write-back journal stays there at the end, for the next mount. */
   private volatile boolean leaveStaged;
 
-  private MountProcess(
+  /**
+   * Mounts. When this returns the mount serves.
+   *
+   * @param watcher of whoever mounts
+   * @throws IOException one line that names what is wrong and the remedy
+   */
+  public MountProcess(
       MountSpec spec,
       Path mountPoint,
       MountOptions options,
@@ -104,63 +113,39 @@ public final class MountProcess implements AutoCloseable {
       if (fileSystem.hasVolumeStorage()) {
         warn(watcher, OptionWarnings.onVolumes(options));
       }
-      DataPath path =
+      this.path =
           opened(
               fileSystem.hasVolumeStorage()
-                  ? VolumeDataPath.open(namespace, options, writeBuffer, seen.listener())
-                  : ObjectDataPath.open(
+                  ? new VolumeDataPath(namespace, options, writeBuffer, seen.listener())
+                  : new ObjectDataPath(
                       namespace,
                       this.mountPoint,
                       options,
-                      pool,
                       writeBuffer,
                       seen.listener(),
                       watcher::goesOn));
       warn(watcher, path.warnings());
       this.data = path.contents();
       InodeId root = root(namespace, options);
-      MountControl control =
-          new MountControl(path.place(), accessLog == null ? "" : accessLog.file().toString());
-      Vfs vfs =
-          new Vfs(
-              namespace,
-              data,
-              seen,
-              control,
-              new VfsOptions(root, options.readOnly(), options.readAheadBytes()));
-      opened(vfs::closeUnopened);
       this.warmup =
-          opened(
-              new MountWarmup(
-                  namespace,
-                  path,
-                  root,
-                  this.mountPoint,
-                  MountWarmup.directory(
-                      options.diskCache().directories().get(0),
-                      fileSystem.getUuid(),
-                      this.mountPoint),
-                  options.readOnly(),
-                  PASSING_BYTES,
-                  registry));
+          opened(new MountWarmup(namespace, path, root, this.mountPoint, options, registry));
+      MountControl control =
+          new MountControl(
+              path.place(),
+              accessLog == null ? "" : accessLog.file().toString(),
+              registry,
+              data.backlog(),
+              warmup,
+              this::drop,
+              () -> leaveStaged = true);
+      VfsOptions shown = new VfsOptions(root, options.readOnly(), options.readAheadBytes());
+      this.vfs = new Vfs(namespace, data, seen, control, shown);
+      opened(vfs::closeUnopened);
       vfs.listen(warmup);
       path.register(registry);
-      MountStatistics statistics =
-          new MountStatistics(registry, pool, writeBuffer, vfs, data, accessLog);
-      control.wire(
-          statistics::values,
-          memoryOnly -> {
-            path.drop(memoryOnly);
-            if (!memoryOnly) {
-              vfs.forgetCached();
-            }
-          },
-          warmup,
-          () -> {
-            data.hurry(); // umount asks until there is nothing; stats asks once
-            return data.staged();
-          },
-          () -> leaveStaged = true);
+      MountStatistics statistics = new MountStatistics(registry);
+      statistics.register(writeBuffer, vfs, accessLog);
+      statistics.register(data.backlog());
       this.fuse =
           new JnrFuseMount(
               this.mountPoint,
@@ -192,22 +177,6 @@ public final class MountProcess implements AutoCloseable {
     log.info("{} is mounted on {}", spec.display(), this.mountPoint);
   }
 
-  /**
-   * Mounts. When this returns the mount serves.
-   *
-   * @param watcher of whoever mounts
-   * @throws IOException one line that names what is wrong and the remedy
-   */
-  public static MountProcess start(
-      MountSpec spec,
-      Path mountPoint,
-      MountOptions options,
-      PrometheusMeterRegistry registry,
-      Watcher watcher)
-      throws IOException {
-    return new MountProcess(spec, mountPoint, options, registry, watcher);
-  }
-
   /** Hears of a mount before it serves. */
   public interface Watcher {
     /** It takes long, but goes on; told now and then. */
@@ -215,6 +184,13 @@ public final class MountProcess implements AutoCloseable {
 
     /** One line: an option is taken, and does not do what it says. */
     void warning(String line);
+  }
+
+  private void drop(boolean memoryOnly) throws IOException {
+    path.drop(memoryOnly);
+    if (!memoryOnly) {
+      vfs.forgetCached();
+    }
   }
 
   private static void warn(Watcher watcher, List<String> lines) {
@@ -369,34 +345,27 @@ public final class MountProcess implements AutoCloseable {
       return;
     }
     data.flushAll();
-    closeWarmup();
+    // First, so that it takes nothing from the uploads, and the next mount can go on with the jobs.
+    open.remove(warmup);
+    close(warmup);
     uploadStaged();
     closeAll();
     log.info("{} is unmounted", mountPoint);
     ended.countDown();
   }
 
-  /**
-   * First, so that it takes nothing from the uploads, and the next mount can go on with the jobs.
-   */
-  private void closeWarmup() {
-    open.remove(warmup);
-    close(warmup);
-  }
-
   /** Uploads what is in the journal, unless it is to stay; says what stays. */
   private void uploadStaged() {
     long bound = System.nanoTime() + UPLOAD_MAX.toNanos();
     try {
-      while (!leaveStaged && System.nanoTime() < bound) {
-        if (data.awaitUploaded(UPLOAD_LOOK)) {
-          break;
-        }
-      }
+      while (!leaveStaged
+          && System.nanoTime() < bound
+          && !data.backlog().awaitUploaded(UPLOAD_LOOK)) {}
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    data.staged()
+    data.backlog()
+        .staged()
         .filter(staged -> staged.blocks() > 0)
         .ifPresent(
             staged ->
@@ -418,15 +387,12 @@ public final class MountProcess implements AutoCloseable {
   private static void close(AutoCloseable part) {
     String name = part.getClass().getSimpleName();
     try {
-      OwnThread.await(
-          name,
-          OwnThread.begin(
-              "mount-end",
-              () -> {
-                part.close();
-                return true;
-              }),
-          CLOSE_MAX);
+      Callable<Boolean> closing =
+          () -> {
+            part.close();
+            return true;
+          };
+      OwnThread.await(name, OwnThread.begin("mount-end", closing), CLOSE_MAX);
     } catch (IOException e) {
       log.warn("closing {} failed", name, e);
     }

@@ -1,101 +1,134 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.accesslog.AccessLog;
-import io.curvefs.client.content.Contents;
+import io.curvefs.client.content.Backlog;
 import io.curvefs.client.content.StagedUsage;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.metrics.MeterValues;
 import io.curvefs.metrics.ProcessMeters;
+import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.ObjectStoreMetrics.Snapshot;
+import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
 import io.micrometer.core.instrument.FunctionCounter;
+import io.micrometer.core.instrument.FunctionTimer;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
-import java.util.Map;
-import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.function.DoubleSupplier;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.function.ToDoubleFunction;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Everything a mount counts, by name; docs/metrics.md explains each. What its parts count for
  * themselves is registered here; requests of the kernel and to the metaservers are metered where
- * they pass. Thread-safe. The registry holds these parts weakly, so this must be kept.
+ * they pass. Thread-safe.
  */
 final class MountStatistics {
   /** Also what an unmount waits for. */
   static final String DIRTY_FILES = "curvefs.write.files.dirty";
 
   private final MeterRegistry registry;
-  private final PagePool pool;
-  private final WriteBuffer writeBuffer;
-  private final Vfs vfs;
-  private final Contents data;
 
-  MountStatistics(
-      MeterRegistry registry,
-      PagePool pool,
-      WriteBuffer writeBuffer,
-      Vfs vfs,
-      Contents data,
-      @Nullable AccessLog accessLog) {
+  MountStatistics(MeterRegistry registry) {
     this.registry = registry;
-    this.pool = pool;
-    this.writeBuffer = writeBuffer;
-    this.vfs = vfs;
-    this.data = data;
-    registerMemory();
-    registerWriteback();
-    counter("curvefs.access.log.lines", () -> accessLog == null ? 0 : accessLog.lines());
-    counter("curvefs.access.log.dropped", () -> accessLog == null ? 0 : accessLog.dropped());
-    ProcessMeters.register(registry);
   }
 
-  /** Values as {@code name{tag=value}}, in the order of their names. */
-  Map<String, Double> values() {
-    return MeterValues.of(registry);
-  }
-
-  private void registerMemory() {
+  /** What every mount counts. */
+  void register(WriteBuffer writeBuffer, Vfs vfs, @Nullable AccessLog accessLog) {
+    PagePool pool = writeBuffer.pool();
     gauge("curvefs.buffer.bytes.used", () -> (long) pool.inUse() * PagePool.PAGE_BYTES);
     gauge("curvefs.buffer.bytes.max", () -> (long) pool.capacity() * PagePool.PAGE_BYTES);
     counter("curvefs.buffer.waits", pool::waits);
     gauge("curvefs.write.buffer.bytes.used", writeBuffer::bytesUsed);
     gauge("curvefs.handles.open", vfs::openHandles);
     gauge(DIRTY_FILES, vfs::dirtyFiles);
+    counter("curvefs.access.log.lines", () -> accessLog == null ? 0 : accessLog.lines());
+    counter("curvefs.access.log.dropped", () -> accessLog == null ? 0 : accessLog.dropped());
+    ProcessMeters.register(registry);
   }
 
-  private void registerWriteback() {
-    gauge("curvefs.writeback.files", staged(StagedUsage::files));
-    gauge("curvefs.writeback.blocks", staged(StagedUsage::blocks));
-    gauge("curvefs.writeback.bytes", staged(StagedUsage::bytes));
-    gauge("curvefs.writeback.journal.bytes", staged(StagedUsage::storedBytes));
-    gauge("curvefs.writeback.oldest.seconds", staged(usage -> usage.oldest().toMillis() / 1000.0));
-    counter("curvefs.writeback.throttled", staged(StagedUsage::throttled));
-    counter("curvefs.writeback.failures", staged(StagedUsage::failures));
-    gauge("curvefs.writeback.failing", staged(usage -> usage.failure() == null ? 0 : 1));
-    gauge("curvefs.writeback.damaged", staged(usage -> usage.damaged().size()));
+  /** Of the write-back journal; all are 0 without one. */
+  void register(Backlog backlog) {
+    Function<ToDoubleFunction<StagedUsage>, DoubleSupplier> staged =
+        value -> () -> backlog.staged().map(value::applyAsDouble).orElse(0.0);
+    gauge("curvefs.writeback.files", staged.apply(StagedUsage::files));
+    gauge("curvefs.writeback.blocks", staged.apply(StagedUsage::blocks));
+    gauge("curvefs.writeback.bytes", staged.apply(StagedUsage::bytes));
+    gauge("curvefs.writeback.journal.bytes", staged.apply(StagedUsage::storedBytes));
+    gauge(
+        "curvefs.writeback.oldest.seconds",
+        staged.apply(usage -> usage.oldest().toMillis() / 1000.0));
+    counter("curvefs.writeback.throttled", staged.apply(StagedUsage::throttled));
+    counter("curvefs.writeback.failures", staged.apply(StagedUsage::failures));
+    gauge("curvefs.writeback.failing", staged.apply(usage -> usage.failure() == null ? 0 : 1));
+    gauge("curvefs.writeback.damaged", staged.apply(usage -> usage.damaged().size()));
   }
 
-  /** A value of the write-back journal; 0 without one. */
-  private Reading staged(ToDoubleFunction<StagedUsage> value) {
-    return () -> {
-      Optional<StagedUsage> usage = data.staged();
-      return usage.isPresent() ? value.applyAsDouble(usage.get()) : 0;
-    };
+  /** Requests to the bucket. */
+  void register(ObjectStoreMetrics objects) {
+    requests(objects, Verb.PUT, Snapshot::puts);
+    requests(objects, Verb.GET, Snapshot::gets);
+    requests(objects, Verb.DELETE, Snapshot::deletes);
+    requests(objects, Verb.LIST, Snapshot::lists);
+    requests(objects, Verb.HEAD, Snapshot::heads);
+    counter("curvefs.s3.retries", () -> objects.snapshot().retries());
+    counter("curvefs.s3.errors", () -> objects.snapshot().errors());
+    counter("curvefs.s3.outages", objects::outages);
+    gauge("curvefs.s3.outage.seconds", objects::outageSeconds);
+    counter("curvefs.s3.bytes.sent", () -> objects.snapshot().bytesSent());
+    counter("curvefs.s3.bytes.received", () -> objects.snapshot().bytesReceived());
   }
 
-  /** What only grows. */
-  private void counter(String name, Reading value, String... tags) {
-    FunctionCounter.builder(name, this, statistics -> value.now()).tags(tags).register(registry);
+  private void requests(ObjectStoreMetrics objects, Verb verb, ToLongFunction<Snapshot> requests) {
+    counter(
+        "curvefs.s3.requests", () -> requests.applyAsLong(objects.snapshot()), "verb", verb.name());
+    FunctionTimer.builder(
+            "curvefs.s3.answers",
+            objects,
+            all -> all.attemptsEnded(verb),
+            all -> all.nanos(verb),
+            TimeUnit.NANOSECONDS)
+        .tags("verb", verb.name())
+        .register(registry);
+  }
+
+  /** The tiers of the cache. */
+  void register(BlockCache cache) {
+    tier("memory", () -> cache.statistics().memory());
+    tier("disk", () -> cache.statistics().disk());
+    tier("memcached", () -> cache.statistics().memcached());
+    counter("curvefs.cache.loads", () -> cache.statistics().sourceLoads());
+    counter("curvefs.cache.prefetches", () -> cache.statistics().prefetchesIssued());
+    counter("curvefs.cache.prefetches.dropped", () -> cache.statistics().prefetchesDropped());
+  }
+
+  private void tier(String name, Supplier<TierStatistics> tier) {
+    counter("curvefs.cache.hits", () -> tier.get().hits(), "tier", name);
+    counter("curvefs.cache.misses", () -> tier.get().misses(), "tier", name);
+    counter("curvefs.cache.bytes.served", () -> tier.get().bytesServed(), "tier", name);
+    counter("curvefs.cache.bytes.stored", () -> tier.get().bytesStored(), "tier", name);
+    counter("curvefs.cache.evictions", () -> tier.get().evictions(), "tier", name);
+    counter("curvefs.cache.drops", () -> tier.get().drops(), "tier", name);
+    counter("curvefs.cache.errors", () -> tier.get().errors(), "tier", name);
+    gauge("curvefs.cache.blocks", () -> tier.get().entries(), "tier", name);
+    gauge("curvefs.cache.bytes", () -> tier.get().bytes(), "tier", name);
+  }
+
+  /** What only grows. A meter holds its function firmly, and its object weakly. */
+  private void counter(String name, DoubleSupplier value, String... tags) {
+    FunctionCounter.builder(name, registry, same -> value.getAsDouble())
+        .tags(tags)
+        .register(registry);
   }
 
   /** A value of the moment. */
-  private void gauge(String name, Reading value, String... tags) {
-    Gauge.builder(name, this, statistics -> value.now()).tags(tags).register(registry);
-  }
-
-  @FunctionalInterface
-  private interface Reading {
-    double now();
+  private void gauge(String name, DoubleSupplier value, String... tags) {
+    Gauge.builder(name, value::getAsDouble).tags(tags).register(registry);
   }
 }

@@ -47,7 +47,6 @@ final class MountWarmup implements OpenListener, AutoCloseable {
   private final Path mountPoint;
   private final Path directory;
   private final boolean readOnly;
-  private final long bytesInFlightMax;
   private final MeterRegistry registry;
 
   private final WarmupRights rights;
@@ -68,9 +67,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
       DataPath path,
       InodeId root,
       Path mountPoint,
-      Path directory,
-      boolean readOnly,
-      long bytesInFlightMax,
+      MountOptions options,
       MeterRegistry registry)
       throws IOException {
     this.rights = WarmupRights.ofThisProcess(() -> namespace.attributes(root));
@@ -79,9 +76,12 @@ final class MountWarmup implements OpenListener, AutoCloseable {
     this.tiers = path.tiers();
     this.root = root;
     this.mountPoint = mountPoint;
-    this.directory = directory;
-    this.readOnly = readOnly;
-    this.bytesInFlightMax = bytesInFlightMax;
+    this.directory =
+        directory(
+            options.diskCache().directories().get(0),
+            namespace.meta().fileSystem().getUuid(),
+            mountPoint);
+    this.readOnly = options.readOnly();
     this.registry = registry;
   }
 
@@ -156,7 +156,8 @@ final class MountWarmup implements OpenListener, AutoCloseable {
 
   private Open openNow(LastingTiers filled) throws IOException {
     WarmupJobs jobs =
-        WarmupJobs.open(namespace, root, mountPoint, filled, directory, bytesInFlightMax, registry);
+        WarmupJobs.open(
+            namespace, root, mountPoint, filled, directory, MountProcess.PASSING_BYTES, registry);
     Open opened =
         new Open(
             jobs,

@@ -62,76 +62,62 @@ final class ObjectDataPath implements DataPath {
   private final TieredBlockCache cache;
   private final DataClient data;
 
-  /** Kept here: the registry does not keep it. */
-  @SuppressWarnings("UnusedVariable")
-  private @Nullable ObjectPathMeters meters;
-
-  private ObjectDataPath(
-      NamespaceClient namespace,
-      Path mountPoint,
-      MountOptions options,
-      PagePool pool,
-      WriteBuffer writeBuffer,
-      ContentListener listener,
-      Runnable progress)
-      throws IOException {
-    this.fileSystem = namespace.meta()::fileSystem;
-    FileSystem fileSystem = this.fileSystem.get();
-    boolean opened = false;
-    try {
-      this.objects = opened(bucket(fileSystem, new BucketLocation(this.fileSystem), options));
-      Journal journal = WritebackJournal.open(options, fileSystem, mountPoint, progress);
-      MemcachedTier memcached =
-          new MemcachedTier(MemcachedOptions.defaults(UUID.fromString(fileSystem.getUuid())), pool);
-      Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
-      DiskTierOptions onDisk =
-          options.diskCache().tier(UUID.fromString(fileSystem.getUuid()), pageWaitMax);
-      this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
-      this.cache =
-          opened(cache(options, fileSystem, pool, pageWaitMax, disk, objects, memcached, journal));
-      if (journal != null) {
-        opened(journal); // closed before the cache, whose threads read it, and after what writes it
-      }
-      if (options.memcached()) {
-        namespace.meta().onCacheServers(servers -> memcached.use(members(servers)));
-      }
-      this.data =
-          opened(
-              new DataClient(
-                  namespace,
-                  objects,
-                  cache,
-                  writeBuffer,
-                  WallClock.SYSTEM,
-                  listener,
-                  journal == null
-                      ? BlockPlaces.BUCKET
-                      : Writeback.over(journal, options.writeback().deadline())));
-      opened = true;
-    } finally {
-      if (!opened) {
-        close();
-      }
-    }
-  }
-
   /**
    * Opens the way to the file system's bucket.
    *
    * @param progress told now and then that reading a large write-back journal goes on
    * @throws IOException one line that names what is wrong and the remedy
    */
-  static ObjectDataPath open(
+  ObjectDataPath(
       NamespaceClient namespace,
       Path mountPoint,
       MountOptions options,
-      PagePool pool,
       WriteBuffer writeBuffer,
       ContentListener listener,
       Runnable progress)
       throws IOException {
-    return new ObjectDataPath(
-        namespace, mountPoint, options, pool, writeBuffer, listener, progress);
+    this.fileSystem = namespace.meta()::fileSystem;
+    FileSystem fileSystem = this.fileSystem.get();
+    UUID uuid = UUID.fromString(fileSystem.getUuid());
+    PagePool pool = writeBuffer.pool();
+    boolean opened = false;
+    try {
+      this.objects = opened(bucket(fileSystem, new BucketLocation(this.fileSystem), options));
+      Journal journal = new WritebackJournal(options, fileSystem, mountPoint, progress).open();
+      MemcachedTier memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool);
+      Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
+      DiskTierOptions onDisk = options.diskCache().tier(uuid, pageWaitMax);
+      this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
+      BlockSource bucket = DataClient.source(objects, fileSystem.getUuid());
+      BlockSource source = journal == null ? bucket : Writeback.source(journal, bucket);
+      MemoryTier memory = new MemoryTier(pool, (long) (options.memoryCacheBytes() * CACHE_SHARE));
+      TieredOptions tiers =
+          TieredOptions.DEFAULTS.with(
+              pageWaitMax,
+              options.diskCache().writtenThrough(),
+              options.writtenToMemcached(),
+              options.passthrough());
+      this.cache = opened(new TieredBlockCache(pool, memory, disk, memcached, source, tiers));
+      if (journal != null) {
+        opened(journal); // closed before the cache, whose threads read it, and after what writes it
+      }
+      if (options.memcached()) {
+        namespace.meta().onCacheServers(servers -> memcached.use(members(servers)));
+      }
+      BlockPlaces.Opener places =
+          journal == null
+              ? BlockPlaces.BUCKET
+              : Writeback.over(journal, options.writeback().deadline());
+      this.data =
+          opened(
+              new DataClient(
+                  namespace, objects, cache, writeBuffer, WallClock.SYSTEM, listener, places));
+      opened = true;
+    } finally {
+      if (!opened) {
+        close();
+      }
+    }
   }
 
   private <T extends AutoCloseable> T opened(T resource) {
@@ -157,10 +143,8 @@ final class ObjectDataPath implements DataPath {
     return disk.leftOut().entrySet().stream()
         .map(
             left ->
-                "nothing is cached in cache_dir "
-                    + left.getKey()
-                    + " until that can be used: "
-                    + left.getValue())
+                "nothing is cached in cache_dir %s until that can be used: %s"
+                    .formatted(left.getKey(), left.getValue()))
         .toList();
   }
 
@@ -180,9 +164,9 @@ final class ObjectDataPath implements DataPath {
 
   @Override
   public void register(MeterRegistry registry) {
-    ObjectPathMeters made = new ObjectPathMeters(registry, objects, cache);
-    made.register();
-    meters = made;
+    MountStatistics statistics = new MountStatistics(registry);
+    statistics.register(objects.metrics());
+    statistics.register(cache);
   }
 
   @Override
@@ -207,47 +191,17 @@ final class ObjectDataPath implements DataPath {
         S3ObjectStore.open(location, limits.withTotalBound(options.startMax()))) {
       if (check.list(marker, null, 1).objects().isEmpty()) {
         throw new IOException(
-            "bucket "
-                + display(fileSystem.getObjectStore())
-                + " has nothing of file system '"
-                + fileSystem.getName()
-                + "' ("
-                + marker
-                + "): has it been emptied, or is it another bucket of that name?");
+            ("bucket %s has nothing of file system '%s' (%s): has it been emptied, or is it another"
+                    + " bucket of that name?")
+                .formatted(display(fileSystem.getObjectStore()), fileSystem.getName(), marker));
       }
     } catch (ObjectStoreException e) {
       throw new IOException(
-          "the bucket of file system '"
-              + fileSystem.getName()
-              + "' cannot be used: "
-              + e.getMessage(),
+          "the bucket of file system '%s' cannot be used: %s"
+              .formatted(fileSystem.getName(), e.getMessage()),
           e);
     }
     return S3ObjectStore.open(location, limits);
-  }
-
-  private static TieredBlockCache cache(
-      MountOptions options,
-      FileSystem fileSystem,
-      PagePool pool,
-      Duration pageWaitMax,
-      @Nullable DiskTier disk,
-      ObjectStore objects,
-      MemcachedTier memcached,
-      @Nullable Journal journal) {
-    BlockSource source = DataClient.source(objects, fileSystem.getUuid());
-    MemoryTier memory = new MemoryTier(pool, (long) (options.memoryCacheBytes() * CACHE_SHARE));
-    return new TieredBlockCache(
-        pool,
-        memory,
-        disk,
-        memcached,
-        journal == null ? source : Writeback.source(journal, source),
-        TieredOptions.DEFAULTS.with(
-            pageWaitMax,
-            options.diskCache().writtenThrough(),
-            options.writtenToMemcached(),
-            options.passthrough()));
   }
 
   private static List<MemcachedServer> members(List<HostPort> servers) {

@@ -25,28 +25,12 @@ final class VolumeDataPath implements DataPath {
   private final VolumeMeters meters = new VolumeMeters();
   private final VolumeContents contents;
 
-  private VolumeDataPath(
-      NamespaceClient namespace,
-      boolean readOnly,
-      WriteBuffer writeBuffer,
-      ContentListener listener) {
-    this.volumes = new KnownVolumes(namespace.meta());
-    this.contents =
-        new VolumeContents(
-            namespace,
-            readOnly ? volumes : volumes.forWriting(),
-            writeBuffer,
-            WallClock.SYSTEM,
-            listener,
-            meters);
-  }
-
   /**
    * Opens the way to the file system's volumes.
    *
    * @throws IOException one line that names the volume that cannot be used, and the remedy
    */
-  static VolumeDataPath open(
+  VolumeDataPath(
       NamespaceClient namespace,
       MountOptions options,
       WriteBuffer writeBuffer,
@@ -64,19 +48,26 @@ final class VolumeDataPath implements DataPath {
               + namespace.meta().fileSystem().getName()
               + "' are written directly; mount without it");
     }
-    VolumeDataPath path = new VolumeDataPath(namespace, options.readOnly(), writeBuffer, listener);
+    this.volumes = new KnownVolumes(namespace.meta());
+    this.contents =
+        new VolumeContents(
+            namespace,
+            options.readOnly() ? volumes : volumes.forWriting(),
+            writeBuffer,
+            WallClock.SYSTEM,
+            listener,
+            meters);
     boolean opened = false;
     try {
       Deadline deadline = Deadline.in(options.startMax());
-      for (int number : path.volumes.numbers()) {
-        path.openVolume(number, deadline, options.readOnly());
+      for (int number : volumes.numbers()) {
+        openVolume(number, deadline, options.readOnly());
       }
-      path.contents.beginUpkeep();
+      contents.beginUpkeep();
       opened = true;
-      return path;
     } finally {
       if (!opened) {
-        path.close();
+        close();
       }
     }
   }

@@ -1,5 +1,8 @@
 package io.curvefs.client.mount;
 
+import static io.curvefs.client.mount.MountHandle.NO_DATA;
+import static io.curvefs.client.mount.MountHandle.READ_ONLY;
+
 import io.curvefs.client.mount.MountHandle.AttributeException;
 import io.curvefs.client.warmup.JobRequest;
 import io.curvefs.client.warmup.JobStatus;
@@ -15,11 +18,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The warmups of a mount on this host as commands see them. For one thread. */
 public final class WarmupHandle {
-  /** EROFS: the kernel lets nothing be set on a read-only mount. */
-  private static final int READ_ONLY = 30;
-
-  /** ENODATA. */
-  private static final int NO_DATA = 61;
 
   /** EIO. */
   private static final int FAILED = 5;

@@ -34,7 +34,10 @@ final class WritebackJournal {
   private final JournalRegister register;
   private final Runnable progress;
 
-  private WritebackJournal(
+  /**
+   * @param progress told now and then that reading a large journal goes on
+   */
+  WritebackJournal(
       MountOptions options, FileSystem fileSystem, Path mountPoint, Runnable progress) {
     this.options = options;
     this.writeback = options.writeback();
@@ -44,18 +47,11 @@ final class WritebackJournal {
   }
 
   /**
-   * The journal of a mount; null: it needs none.
+   * The journal of the mount; null: it needs none.
    *
-   * @param progress told now and then that reading a large one goes on
    * @throws IOException one line for the user
    */
-  static @Nullable Journal open(
-      MountOptions options, FileSystem fileSystem, Path mountPoint, Runnable progress)
-      throws IOException {
-    return new WritebackJournal(options, fileSystem, mountPoint, progress).open();
-  }
-
-  private @Nullable Journal open() throws IOException {
+  @Nullable Journal open() throws IOException {
     Path own = writeback.of(fileSystem.getUuid());
     Journal left = leftElsewhere(own);
     if (left != null) {
@@ -220,23 +216,19 @@ final class WritebackJournal {
 
   private Journal open(Path directory) throws IOException {
     SegmentDirectory segments = openSegments(directory);
-    boolean opened = false;
     try {
-      Journal journal =
-          Journal.open(
-              segments,
-              UUID.fromString(fileSystem.getUuid()),
-              writeback.bytesMax(),
-              writeback.enabled(),
-              WallClock.SYSTEM,
-              new SecureRandom(),
-              progress);
-      opened = true;
-      return journal;
-    } finally {
-      if (!opened) {
-        segments.close();
-      }
+      UUID uuid = UUID.fromString(fileSystem.getUuid());
+      return Journal.open(
+          segments,
+          uuid,
+          writeback.bytesMax(),
+          writeback.enabled(),
+          WallClock.SYSTEM,
+          new SecureRandom(),
+          progress);
+    } catch (IOException | RuntimeException e) {
+      segments.close();
+      throw e;
     }
   }
 }

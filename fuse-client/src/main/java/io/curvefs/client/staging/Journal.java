@@ -19,6 +19,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
+import java.util.stream.LongStream;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
@@ -44,7 +45,7 @@ public final class Journal implements AutoCloseable {
   private final boolean taking;
 
   /** Its monitor is the journal's lock. */
-  private final JournalState state;
+  private final JournalState state = new JournalState();
 
   /** Of an earlier mount, until they are taken over. */
   @GuardedBy("state")
@@ -105,30 +106,31 @@ public final class Journal implements AutoCloseable {
       Timestamp mtime,
       int born) {}
 
-  private Journal(
+  /** As {@link #open}, by a monotonic clock of the caller's. */
+  Journal(
       SegmentStore store,
       UUID fileSystem,
       long bytesMax,
       boolean taking,
       WallClock clock,
       LongSupplier nanoTime,
-      long writer,
+      RandomGenerator random,
       Runnable progress)
       throws IOException {
     this.store = store;
     this.taking = taking;
     this.clock = clock;
-    this.writer = writer;
+    this.writer =
+        LongStream.generate(random::nextLong).filter(drawn -> drawn != 0).findFirst().orElseThrow();
     this.damaged = new DamagedRanges(store, nanoTime);
-    JournalRecovery found = JournalRecovery.read(store, fileSystem, damaged, progress);
-    this.state = found.state();
-    this.recovered = state.blocks();
-    this.nextSequence = found.nextSequence();
     this.segments =
-        new SegmentLog(
-            store, fileSystem, Math.min(SEGMENT_BYTES_MAX, bytesMax / SEGMENTS_MIN), found);
+        new SegmentLog(store, fileSystem, Math.min(SEGMENT_BYTES_MAX, bytesMax / SEGMENTS_MIN));
+    this.nextSequence =
+        new JournalRecovery(store, fileSystem, damaged, segments, state).read(progress);
+    this.recovered = state.blocks();
     this.appender =
         new JournalAppender(store.name(), segments, state, bytesMax, nanoTime, this::tidy);
+    appender.start();
   }
 
   /**
@@ -151,27 +153,8 @@ public final class Journal implements AutoCloseable {
       RandomGenerator random,
       Runnable progress)
       throws IOException {
-    return open(store, fileSystem, bytesMax, taking, clock, System::nanoTime, random, progress);
-  }
-
-  static Journal open(
-      SegmentStore store,
-      UUID fileSystem,
-      long bytesMax,
-      boolean taking,
-      WallClock clock,
-      LongSupplier nanoTime,
-      RandomGenerator random,
-      Runnable progress)
-      throws IOException {
-    long writer = 0;
-    while (writer == 0) {
-      writer = random.nextLong();
-    }
-    Journal journal =
-        new Journal(store, fileSystem, bytesMax, taking, clock, nanoTime, writer, progress);
-    journal.appender.start();
-    return journal;
+    return new Journal(
+        store, fileSystem, bytesMax, taking, clock, System::nanoTime, random, progress);
   }
 
   /** Blocks of an earlier mount that were not done, oldest first; told once. */
@@ -212,7 +195,6 @@ public final class Journal implements AutoCloseable {
       if (!taking || !appender.admits(block)) {
         return OptionalLong.empty();
       }
-      Timestamp now = clock.now();
       JournalBlock.Builder told =
           JournalBlock.newBuilder()
               .setInode(block.inode().value())
@@ -222,7 +204,7 @@ public final class Journal implements AutoCloseable {
               .setIndex(block.id().index())
               .setFileEnd(block.fileEnd())
               .setMtime(block.mtime())
-              .setStaged(now)
+              .setStaged(clock.now())
               .setWriter(writer);
       if (block.born() >= 0) {
         told.setBorn(block.born());
@@ -232,18 +214,7 @@ public final class Journal implements AutoCloseable {
         return OptionalLong.empty();
       }
       long sequence = nextSequence++;
-      StagedBlock staged =
-          new StagedBlock(
-              writer,
-              sequence,
-              block.inode(),
-              block.id(),
-              block.chunk(),
-              block.extents(),
-              block.fileEnd(),
-              block.mtime(),
-              now,
-              block.born());
+      StagedBlock staged = StagedBlock.of(record.getBlock(), sequence, block.id().length());
       lastTaken = sequence;
       appender.add(new JournalAppender.Entry(sequence, record, staged, content, completion));
       return OptionalLong.of(sequence);
@@ -261,25 +232,25 @@ public final class Journal implements AutoCloseable {
    * @return fails when that could not be made safe, or there is no room for it
    */
   public CompletableFuture<Void> times(InodeId inode, long upTo, Timestamp mtime) {
-    CompletableFuture<Void> safe = new CompletableFuture<>();
     JournalTimes times =
         JournalTimes.newBuilder().setInode(inode.value()).setUpTo(upTo).setMtime(mtime).build();
     synchronized (state) {
-      if (appender.admits(0)) {
-        add(
-            JournalRecord.newBuilder().setTimes(times),
-            failure -> {
-              if (failure == null) {
-                safe.complete(null);
-              } else {
-                safe.completeExceptionally(failure);
-              }
-            });
-        return safe;
+      if (!appender.admits(0)) {
+        return CompletableFuture.failedFuture(
+            new IOException("it is full, closed, or its disk fails"));
       }
+      CompletableFuture<Void> safe = new CompletableFuture<>();
+      add(
+          JournalRecord.newBuilder().setTimes(times),
+          failure -> {
+            if (failure == null) {
+              safe.complete(null);
+            } else {
+              safe.completeExceptionally(failure);
+            }
+          });
+      return safe;
     }
-    safe.completeExceptionally(new IOException("it is full, closed, or its disk fails"));
-    return safe;
   }
 
   /**

@@ -1,11 +1,9 @@
 package io.curvefs.client.staging;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.id.InodeId;
 import io.curvefs.proto.JournalBatch;
 import io.curvefs.proto.JournalCopy;
 import io.curvefs.proto.JournalRecord;
-import io.curvefs.proto.JournalTimes;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -184,33 +182,34 @@ final class JournalAppender {
   void add(Entry entry) {
     synchronized (state) {
       queue.add(entry);
-      queuedBytes += entry.bytes();
-      if (entry.block != null) {
-        queuedBlocks++;
-        queuedExtents += entry.block.extents().size();
-      }
+      count(entry, 1);
       state.notifyAll();
+    }
+  }
+
+  /** An entry begins (1) or ceases (-1) to wait for the disk. */
+  @GuardedBy("state")
+  private void count(Entry entry, int sign) {
+    queuedBytes += sign * entry.bytes();
+    if (entry.block != null) {
+      queuedBlocks += sign;
+      queuedExtents += (long) sign * entry.block.extents().size();
     }
   }
 
   // ---- the thread ----
 
   private void run() {
-    while (true) {
-      List<Entry> batch;
-      try {
-        batch = take();
-      } catch (InterruptedException e) {
-        return;
+    try {
+      for (List<Entry> batch = take(); !batch.isEmpty(); batch = take()) {
+        IOException failure = write(batch);
+        if (failure != null) {
+          failed(batch, failure);
+        }
+        afterBatch.run();
       }
-      if (batch.isEmpty()) {
-        return;
-      }
-      IOException failure = write(batch);
-      if (failure != null) {
-        failed(batch, failure);
-      }
-      afterBatch.run();
+    } catch (InterruptedException e) {
+      // The thread ends.
     }
   }
 
@@ -278,18 +277,14 @@ final class JournalAppender {
     }
     long from = segments.force();
     segments.appendUnforced(again(from, written, stored));
-    long bytes = written.stream().mapToLong(Entry::bytes).sum();
     synchronized (state) {
-      queuedBytes -= bytes;
       for (int i = 0; i < written.size(); i++) {
+        count(written.get(i), -1);
         JournalState.Stored block = stored.get(i);
         if (block != null) {
-          queuedBlocks--;
-          queuedExtents -= block.block().extents().size();
           state.add(block);
         } else if (written.get(i).record.hasTimes()) {
-          JournalTimes times = written.get(i).record.getTimes();
-          state.times(new InodeId(times.getInode()), times.getUpTo(), times.getMtime());
+          state.times(written.get(i).record.getTimes());
         }
       }
     }
@@ -348,9 +343,7 @@ final class JournalAppender {
       failed = true;
       batch.addAll(queue);
       queue.clear();
-      queuedBytes = 0;
-      queuedBlocks = 0;
-      queuedExtents = 0;
+      batch.forEach(entry -> count(entry, -1));
     }
     for (Entry entry : batch) {
       if (entry.record.hasDone() && !segments.isDead()) {
@@ -388,11 +381,11 @@ final class JournalAppender {
         return;
       }
       hanging = late;
-      waiting = late ? takeBack() : List.of();
       if (!late) {
         log.info("write-back journal {} answers again", name);
         return;
       }
+      waiting = takeBack();
     }
     log.error(
         "write-back journal {} has not answered for {} s; until it does, writes go through to the"
@@ -408,13 +401,7 @@ final class JournalAppender {
   private List<Entry> takeBack() {
     List<Entry> waiting = queue.stream().filter(entry -> !entry.record.hasDone()).toList();
     queue.removeIf(entry -> !entry.record.hasDone());
-    for (Entry entry : waiting) {
-      queuedBytes -= entry.bytes();
-      if (entry.block != null) {
-        queuedBlocks--;
-        queuedExtents -= entry.block.extents().size();
-      }
-    }
+    waiting.forEach(entry -> count(entry, -1));
     return waiting;
   }
 

@@ -1,21 +1,15 @@
 package io.curvefs.client.staging;
 
-import io.curvefs.cache.BlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.JournalBatch;
-import io.curvefs.proto.JournalBlock;
 import io.curvefs.proto.JournalCopy;
 import io.curvefs.proto.JournalRecord;
-import io.curvefs.proto.JournalTimes;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.NavigableMap;
-import java.util.TreeMap;
 import java.util.UUID;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -39,9 +33,8 @@ final class JournalRecovery {
   private final SegmentStore store;
   private final UUID fileSystem;
   private final DamagedRanges damaged;
-  private final JournalState state = new JournalState();
-  private final NavigableMap<Long, SegmentStore.Segment> segments = new TreeMap<>();
-  private final Map<Long, Long> sizes = new TreeMap<>();
+  private final SegmentLog segments;
+  private final JournalState state;
 
   /** Of the segment that is being read. */
   private final List<Gap> gaps = new ArrayList<>();
@@ -53,7 +46,6 @@ final class JournalRecovery {
 
   private Timestamp lastStaged = Timestamp.getDefaultInstance();
   private long nextSequence = 1;
-  private long lastNumber;
 
   /**
    * Where records were that cannot be read.
@@ -66,56 +58,37 @@ final class JournalRecovery {
     }
   }
 
-  private JournalRecovery(SegmentStore store, UUID fileSystem, DamagedRanges damaged) {
+  /**
+   * @param segments is given those that are found
+   * @param state is told their records
+   */
+  JournalRecovery(
+      SegmentStore store,
+      UUID fileSystem,
+      DamagedRanges damaged,
+      SegmentLog segments,
+      JournalState state) {
     this.store = store;
     this.fileSystem = fileSystem;
     this.damaged = damaged;
+    this.segments = segments;
+    this.state = state;
   }
 
   /**
    * @param progress told now and then that it goes on
+   * @return a sequence number greater than all there are
    * @throws IOException one line for the user: the journal is not of this file system or version,
    *     or its disk fails altogether; no segment is left open
    */
-  static JournalRecovery read(
-      SegmentStore store, UUID fileSystem, DamagedRanges damaged, Runnable progress)
-      throws IOException {
-    JournalRecovery recovery = new JournalRecovery(store, fileSystem, damaged);
-    boolean whole = false;
+  long read(Runnable progress) throws IOException {
     try {
-      recovery.recover(progress);
-      whole = true;
-      return recovery;
-    } finally {
-      if (!whole) {
-        recovery.closeSegments();
-      }
+      recover(progress);
+      return nextSequence;
+    } catch (IOException | RuntimeException e) {
+      segments.close();
+      throw e;
     }
-  }
-
-  /** Becomes the caller's, as the open segments do. */
-  JournalState state() {
-    return state;
-  }
-
-  /** By number; open. */
-  NavigableMap<Long, SegmentStore.Segment> segments() {
-    return segments;
-  }
-
-  /** Bytes of each segment, by number. */
-  Map<Long, Long> sizes() {
-    return sizes;
-  }
-
-  /** Greater than all there are. */
-  long nextSequence() {
-    return nextSequence;
-  }
-
-  /** Of the newest segment; 0: there is none. */
-  long lastNumber() {
-    return lastNumber;
   }
 
   private void recover(Runnable progress) throws IOException {
@@ -123,13 +96,10 @@ final class JournalRecovery {
     for (int i = 0; i < numbers.size(); i++) {
       long number = numbers.get(i);
       boolean last = i == numbers.size() - 1;
-      SegmentStore.Segment segment = store.open(number);
-      segments.put(number, segment);
+      SegmentStore.Segment segment = segments.open(number);
       long size = segment.size();
       if (last && size <= JournalFormat.HEADER_BYTES) {
-        segments.remove(number); // cut off while it was made: nothing was acknowledged in it
-        segment.close();
-        store.delete(number);
+        segments.drop(number); // cut off while it was made: nothing was acknowledged in it
         break;
       }
       long end = recover(number, (at, dst) -> readOrZeros(segment, at, dst), size, last);
@@ -144,8 +114,7 @@ final class JournalRecovery {
       } else if (last) {
         force(segment);
       }
-      sizes.put(number, end);
-      lastNumber = number;
+      segments.found(number, end);
       progress.run();
     }
   }
@@ -283,10 +252,7 @@ final class JournalRecovery {
                   .setContentBytes(frame.contentBytes())
                   .setContentChecksum(frame.contentChecksum())
                   .build());
-      case TIMES -> {
-        JournalTimes times = record.getTimes();
-        state.times(new InodeId(times.getInode()), times.getUpTo(), times.getMtime());
-      }
+      case TIMES -> state.times(record.getTimes());
       case DONE -> state.done(new InodeId(record.getDone().getInode()), record.getDone().getUpTo());
       case BATCH -> {
         JournalBatch batch = record.getBatch();
@@ -297,32 +263,20 @@ final class JournalRecovery {
         }
         gaps.removeIf(gap -> Long.compareUnsigned(gap.from, batch.getFrom()) >= 0);
       }
-      case KIND_NOT_SET ->
-          throw new IOException(
-              "write-back journal "
-                  + store.name()
-                  + " was written by a newer version: mount with that one");
+      case KIND_NOT_SET -> throw refused("was written by a newer version: mount with that one");
     }
   }
 
   private void add(long segment, JournalCopy copy) {
-    JournalBlock b = copy.getBlock();
-    StagedBlock block =
-        new StagedBlock(
-            b.getWriter(),
-            copy.getSequence(),
-            new InodeId(b.getInode()),
-            new BlockId(b.getSlice(), b.getIndex(), copy.getContentBytes()),
-            b.getChunk(),
-            b.getExtentsList(),
-            b.getFileEnd(),
-            b.getMtime(),
-            b.getStaged(),
-            b.hasBorn() ? b.getBorn() : -1);
+    StagedBlock block = StagedBlock.of(copy.getBlock(), copy.getSequence(), copy.getContentBytes());
     state.add(
         new JournalState.Stored(block, segment, copy.getContentAt(), copy.getContentChecksum()));
-    lastStaged = b.getStaged();
+    lastStaged = block.staged();
     nextSequence = Math.max(nextSequence, copy.getSequence() + 1);
+  }
+
+  private IOException refused(String why) {
+    return new IOException("write-back journal " + store.name() + " " + why);
   }
 
   private void requireOurs(JournalFormat.Header header, long number) throws IOException {
@@ -334,26 +288,12 @@ final class JournalRecovery {
               store.name(),
               number);
       case OF_ANOTHER ->
-          throw new IOException(
-              "write-back journal "
-                  + store.name()
-                  + " belongs to another file system: give this mount a directory of its own with"
+          throw refused(
+              "belongs to another file system: give this mount a directory of its own with"
                   + " -o writeback_dir=DIR");
       case OF_ANOTHER_VERSION ->
-          throw new IOException(
-              "write-back journal "
-                  + store.name()
-                  + " was written by another version: mount with that one, so that it is uploaded");
-    }
-  }
-
-  private void closeSegments() {
-    for (SegmentStore.Segment segment : segments.values()) {
-      try {
-        segment.close();
-      } catch (IOException e) {
-        log.warn("write-back journal {}: {}", store.name(), String.valueOf(e.getMessage()));
-      }
+          throw refused(
+              "was written by another version: mount with that one, so that it is uploaded");
     }
   }
 }

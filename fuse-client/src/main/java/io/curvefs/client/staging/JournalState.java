@@ -3,9 +3,7 @@ package io.curvefs.client.staging;
 import io.curvefs.cache.BlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
-import io.curvefs.proto.Timestamp;
-import java.util.ArrayList;
-import java.util.Collection;
+import io.curvefs.proto.JournalTimes;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -68,11 +66,11 @@ final class JournalState {
   }
 
   /** The inode's blocks up to this one give the file this modification time. */
-  void times(InodeId inode, long upTo, Timestamp mtime) {
-    NavigableMap<Long, Stored> blocks = byInode.get(inode);
+  void times(JournalTimes times) {
+    NavigableMap<Long, Stored> blocks = byInode.get(new InodeId(times.getInode()));
     if (blocks != null) {
-      for (Stored stored : List.copyOf(blocks.headMap(upTo, true).values())) {
-        put(stored.with(stored.block().withMtime(mtime)));
+      for (Stored stored : List.copyOf(blocks.headMap(times.getUpTo(), true).values())) {
+        put(stored.with(stored.block().withMtime(times.getMtime())));
       }
     }
   }
@@ -93,10 +91,7 @@ final class JournalState {
 
   /** All blocks, oldest first. */
   List<StagedBlock> blocks() {
-    Collection<Stored> all = live.values();
-    List<StagedBlock> blocks = new ArrayList<>(all.size());
-    all.forEach(stored -> blocks.add(stored.block()));
-    return blocks;
+    return live.values().stream().map(Stored::block).toList();
   }
 
   @Nullable StagedBlock oldest() {
@@ -105,10 +100,6 @@ final class JournalState {
 
   int liveIn(long segment) {
     return liveBySegment.getOrDefault(segment, 0);
-  }
-
-  boolean isEmpty() {
-    return live.isEmpty();
   }
 
   int count() {

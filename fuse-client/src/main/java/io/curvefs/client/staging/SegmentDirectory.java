@@ -101,16 +101,12 @@ public final class SegmentDirectory implements SegmentStore {
       channel =
           FileChannel.open(directory.resolve("lock"), Set.of(CREATE, READ, WRITE), OWNER_ONLY_FILE);
     } catch (AccessDeniedException e) {
-      throw new IOException(
-          "write-back journal "
-              + directory
-              + " cannot be written: change its owner, or choose"
-              + " another with -o writeback_dir=DIR",
-          e);
+      throw unusable(directory, "cannot be written: change its owner, or choose", e);
     } catch (FileAlreadyExistsException e) {
-      throw unusable(directory, e.getFile() + " is not a directory", e);
+      throw unusable(
+          directory, "cannot be used: " + e.getFile() + " is not a directory. Choose", e);
     } catch (FileSystemException e) {
-      throw unusable(directory, String.valueOf(e.getMessage()), e);
+      throw unusable(directory, "cannot be used: " + e.getMessage() + ". Choose", e);
     }
     boolean taken = false;
     try {
@@ -137,13 +133,12 @@ public final class SegmentDirectory implements SegmentStore {
     }
   }
 
-  private static IOException unusable(Path directory, String why, IOException cause) {
+  /**
+   * @param why ends with the verb of the remedy that there always is: another directory
+   */
+  private static IOException unusable(Path directory, String why, @Nullable IOException cause) {
     return new IOException(
-        "write-back journal "
-            + directory
-            + " cannot be used: "
-            + why
-            + ". Choose another with -o writeback_dir=DIR",
+        "write-back journal " + directory + " " + why + " another with -o writeback_dir=DIR",
         cause);
   }
 
@@ -185,11 +180,7 @@ public final class SegmentDirectory implements SegmentStore {
     Set<PosixFilePermission> allowed = Files.getPosixFilePermissions(directory, NOFOLLOW_LINKS);
     if (allowed.contains(PosixFilePermission.GROUP_WRITE)
         || allowed.contains(PosixFilePermission.OTHERS_WRITE)) {
-      throw new IOException(
-          "write-back journal "
-              + directory
-              + " is writable by other users: chmod 700 it, or choose another with"
-              + " -o writeback_dir=DIR");
+      throw unusable(directory, "is writable by other users: chmod 700 it, or choose", null);
     }
   }
 
@@ -212,12 +203,7 @@ public final class SegmentDirectory implements SegmentStore {
       }
       return sum;
     } catch (AccessDeniedException e) {
-      throw new IOException(
-          "write-back journal "
-              + directory
-              + " cannot be read by this user: change its owner, or choose another with"
-              + " -o writeback_dir=DIR",
-          e);
+      throw unusable(directory, "cannot be read by this user: change its owner, or choose", e);
     }
   }
 

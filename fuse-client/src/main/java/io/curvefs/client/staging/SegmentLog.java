@@ -56,16 +56,25 @@ final class SegmentLog {
 
   /**
    * @param segmentBytes most bytes of one segment
-   * @param found the segments there are; they become this one's
    */
-  SegmentLog(SegmentStore store, UUID fileSystem, long segmentBytes, JournalRecovery found) {
+  SegmentLog(SegmentStore store, UUID fileSystem, long segmentBytes) {
     this.store = store;
     this.fileSystem = fileSystem;
     this.segmentBytes = segmentBytes;
-    this.number = found.lastNumber();
-    segments.putAll(found.segments());
-    sizes.putAll(found.sizes());
-    found.sizes().values().forEach(storedBytes::addAndGet);
+  }
+
+  /** Opens a segment that an earlier mount has left; it is this one's to close. */
+  SegmentStore.Segment open(long left) throws IOException {
+    SegmentStore.Segment segment = store.open(left);
+    segments.put(left, segment);
+    return segment;
+  }
+
+  /** Such a segment ends there, and is the newest so far. */
+  void found(long left, long bytes) {
+    number = left;
+    sizes.put(left, bytes);
+    storedBytes.addAndGet(bytes);
   }
 
   /** A segment to read from; null: it is gone. */
@@ -238,7 +247,7 @@ final class SegmentLog {
   }
 
   /** First the file goes, then nobody finds it, then it is closed: a reader may have it. */
-  private void drop(long which) throws IOException {
+  void drop(long which) throws IOException {
     SegmentStore.Segment segment = segments.get(which);
     store.delete(which);
     segments.remove(which);

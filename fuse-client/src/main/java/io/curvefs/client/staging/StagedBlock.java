@@ -3,6 +3,7 @@ package io.curvefs.client.staging;
 import io.curvefs.cache.BlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.JournalBlock;
 import io.curvefs.proto.Timestamp;
 import java.util.List;
 
@@ -31,6 +32,21 @@ public record StagedBlock(
     int born) {
   public StagedBlock {
     extents = List.copyOf(extents);
+  }
+
+  /** The block that a record tells of. */
+  static StagedBlock of(JournalBlock told, long sequence, int bytes) {
+    return new StagedBlock(
+        told.getWriter(),
+        sequence,
+        new InodeId(told.getInode()),
+        new BlockId(told.getSlice(), told.getIndex(), bytes),
+        told.getChunk(),
+        told.getExtentsList(),
+        told.getFileEnd(),
+        told.getMtime(),
+        told.getStaged(),
+        told.hasBorn() ? told.getBorn() : -1);
   }
 
   StagedBlock withMtime(Timestamp changed) {

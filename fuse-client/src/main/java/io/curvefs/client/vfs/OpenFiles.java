@@ -208,7 +208,7 @@ final class OpenFiles {
 
   /** Whether files may have bytes that are not committed: open ones, or closed ones. */
   boolean mayHaveUncommitted() {
-    return count() > 0 || data.staged().map(usage -> usage.blocks() > 0).orElse(false);
+    return count() > 0 || data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
   }
 
   /** Files with bytes that nobody else can see yet. */

@@ -4,7 +4,6 @@ import io.curvefs.client.content.ContentListener;
 import io.curvefs.client.content.Contents;
 import io.curvefs.client.content.FileContent;
 import io.curvefs.client.content.OpenContents;
-import io.curvefs.client.content.StagedUsage;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.lease.LeaseClock;
 import io.curvefs.client.meta.NamespaceClient;
@@ -17,7 +16,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -221,16 +219,6 @@ public final class VolumeContents implements Contents {
   @Override
   public List<String> flushAll() {
     return files.flushAll();
-  }
-
-  @Override
-  public Optional<StagedUsage> staged() {
-    return Optional.empty();
-  }
-
-  @Override
-  public boolean awaitUploaded(Duration bound) {
-    return true;
   }
 
   /** Those under way end within their bound; none is left that uses a page. */

@@ -23,7 +23,7 @@ class WritebackJournalTest {
   private Journal mount(String directory) throws IOException {
     MountOptions options =
         MountOptions.parse("writeback,writeback_dir=" + home.resolve(directory), false, home);
-    Journal journal = WritebackJournal.open(options, FILE_SYSTEM, Path.of("/mnt"), () -> {});
+    Journal journal = new WritebackJournal(options, FILE_SYSTEM, Path.of("/mnt"), () -> {}).open();
     assertThat(journal).isNotNull();
     return journal;
   }

@@ -7,8 +7,6 @@ import static org.assertj.core.api.Assertions.tuple;
 import io.curvefs.cache.BlockId;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.Extent;
-import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -16,128 +14,24 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Collections;
 import java.util.HexFormat;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
-import java.util.OptionalLong;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.random.RandomGenerator;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-@Timeout(120)
-class JournalTest {
-  private static final UUID FILE_SYSTEM = new UUID(0x1122334455667788L, 0x99aabbccddeeff00L);
-  private static final long BYTES_MAX = 64 << 20;
-  private static final long WRITER = 0x0807060504030201L;
-
-  private final AtomicLong now = new AtomicLong(1);
-  private int slices;
-
-  private static Timestamp at(long seconds) {
-    return Timestamp.newBuilder().setSeconds(seconds).build();
-  }
-
-  private Journal open(SegmentStore store) throws IOException {
-    return open(store, BYTES_MAX);
-  }
-
-  private Journal open(SegmentStore store, long bytesMax) throws IOException {
-    return Journal.open(
-        store, FILE_SYSTEM, bytesMax, true, () -> at(7), now::get, () -> WRITER, () -> {});
-  }
-
-  /** A block that was put into a journal. */
-  private record Put(long sequence, BlockId id, byte[] bytes, CompletableFuture<Void> safe) {
-    void await() {
-      try {
-        safe.get(60, TimeUnit.SECONDS);
-      } catch (InterruptedException | ExecutionException | TimeoutException e) {
-        throw new AssertionError(e);
-      }
-    }
-
-    boolean isSafe() {
-      return safe.isDone() && !safe.isCompletedExceptionally();
-    }
-  }
-
-  private Put put(Journal journal, long inode, byte[] bytes) {
-    return put(journal, inode, bytes, 1);
-  }
-
-  private Put put(Journal journal, long inode, byte[] bytes, int extents) {
-    BlockId id = new BlockId(++slices, 0, bytes.length);
-    Extent extent =
-        Extent.newBuilder()
-            .setLength(bytes.length)
-            .setSlice(id.slice())
-            .setSliceLength(bytes.length)
-            .build();
-    CompletableFuture<Void> safe = new CompletableFuture<>();
-    OptionalLong sequence =
-        journal.append(
-            new Journal.NewBlock(
-                new InodeId(inode),
-                id,
-                0,
-                Collections.nCopies(extents, extent),
-                bytes.length,
-                at(slices),
-                -1),
-            List.of(ByteBuffer.wrap(bytes)),
-            failure -> {
-              if (failure == null) {
-                safe.complete(null);
-              } else {
-                safe.completeExceptionally(failure);
-              }
-            });
-    return sequence.isEmpty() ? null : new Put(sequence.getAsLong(), id, bytes, safe);
-  }
-
-  private static byte[] random(Random random, int length) {
-    byte[] bytes = new byte[length];
-    random.nextBytes(bytes);
-    return bytes;
-  }
-
-  private static CompletableFuture<Void> done(Journal journal, long inode, long upTo) {
-    CompletableFuture<Void> safe = new CompletableFuture<>();
-    journal.done(
-        new InodeId(inode),
-        upTo,
-        failure -> {
-          if (failure == null) {
-            safe.complete(null);
-          } else {
-            safe.completeExceptionally(failure);
-          }
-        });
-    return safe;
-  }
-
-  private static byte[] content(Journal journal, BlockId id) throws IOException {
-    ByteBuffer into = ByteBuffer.allocate(id.length());
-    assertThat(journal.read(id, 0, id.length(), List.of(into))).isTrue();
-    assertThat(into.hasRemaining()).isFalse();
-    return into.array();
-  }
-
+/** What a journal takes, what it refuses, and its format. */
+class JournalTest extends JournalFixture {
   @Test
   void a_journal_gives_back_what_was_put_into_it_now_and_after_a_restart(@TempDir Path directory)
       throws IOException {
@@ -174,293 +68,6 @@ class JournalTest {
       assertThat(journal.read(first.id(), 0, 10, List.of(ByteBuffer.allocate(10)))).isFalse();
     }
     assertThat(SegmentDirectory.bytesIn(directory)).as("left by a journal without blocks").isZero();
-  }
-
-  @Test
-  void cut_at_any_byte_a_journal_is_what_was_whole_before() throws IOException {
-    LossySegments store = new LossySegments();
-    List<Put> puts = new ArrayList<>();
-    List<Integer> ends = new ArrayList<>();
-    try (Journal journal = open(store)) {
-      for (int i = 0; i < 6; i++) {
-        Put put = put(journal, 1 + i % 2, random(new Random(i), 1 + i * 37));
-        put.await();
-        puts.add(put);
-        ends.add(store.forcedBytes(1));
-      }
-      byte[] whole = store.bytes(1);
-      for (int length = 0; length <= whole.length; length++) {
-        LossySegments cut = new LossySegments();
-        cut.put(1, Arrays.copyOf(whole, length));
-        int end = length;
-        try (Journal recovered = open(cut)) {
-          assertThat(recovered.recovered())
-              .as("cut at %s", length)
-              .extracting(StagedBlock::sequence)
-              .containsExactlyElementsOf(
-                  puts.stream()
-                      .filter(put -> ends.get(puts.indexOf(put)) <= end)
-                      .map(Put::sequence)
-                      .toList());
-        }
-      }
-    }
-  }
-
-  /** What of a block can be had; null: its bytes are refused. */
-  private static byte[] contentIfAny(Journal journal, BlockId id) throws IOException {
-    try {
-      return content(journal, id);
-    } catch (Journal.UnreadableException e) {
-      return null;
-    }
-  }
-
-  @Test
-  void whichever_bit_flips_all_blocks_are_there_and_their_bytes_are_right_or_refused()
-      throws IOException {
-    LossySegments store = new LossySegments();
-    try (Journal journal = open(store)) {
-      List<Put> puts =
-          List.of(
-              put(journal, 1, random(new Random(1), 200)),
-              put(journal, 2, random(new Random(2), 200)));
-      puts.forEach(Put::await);
-      byte[] whole = store.bytes(1);
-      int refused = 0;
-      for (int at = 0; at < whole.length; at++) {
-        byte[] flipped = whole.clone();
-        flipped[at] ^= (byte) (1 << at % 8);
-        LossySegments damaged = new LossySegments();
-        damaged.put(1, flipped);
-        try (Journal recovered = open(damaged)) {
-          assertThat(recovered.recovered())
-              .as("flipped at %s", at)
-              .extracting(StagedBlock::sequence)
-              .containsExactly(puts.get(0).sequence(), puts.get(1).sequence());
-          for (Put put : puts) {
-            byte[] found = contentIfAny(recovered, put.id());
-            refused += found == null ? 1 : 0;
-            assertThat(found == null || Arrays.equals(found, put.bytes()))
-                .as("flipped at %s", at)
-                .isTrue();
-          }
-          assertThat(recovered.usage().damaged()).as("flipped at %s", at).isEmpty();
-        }
-      }
-      assertThat(refused).as("bytes that cost a block").isEqualTo(400);
-    }
-  }
-
-  /** What is found when a disk has lost some bytes. */
-  private static LossySegments withZeros(LossySegments store, int from, int to) {
-    byte[] bytes = store.bytes(1);
-    Arrays.fill(bytes, from, to, (byte) 0);
-    LossySegments found = new LossySegments();
-    found.put(1, bytes);
-    return found;
-  }
-
-  @Test
-  void a_sector_that_cannot_be_read_costs_the_blocks_that_lie_in_it() throws IOException {
-    LossySegments store = new LossySegments();
-    try (Journal journal = open(store)) {
-      List<Put> puts = new ArrayList<>();
-      for (int i = 0; i < 3; i++) {
-        puts.add(put(journal, 1, random(new Random(i), 20_000)));
-        puts.get(i).await();
-      }
-      LossySegments found = store.copy();
-      found.failReads(1, 16 << 10, 20 << 10); // the end of the first and the record of the second
-      try (Journal recovered = open(found)) {
-        assertThat(recovered.recovered()).hasSize(3);
-        assertThat(contentIfAny(recovered, puts.get(0).id())).isNull();
-        assertThat(contentIfAny(recovered, puts.get(1).id())).isNull();
-        assertThat(contentIfAny(recovered, puts.get(2).id())).isEqualTo(puts.get(2).bytes());
-      }
-    }
-  }
-
-  @Test
-  void what_nobody_can_name_any_more_is_kept_aside_and_the_rest_goes_on() throws IOException {
-    LossySegments store = new LossySegments();
-    try (Journal journal = open(store)) {
-      Put first = put(journal, 1, random(new Random(1), 200));
-      first.await();
-      int from = store.bytes(1).length;
-      put(journal, 2, random(new Random(2), 200)).await();
-      int to = store.bytes(1).length;
-      Put last = put(journal, 3, random(new Random(3), 200));
-      last.await();
-      LossySegments found = withZeros(store, from, to); // the block, and what tells of it again
-      byte[] left = found.bytes(1);
-      try (Journal recovered = open(found)) {
-        assertThat(recovered.recovered())
-            .extracting(StagedBlock::sequence)
-            .containsExactly(first.sequence(), last.sequence());
-        assertThat(content(recovered, last.id())).isEqualTo(last.bytes());
-        assertThat(recovered.usage().damaged()).hasSize(1);
-        assertThat(recovered.usage().damaged().get(0))
-            .contains("bytes " + from + " to " + to + " of memory/damaged/1")
-            .contains("at 1970-01-01T00:00:07Z");
-        done(recovered, 1, first.sequence()).join();
-        found.deleteNotes();
-        now.addAndGet(TimeUnit.MINUTES.toNanos(2));
-        done(recovered, 3, last.sequence()).join();
-        done(recovered, 3, last.sequence()).join(); // by now it has looked
-        assertThat(recovered.usage().damaged()).as("once people have seen to it").isEmpty();
-      }
-      assertThat(found.list()).as("once all is done").isEmpty();
-      assertThat(found.keptBytes("memory/damaged/1")).startsWith(left);
-    }
-  }
-
-  @Test
-  void a_damaged_segment_that_cannot_be_kept_aside_stays() throws IOException {
-    LossySegments store = new LossySegments();
-    try (Journal journal = open(store)) {
-      put(journal, 1, random(new Random(1), 200)).await();
-      int to = store.bytes(1).length;
-      Put last = put(journal, 2, random(new Random(2), 200));
-      last.await();
-      LossySegments found = withZeros(store, 50, to);
-      found.fail(true);
-      try (Journal recovered = open(found)) {
-        found.fail(false);
-        done(recovered, 2, last.sequence()).join();
-      }
-      assertThat(found.list()).contains(1L);
-    }
-  }
-
-  @Test
-  void a_copy_of_a_journal_that_a_user_writes_is_not_taken_for_one() throws IOException {
-    LossySegments store = new LossySegments();
-    LossySegments other = new LossySegments();
-    try (Journal journal = open(store);
-        Journal copied = open(other)) {
-      for (int i = 0; i < 3; i++) {
-        put(copied, 9, random(new Random(i), 100)).await();
-      }
-      put(journal, 8, new byte[10]).await();
-      int from = store.bytes(1).length;
-      put(journal, 1, other.bytes(1)).await();
-      Put last = put(journal, 2, random(new Random(2), 200));
-      last.await();
-      LossySegments found = store.copy();
-      found.flip(1, from);
-      try (Journal recovered = open(found)) {
-        assertThat(recovered.recovered())
-            .extracting(StagedBlock::inode)
-            .containsExactly(new InodeId(8), new InodeId(1), new InodeId(2));
-      }
-    }
-  }
-
-  @Test
-  void only_records_are_read_when_a_journal_is_opened() throws IOException {
-    LossySegments store = new LossySegments();
-    try (Journal journal = open(store)) { // segments of 8 MiB
-      for (int i = 0; i < 40; i++) {
-        put(journal, i + 1, new byte[500_000]).await();
-      }
-      LossySegments found = store.copy();
-      AtomicLong told = new AtomicLong();
-      try (Journal recovered =
-          Journal.open(
-              found,
-              FILE_SYSTEM,
-              BYTES_MAX,
-              true,
-              () -> at(7),
-              now::get,
-              () -> WRITER,
-              told::incrementAndGet)) {
-        assertThat(recovered.recovered()).hasSize(40);
-        assertThat(found.bytesRead()).isLessThan(40 * 1000);
-        assertThat(told.get()).as("signs of life").isEqualTo(found.list().size());
-      }
-    }
-  }
-
-  /** Has what is put meanwhile be written and forced at once. */
-  private void inOneBatch(Journal journal, Runnable puts) throws InterruptedException {
-    CountDownLatch held = new CountDownLatch(1);
-    CountDownLatch go = new CountDownLatch(1);
-    journal.done(
-        new InodeId(1),
-        0,
-        failure -> {
-          held.countDown();
-          awaitUninterruptibly(go);
-        });
-    held.await();
-    puts.run();
-    go.countDown();
-  }
-
-  private static void awaitUninterruptibly(CountDownLatch latch) {
-    try {
-      latch.await();
-    } catch (InterruptedException e) {
-      throw new AssertionError(e);
-    }
-  }
-
-  @Test
-  void what_the_disk_does_not_give_after_a_power_cut_is_not_taken_for_cut_off() throws Exception {
-    LossySegments store = new LossySegments();
-    List<Put> puts = new ArrayList<>();
-    try (Journal journal = open(store)) {
-      put(journal, 1, random(new Random(1), 20_000)).await();
-      inOneBatch(
-          journal,
-          () -> {
-            for (int i = 0; i < 3; i++) {
-              puts.add(put(journal, 1, random(new Random(i), 20_000)));
-            }
-          });
-      puts.forEach(Put::await);
-      LossySegments found = new LossySegments();
-      found.put(1, Arrays.copyOf(store.bytes(1), store.forcedBytes(1)));
-      found.failReads(1, 24 << 10, 28 << 10); // within the first of them
-      long sequence;
-      try (Journal recovered = open(found)) {
-        assertThat(recovered.recovered())
-            .extracting(StagedBlock::sequence)
-            .contains(puts.get(1).sequence(), puts.get(2).sequence());
-        assertThat(content(recovered, puts.get(2).id())).isEqualTo(puts.get(2).bytes());
-        assertThat(recovered.usage().damaged()).hasSize(1);
-        sequence = put(recovered, 1, new byte[10]).sequence();
-      }
-      assertThat(sequence).isGreaterThan(puts.get(2).sequence());
-      assertThat(found.keptBytes("memory/damaged/1")).startsWith(found.bytes(1));
-    }
-  }
-
-  @Test
-  void what_was_forced_together_with_a_damaged_block_is_there() throws Exception {
-    LossySegments store = new LossySegments();
-    List<Put> puts = new ArrayList<>();
-    try (Journal journal = open(store)) {
-      put(journal, 1, random(new Random(1), 200)).await();
-      int damagedFrom = store.bytes(1).length + 100; // behind the record that begins the batch
-      inOneBatch(
-          journal,
-          () -> {
-            for (int i = 0; i < 3; i++) {
-              puts.add(put(journal, 1, random(new Random(i), 200)));
-            }
-          });
-      puts.forEach(Put::await);
-      put(journal, 1, random(new Random(9), 200)).await();
-      LossySegments found = withZeros(store, damagedFrom, damagedFrom + 150);
-      try (Journal recovered = open(found)) {
-        assertThat(recovered.recovered()).hasSize(5);
-        assertThat(contentIfAny(recovered, puts.get(0).id())).isNull();
-        assertThat(contentIfAny(recovered, puts.get(2).id())).isEqualTo(puts.get(2).bytes());
-      }
-    }
   }
 
   @ParameterizedTest
@@ -716,22 +323,6 @@ class JournalTest {
   }
 
   @Test
-  void damaged_bytes_are_never_given() throws IOException {
-    LossySegments store = new LossySegments();
-    try (Journal journal = open(store)) {
-      Put put = put(journal, 1, random(new Random(1), 10_000));
-      put.await();
-      byte[] whole = store.bytes(1);
-      LossySegments copy = new LossySegments();
-      copy.put(1, whole);
-      try (Journal other = open(copy)) {
-        copy.flip(1, whole.length - 5000);
-        assertThatThrownBy(() -> content(other, put.id())).hasMessageContaining("damaged");
-      }
-    }
-  }
-
-  @Test
   void a_journal_of_another_file_system_is_refused() throws IOException {
     LossySegments store = new LossySegments();
     try (Journal journal = open(store)) {
@@ -739,7 +330,7 @@ class JournalTest {
       LossySegments copy = store.copy();
       assertThatThrownBy(
               () ->
-                  Journal.open(
+                  new Journal(
                       copy,
                       new UUID(1, 2),
                       BYTES_MAX,
@@ -875,7 +466,7 @@ class JournalTest {
   }
 
   private Journal named(SegmentStore store, RandomGenerator random) throws IOException {
-    return Journal.open(
+    return new Journal(
         store, FILE_SYSTEM, BYTES_MAX, true, () -> at(7), now::get, random, () -> {});
   }
 

@@ -1,0 +1,211 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.testing.LossySegments;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.fault.FaultyObjectStore;
+import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import io.curvefs.proto.SetAttributes;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Random;
+import java.util.concurrent.Callable;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Write-back without a kernel: a mount with a journal, an object store that can be shut. */
+@Timeout(120)
+abstract class WritebackFixture {
+  static final Caller CALLER = new Caller(1000, 1000);
+  static final Duration LONG = Duration.ofSeconds(60);
+  static final MetaOptions SHORT_META =
+      new MetaOptions(
+          Duration.ofSeconds(1),
+          Duration.ofSeconds(1),
+          Duration.ZERO,
+          Duration.ZERO,
+          Duration.ofSeconds(3));
+  static Path directory;
+  static LocalCluster cluster;
+  static int number;
+
+  String fileSystem;
+  LossySegments segments;
+  FaultyObjectStore objects;
+  LocalMount mount;
+  LocalMount other;
+
+  @BeforeAll
+  static void startCluster(@TempDir Path temporary) throws IOException {
+    directory = temporary;
+    cluster = LocalCluster.start(directory, 1, 2);
+  }
+
+  @AfterAll
+  static void stopCluster() {
+    cluster.close();
+  }
+
+  @BeforeEach
+  void mount() throws IOException {
+    fileSystem = "staged" + ++number;
+    cluster.createFileSystem(fileSystem);
+    segments = new LossySegments();
+    mount = mounted(false);
+    other = new LocalMount(cluster, fileSystem);
+  }
+
+  @AfterEach
+  void unmount() throws IOException {
+    segments.hang(false);
+    mount.close();
+    other.close();
+  }
+
+  LocalMount mounted(boolean shut) throws IOException {
+    return mounted(shut, MetaOptions.DEFAULTS, LONG);
+  }
+
+  LocalMount mounted(boolean shut, MetaOptions options, Duration deadline) throws IOException {
+    return new LocalMount(
+        cluster,
+        fileSystem,
+        options,
+        32 << 20,
+        store -> {
+          objects = new FaultyObjectStore(store, 1);
+          if (shut) {
+            shut();
+          }
+          return objects;
+        },
+        segments,
+        deadline);
+  }
+
+  void shut() {
+    objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.UNREACHABLE);
+  }
+
+  /** The process dies; a new one on the same host takes its place. */
+  void crash(boolean shut) throws IOException {
+    LossySegments left = segments.copy();
+    segments.hang(false);
+    mount.crash();
+    segments = left;
+    mount = mounted(shut);
+  }
+
+  /** The process dies; a new one finds the journal as it was before. */
+  void crashBackTo(LossySegments before) throws IOException {
+    segments.failForces(false);
+    segments.failCuts(false);
+    mount.crash();
+    segments = before;
+    mount = mounted(false);
+  }
+
+  /** Nothing more can be made safe, nor taken back. */
+  void failJournalsDisk() {
+    segments.failForces(true);
+    segments.failCuts(true);
+  }
+
+  void awaitUploaded() throws InterruptedException {
+    objects.heal();
+    assertThat(mount.data.backlog().awaitUploaded(LONG)).as("all is uploaded").isTrue();
+  }
+
+  static void awaitThat(String what, Callable<Boolean> condition) throws Exception {
+    long until = System.nanoTime() + LONG.toNanos();
+    while (!condition.call()) {
+      assertThat(System.nanoTime()).as(what).isLessThan(until);
+      LockSupport.parkNanos(100_000);
+    }
+  }
+
+  static boolean waitsForCommit(Thread thread) {
+    return isIn(thread, "awaitCommitted");
+  }
+
+  static boolean isIn(Thread thread, String method) {
+    return Arrays.stream(thread.getStackTrace())
+        .anyMatch(frame -> frame.getMethodName().equals(method));
+  }
+
+  StagedUsage staged() {
+    return mount.data.backlog().staged().orElseThrow();
+  }
+
+  static ByteString name(String text) {
+    return ByteString.copyFromUtf8(text);
+  }
+
+  static byte[] random(long seed, int length) {
+    byte[] bytes = new byte[length];
+    new Random(seed).nextBytes(bytes);
+    return bytes;
+  }
+
+  InodeId write(String file, byte[] content) throws IOException {
+    Vfs vfs = mount.vfs;
+    Vfs.Opened opened = vfs.createOpen(CALLER, vfs.root(), name(file), 0644);
+    InodeId inode = vfs.inodeOf(opened.handle());
+    vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
+    vfs.closing(opened.handle());
+    vfs.release(opened.handle());
+    return inode;
+  }
+
+  void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
+    Vfs vfs = mount.vfs;
+    Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
+    vfs.write(opened.handle(), offset, ByteBuffer.wrap(content));
+    vfs.closing(opened.handle());
+    vfs.release(opened.handle());
+  }
+
+  static byte[] read(LocalMount where, InodeId inode) throws IOException {
+    Vfs.Opened opened = where.vfs.open(inode, Vfs.Access.READ);
+    try {
+      where.vfs.attributes(inode);
+      ByteBuffer dst = ByteBuffer.allocate(24 << 20);
+      while (where.vfs.read(opened.handle(), dst.position(), dst) > 0) {}
+      return Arrays.copyOf(dst.array(), dst.position());
+    } finally {
+      where.vfs.release(opened.handle());
+    }
+  }
+
+  static SetAttributes.Builder set(InodeId inode) {
+    return SetAttributes.newBuilder().setInode(inode.value());
+  }
+
+  /** A read of part of a file, by somebody who has just opened it. */
+  static byte[] read(LocalMount where, InodeId inode, long offset, int length) throws IOException {
+    Vfs.Opened opened = where.vfs.open(inode, Vfs.Access.READ);
+    try {
+      where.vfs.attributes(inode);
+      ByteBuffer dst = ByteBuffer.allocate(length);
+      where.vfs.read(opened.handle(), offset, dst);
+      return dst.array();
+    } finally {
+      where.vfs.release(opened.handle());
+    }
+  }
+}
