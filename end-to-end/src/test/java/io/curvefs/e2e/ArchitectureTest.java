@@ -209,6 +209,7 @@ class ArchitectureTest {
               CACHE,
               "io.curvefs.client.meta..",
               "io.curvefs.client.data..",
+              "io.curvefs.client.writeback..",
               "io.curvefs.client.vfs..",
               "io.curvefs.client.fuse..");
 
@@ -217,7 +218,10 @@ class ArchitectureTest {
       noClasses()
           .that()
           .resideInAnyPackage(
-              "io.curvefs.client.vfs..", "io.curvefs.client.data..", "io.curvefs.client.siblings..")
+              "io.curvefs.client.vfs..",
+              "io.curvefs.client.data..",
+              "io.curvefs.client.writeback..",
+              "io.curvefs.client.siblings..")
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage("java.nio.file..", "jnr..", "ru.serce..", "io.curvefs.client.fuse..");
@@ -249,6 +253,7 @@ class ArchitectureTest {
               OBJECT_STORE,
               DEVICE,
               "io.curvefs.client.data..",
+              "io.curvefs.client.writeback..",
               "io.curvefs.client.vfs..",
               "io.curvefs.client.fuse..",
               "io.curvefs.client.mount..",
@@ -268,6 +273,7 @@ class ArchitectureTest {
               DEVICE,
               CACHE,
               "io.curvefs.client.data..",
+              "io.curvefs.client.writeback..",
               "io.curvefs.client.volume..",
               "io.curvefs.client.vfs..",
               "io.curvefs.client.fuse..",
@@ -293,7 +299,11 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage(
-              CACHE, OBJECT_STORE, "io.curvefs.client.data..", "io.curvefs.client.vfs..");
+              CACHE,
+              OBJECT_STORE,
+              "io.curvefs.client.data..",
+              "io.curvefs.client.writeback..",
+              "io.curvefs.client.vfs..");
 
   @ArchTest
   static final ArchRule theJournalKnowsNeitherStoresNorFiles =
@@ -306,7 +316,18 @@ class ArchitectureTest {
               OBJECT_STORE,
               "io.curvefs.client.meta..",
               "io.curvefs.client.data..",
+              "io.curvefs.client.writeback..",
               "io.curvefs.client.vfs..");
+
+  @ArchTest
+  static final ArchRule onlyWritebackSharesTheStateOfAFilesWrites =
+      noClasses()
+          .that()
+          .resideOutsideOfPackages("io.curvefs.client.data..", "io.curvefs.client.writeback..")
+          .should()
+          .dependOnClassesThat()
+          .haveNameMatching(
+              ".*client.data.(WriteState|PendingBlocks?|BlockInJournal|FileCommits|ChunkMap|Window|Gathering)");
 
   @ArchTest
   static final ArchRule theSiblingsKnowNoBytes =
@@ -316,7 +337,11 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage(
-              CACHE, OBJECT_STORE, "io.curvefs.client.data..", "io.curvefs.client.vfs..");
+              CACHE,
+              OBJECT_STORE,
+              "io.curvefs.client.data..",
+              "io.curvefs.client.writeback..",
+              "io.curvefs.client.vfs..");
 
   @ArchTest
   static final ArchRule theAccessLogKnowsNothingElseOfOurs =

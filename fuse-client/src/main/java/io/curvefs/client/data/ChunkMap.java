@@ -24,7 +24,7 @@ import java.util.function.IntConsumer;
  * The committed extents of one file, as far as they are known, all of one data version.
  * Thread-safe.
  */
-final class ChunkMap {
+public final class ChunkMap {
   /** Chunks asked for at once: a reader goes on to the next. */
   private static final int CHUNKS_PER_REQUEST = 16;
 
@@ -57,14 +57,14 @@ final class ChunkMap {
 
   private final ContentListener listener;
 
-  ChunkMap(NamespaceClient namespace, InodeId inode, ContentListener listener) {
+  public ChunkMap(NamespaceClient namespace, InodeId inode, ContentListener listener) {
     this.namespace = namespace;
     this.inode = inode;
     this.listener = listener;
   }
 
   /** Extents of a chunk, oldest first. */
-  List<Extent> extents(int index) throws RefusedException {
+  public List<Extent> extents(int index) throws RefusedException {
     for (int asked = 0; ; asked++) {
       synchronized (this) {
         List<Extent> extents = known.get(index);
@@ -120,7 +120,7 @@ final class ChunkMap {
   }
 
   /** {@code Inode.born} of the file; negative: not known yet. */
-  synchronized int born() {
+  public synchronized int born() {
     return born;
   }
 
@@ -132,7 +132,7 @@ final class ChunkMap {
   }
 
   /** The file is this one. */
-  synchronized void isBorn(int when) {
+  public synchronized void isBorn(int when) {
     born = when;
   }
 
@@ -162,7 +162,7 @@ final class ChunkMap {
   }
 
   /** Our own commit came through; when it was the only change, what is known stays known. */
-  synchronized void committed(Attributes after, List<ChunkExtents> added) {
+  public synchronized void committed(Attributes after, List<ChunkExtents> added) {
     listener.changedHere(inode, after.dataVersion());
     if (after.dataVersion() == dataVersion + 1) {
       dataVersion = after.dataVersion();
@@ -191,7 +191,7 @@ final class ChunkMap {
   }
 
   /** Something else changed, or an object was missing: ask again. */
-  synchronized void forget() {
+  public synchronized void forget() {
     known.clear();
   }
 }

@@ -25,18 +25,18 @@ import org.slf4j.LoggerFactory;
  * bucket extends this, and decides anew what is committed when. Thread-safe; the file's lock is
  * never held over a request.
  */
-class FileCommits implements BlockPlace {
+public class FileCommits implements BlockPlace {
   private static final Logger log = LoggerFactory.getLogger(FileCommits.class);
 
   /** Uploaded blocks that are committed without waiting for a flush: one chunk's worth. */
   private static final int COMMIT_BLOCKS = Layout.CHUNK_BYTES / Layout.BLOCK_BYTES;
 
-  final FileStore store;
-  final InodeId inode;
-  final ChunkMap chunks;
-  final WriteState state;
+  public final FileStore store;
+  public final InodeId inode;
+  protected final ChunkMap chunks;
+  public final WriteState state;
 
-  FileCommits(FileStore store, InodeId inode, ChunkMap chunks, WriteState state) {
+  protected FileCommits(FileStore store, InodeId inode, ChunkMap chunks, WriteState state) {
     this.store = store;
     this.inode = inode;
     this.chunks = chunks;
@@ -97,7 +97,7 @@ class FileCommits implements BlockPlace {
   }
 
   /** A block that fills its pages goes on in the cache; the pages of others are free now. */
-  final void keepOrRelease(PendingBlock block, Window window, boolean good) {
+  protected final void keepOrRelease(PendingBlock block, Window window, boolean good) {
     List<Page> pages = window.pages();
     if (good && window.isDense()) {
       PagedBytes content = PagedBytes.adopt(pages, block.id.length());
@@ -116,12 +116,12 @@ class FileCommits implements BlockPlace {
 
   /** Whether a commit may be sent now. */
   @GuardedBy("state")
-  boolean mayCommit() {
+  protected boolean mayCommit() {
     return !state.committing;
   }
 
   @GuardedBy("state")
-  final boolean isCommitDue() {
+  public final boolean isCommitDue() {
     return isCommitDue(COMMIT_BLOCKS);
   }
 
@@ -129,12 +129,12 @@ class FileCommits implements BlockPlace {
    * @param blocksMin uploaded ones that are worth a commit while others are still to come
    */
   @GuardedBy("state")
-  boolean isCommitDue(int blocksMin) {
+  protected boolean isCommitDue(int blocksMin) {
     return mayCommit() && state.pending.uploadedPrefix() >= blocksMin;
   }
 
   /** Commits soon, on another thread. */
-  final void begin() {
+  protected final void begin() {
     synchronized (state) {
       if (state.commitQueued) {
         return; // all threads may be waiting for a metaserver
@@ -147,7 +147,7 @@ class FileCommits implements BlockPlace {
   /**
    * Begins a commit if one is due: uploads that ended while there could be none have begun none.
    */
-  final void lookAgain() {
+  public final void lookAgain() {
     boolean due;
     synchronized (state) {
       due = isCommitDue();
@@ -221,7 +221,7 @@ class FileCommits implements BlockPlace {
    * @param before until when it was
    */
   @GuardedBy("state")
-  final long stuckAt(long before) {
+  public final long stuckAt(long before) {
     long later = before;
     if (mayCommit()) {
       later = state.pending.isOnItsWay() ? store.buffer().patientUntil() : patientUntil(before);
@@ -231,7 +231,7 @@ class FileCommits implements BlockPlace {
 
   /** The same of a block that does not go through from memory. */
   @GuardedBy("state")
-  long patientUntil(long before) {
+  protected long patientUntil(long before) {
     return before;
   }
 
@@ -286,20 +286,20 @@ class FileCommits implements BlockPlace {
 
   /** What the next commit may take. */
   @GuardedBy("state")
-  List<PendingBlock> committable() {
+  protected List<PendingBlock> committable() {
     return state.pending.committable(Integer.MAX_VALUE);
   }
 
   /** The commit of these, which is about to be sent. */
   @GuardedBy("state")
-  CommitExtents.Builder commitOf(List<PendingBlock> blocks) {
+  protected CommitExtents.Builder commitOf(List<PendingBlock> blocks) {
     return PendingBlocks.commit(inode, blocks)
         .setChanged(state.changed); // programs have seen it, and must not see it change
   }
 
   /** Others see this block now, and all before it. */
   @GuardedBy("state")
-  void committedUpTo(PendingBlock last) {}
+  protected void committedUpTo(PendingBlock last) {}
 
   /**
    * The commit of these was refused, or has failed otherwise.
@@ -307,22 +307,23 @@ class FileCommits implements BlockPlace {
    * @param refused null: otherwise
    */
   @GuardedBy("state")
-  void notCommitted(List<PendingBlock> blocks, @Nullable RefusedException refused) {
+  protected void notCommitted(List<PendingBlock> blocks, @Nullable RefusedException refused) {
     state.fail();
   }
 
   /** What follows from a refusal, without the file's lock. */
-  void refused(List<PendingBlock> blocks, RefusedException refused) throws RefusedException {
+  protected void refused(List<PendingBlock> blocks, RefusedException refused)
+      throws RefusedException {
     throw refused;
   }
 
   /** These are committed; told without the file's lock. */
-  void done(List<PendingBlock> blocks) {}
+  protected void done(List<PendingBlock> blocks) {}
 
   // ---- other changes, in order with what was written ----
 
   /** What is written and not committed, as attributes show it; null: nothing. */
-  WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
+  protected WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
     return state.uncommitted();
   }
 
@@ -346,7 +347,7 @@ class FileCommits implements BlockPlace {
 
   /** The last block, if its commit is still to be sent, and will be soon; else null. */
   @GuardedBy("state")
-  @Nullable PendingBlock lastCommittedSoon() {
+  protected @Nullable PendingBlock lastCommittedSoon() {
     return state.pending.lastUnsent();
   }
 
@@ -357,13 +358,13 @@ class FileCommits implements BlockPlace {
    * @param action asks the metaserver for it
    * @return the attributes afterwards; empty: it is still to be asked for
    */
-  Optional<Attributes> change(SetAttributes.Builder set, FileContent.AttributeSource action)
-      throws IOException {
+  protected Optional<Attributes> change(
+      SetAttributes.Builder set, FileContent.AttributeSource action) throws IOException {
     return Optional.empty();
   }
 
   /** Others are about to see another length: zeros, until something is written there. */
-  void lengthening() {}
+  protected void lengthening() {}
 
   /**
    * Somebody who has written closes the file, and everything is durable. Returns once others do not
@@ -371,7 +372,7 @@ class FileCommits implements BlockPlace {
    *
    * @param since turn of the first block that he may have written
    */
-  void close(long since) throws IOException {}
+  protected void close(long since) throws IOException {}
 
   @Override
   public void abandon() {
@@ -384,7 +385,7 @@ class FileCommits implements BlockPlace {
   }
 
   /** The file is gone: nobody wants its bytes any more. */
-  void vanished() {
+  protected void vanished() {
     log.debug("inode {} was removed; what was written to it is dropped", inode);
     synchronized (state) {
       state.fail();

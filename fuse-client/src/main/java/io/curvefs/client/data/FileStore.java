@@ -14,7 +14,7 @@ import java.util.concurrent.Executor;
  *
  * @param background runs commits that nobody waits for
  */
-record FileStore(
+public record FileStore(
     NamespaceClient namespace,
     ObjectStore objects,
     BlockCache cache,
@@ -24,7 +24,7 @@ record FileStore(
     WallClock clock,
     Executor background,
     WholeFiles wholeFiles) {
-  String key(BlockId id) {
+  public String key(BlockId id) {
     return ObjectKeys.block(fileSystemUuid, id.slice(), id.index(), id.length());
   }
 }

@@ -11,7 +11,7 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /** What is being written to one file, by number of the window in it. Its file's lock guards it. */
-final class Gathering {
+public final class Gathering {
   private final TreeMap<Long, Window> windows = new TreeMap<>();
 
   /**
@@ -21,7 +21,7 @@ final class Gathering {
    */
   record Gathered(int at, ByteBuffer bytes) {}
 
-  boolean isEmpty() {
+  public boolean isEmpty() {
     return windows.isEmpty();
   }
 
@@ -52,7 +52,7 @@ final class Gathering {
   }
 
   /** Where in the file the last byte of it ends; 0: there is none. */
-  long end() {
+  public long end() {
     Map.Entry<Long, Window> last = windows.lastEntry();
     if (last == null) {
       return 0;
@@ -66,7 +66,7 @@ final class Gathering {
   }
 
   /** Copies of what is there of a range. */
-  List<Gathered> copy(long offset, int length) {
+  public List<Gathered> copy(long offset, int length) {
     List<Gathered> found = new ArrayList<>();
     long end = offset + length;
     for (Map.Entry<Long, Window> entry : within(offset, end).entrySet()) {

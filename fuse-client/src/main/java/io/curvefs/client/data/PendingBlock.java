@@ -11,40 +11,40 @@ import org.jspecify.annotations.Nullable;
  * One object on its way to the store, and the extents that will refer to it. Its file's lock guards
  * it.
  */
-final class PendingBlock {
+public final class PendingBlock {
   /** Tag and length before an extent. */
   private static final int EXTENT_FRAME_BYTES = 2;
 
-  final BlockId id;
-  final int chunk;
+  public final BlockId id;
+  public final int chunk;
 
   /** In order of their place in the file. */
-  final List<Extent> extents;
+  public final List<Extent> extents;
 
   /** Where in the file the last byte of the block ends. */
-  final long fileEnd;
+  public final long fileEnd;
 
   /** What the file's modification time becomes with it. */
-  Timestamp mtime;
+  public Timestamp mtime;
 
   /** When the last of its bytes was written. */
-  final Timestamp changed;
+  public final Timestamp changed;
 
   /** The bytes, until they are uploaded or durable elsewhere; then null. */
-  @Nullable Window window;
+  public @Nullable Window window;
 
   /** Its place in the order of sending; what replaces it has the same. */
-  long turn;
+  public long turn;
 
-  boolean uploaded;
+  public boolean uploaded;
 
   /** Was part of a commit that was sent, perhaps by an earlier mount. */
-  boolean sent;
+  public boolean sent;
 
   /** Only what stands in front of the bucket looks at this. */
-  final BlockInJournal journal = new BlockInJournal();
+  public final BlockInJournal journal = new BlockInJournal();
 
-  PendingBlock(
+  public PendingBlock(
       BlockId id,
       int chunk,
       List<Extent> extents,
@@ -64,7 +64,7 @@ final class PendingBlock {
    * Whether it goes from memory to the bucket, and is durable when it is committed. Others are held
    * by what stands in front of the bucket.
    */
-  boolean goesThrough() {
+  public boolean goesThrough() {
     return journal.sequence == 0;
   }
 
@@ -74,7 +74,7 @@ final class PendingBlock {
   }
 
   /** Its bytes, which must still be here. */
-  Window requireWindow() {
+  public Window requireWindow() {
     if (window == null) {
       throw new IllegalStateException("the bytes of block " + id + " are gone already");
     }

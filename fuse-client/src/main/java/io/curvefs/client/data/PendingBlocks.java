@@ -20,24 +20,24 @@ import org.jspecify.annotations.Nullable;
  * something in front of the bucket holds come first: behind one that goes through from memory
  * nothing is held, so that what a failure loses is an end of the queue. The file's lock guards it.
  */
-final class PendingBlocks {
+public final class PendingBlocks {
   /** Of extents in one commit: far below what a metaserver takes as one request. */
   private static final long COMMIT_BYTES_MAX = 8 << 20;
 
-  final Deque<PendingBlock> queue = new ArrayDeque<>();
+  public final Deque<PendingBlock> queue = new ArrayDeque<>();
   private long lastTurn;
 
-  boolean isEmpty() {
+  public boolean isEmpty() {
     return queue.isEmpty();
   }
 
-  void add(PendingBlock block) {
+  public void add(PendingBlock block) {
     block.turn = ++lastTurn;
     queue.add(block);
   }
 
   /** The turn of the block that was added last. */
-  long lastTurn() {
+  public long lastTurn() {
     return lastTurn;
   }
 
@@ -48,31 +48,31 @@ final class PendingBlocks {
   }
 
   /** Whether some are left of those up to a turn. */
-  boolean hasUpTo(long turn) {
+  public boolean hasUpTo(long turn) {
     PendingBlock first = queue.peekFirst();
     return first != null && first.turn <= turn;
   }
 
-  boolean contains(PendingBlock block) {
+  public boolean contains(PendingBlock block) {
     return queue.contains(block);
   }
 
-  List<PendingBlock> all() {
+  public List<PendingBlock> all() {
     return List.copyOf(queue);
   }
 
-  void removeAll(Collection<PendingBlock> blocks) {
+  public void removeAll(Collection<PendingBlock> blocks) {
     Set<PendingBlock> gone = new HashSet<>(blocks);
     queue.removeIf(gone::contains);
   }
 
   /** Whether some go through from memory to the object store. */
-  boolean hasGoingThrough() {
+  public boolean hasGoingThrough() {
     return hasGoingThrough(lastTurn);
   }
 
   /** Whether some of those up to a turn do. */
-  boolean hasGoingThrough(long turn) {
+  public boolean hasGoingThrough(long turn) {
     return queue.stream().anyMatch(block -> block.goesThrough() && block.turn <= turn);
   }
 
@@ -84,7 +84,7 @@ final class PendingBlocks {
   }
 
   /** How many at the head are uploaded. */
-  int uploadedPrefix() {
+  public int uploadedPrefix() {
     return (int) queue.stream().takeWhile(block -> block.uploaded).count();
   }
 
@@ -94,7 +94,7 @@ final class PendingBlocks {
    *
    * @param countMax most blocks
    */
-  List<PendingBlock> committable(int countMax) {
+  public List<PendingBlock> committable(int countMax) {
     List<PendingBlock> blocks = new ArrayList<>();
     long bytes = 0;
     for (PendingBlock block : queue) {
@@ -118,7 +118,7 @@ final class PendingBlocks {
     return first != null && first.goesThrough() && !first.uploaded;
   }
 
-  List<Extent> extents(int chunk) {
+  public List<Extent> extents(int chunk) {
     List<Extent> extents = new ArrayList<>();
     for (PendingBlock block : queue) {
       if (block.chunk == chunk) {
@@ -138,14 +138,14 @@ final class PendingBlocks {
   }
 
   /** Where the bytes of all of them end in the file; 0: there are none. */
-  long end() {
+  public long end() {
     return queue.stream().mapToLong(block -> block.fileEnd).max().orElse(0);
   }
 
   /**
    * @param blocks not empty
    */
-  static CommitExtents.Builder commit(InodeId inode, List<PendingBlock> blocks) {
+  public static CommitExtents.Builder commit(InodeId inode, List<PendingBlock> blocks) {
     TreeMap<Integer, ChunkExtents.Builder> byChunk = new TreeMap<>();
     long end = 0;
     for (PendingBlock block : blocks) {

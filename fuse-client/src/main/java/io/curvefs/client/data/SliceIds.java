@@ -12,7 +12,7 @@ import java.util.concurrent.atomic.AtomicLong;
  * session's number may come again when metadata was put back from a copy and is served by
  * metaservers of which some are older, or after more than a session a second. Thread-safe.
  */
-final class SliceIds {
+public final class SliceIds {
   /** How many numbers there are; 0 is none. */
   private static final long COUNT = 0xFFFF_FFFFL;
 
@@ -34,7 +34,7 @@ final class SliceIds {
     this.first = first % COUNT;
   }
 
-  SliceId next() throws RefusedException {
+  public SliceId next() throws RefusedException {
     SessionId session = sessions.current();
     long number = given.getAndIncrement();
     if (number >= COUNT) {

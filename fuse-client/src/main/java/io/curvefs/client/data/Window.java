@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * 4 MiB of a file, aligned, that are being written: pages where something was written, and which
  * bytes that was. One thread at a time.
  */
-final class Window {
+public final class Window {
   static final int BYTES = Layout.BLOCK_BYTES;
 
   /** Each becomes an extent, of at most 30 bytes in a commit. */
@@ -103,14 +103,14 @@ final class Window {
   }
 
   /** All written bytes, in order, as they are in the pages. */
-  List<ByteBuffer> content() {
+  public List<ByteBuffer> content() {
     List<ByteBuffer> content = new ArrayList<>();
     dirty.all().forEach(range -> content.addAll(pieces(range)));
     return content;
   }
 
   /** The pages that hold something, in order. */
-  List<Page> pages() {
+  public List<Page> pages() {
     List<Page> held = new ArrayList<>();
     for (Page page : pages) {
       if (page != null) {

@@ -15,23 +15,23 @@ import org.jspecify.annotations.Nullable;
  * What of one file is written and not committed. Its monitor is the file's lock: who uses the
  * fields holds it, never over a request, and wakes those who wait when something has changed.
  */
-final class WriteState {
+public final class WriteState {
   private final FileStore store;
   private final InodeId inode;
   private final ChunkMap chunks;
 
   @GuardedBy("this")
-  final Gathering active = new Gathering();
+  public final Gathering active = new Gathering();
 
   @GuardedBy("this")
-  final PendingBlocks pending = new PendingBlocks();
+  public final PendingBlocks pending = new PendingBlocks();
 
   /** The slice that the next block may continue; null: none. */
   @GuardedBy("this")
-  @Nullable OpenSlice openSlice;
+  public @Nullable OpenSlice openSlice;
 
   @GuardedBy("this")
-  boolean committing;
+  public boolean committing;
 
   /** A flush of what has been waiting for too long is under way. */
   @GuardedBy("this")
@@ -39,23 +39,23 @@ final class WriteState {
 
   /** End of everything written since the last commit; 0: nothing. */
   @GuardedBy("this")
-  long writtenEnd;
+  public long writtenEnd;
 
   /** When something was last written, or set that goes with it. */
   @GuardedBy("this")
-  Timestamp changed = Timestamp.getDefaultInstance();
+  public Timestamp changed = Timestamp.getDefaultInstance();
 
   /** What the modification time will be: of the last write, unless it was set by hand since. */
   @GuardedBy("this")
-  Timestamp mtime = Timestamp.getDefaultInstance();
+  public Timestamp mtime = Timestamp.getDefaultInstance();
 
   /** There are some only while something is written and not committed. */
   @GuardedBy("this")
-  final AttributesToCommit attributes = new AttributesToCommit();
+  public final AttributesToCommit attributes = new AttributesToCommit();
 
   /** When the oldest of what is gathered or goes through was written, at the latest. */
   @GuardedBy("this")
-  long firstWriteNanos;
+  public long firstWriteNanos;
 
   /** Whoever flushes next has written, or another handle has. */
   @GuardedBy("this")
@@ -63,7 +63,7 @@ final class WriteState {
 
   /** A commit is about to be begun in the background. */
   @GuardedBy("this")
-  boolean commitQueued;
+  public boolean commitQueued;
 
   /** How often writing has failed; each handle reports a failure once. */
   @GuardedBy("this")
@@ -71,10 +71,10 @@ final class WriteState {
 
   /** Grows whenever what a reader sees of the pending blocks changes. */
   @GuardedBy("this")
-  long generation;
+  public long generation;
 
   /** A slice of whole blocks so far, whose last one ends at this place of the file. */
-  record OpenSlice(SliceId id, int length, long fileEnd) {}
+  public record OpenSlice(SliceId id, int length, long fileEnd) {}
 
   /**
    * What is written and not committed, as attributes show it.
@@ -84,9 +84,10 @@ final class WriteState {
    * @param changed when the last of it was written or set
    * @param attributes that were set
    */
-  record Uncommitted(long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
+  public record Uncommitted(
+      long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
 
-  WriteState(FileStore store, InodeId inode, ChunkMap chunks) {
+  public WriteState(FileStore store, InodeId inode, ChunkMap chunks) {
     this.store = store;
     this.inode = inode;
     this.chunks = chunks;
@@ -94,7 +95,7 @@ final class WriteState {
 
   /** Everything that is not durable is lost; every handle hears of it once. */
   @GuardedBy("this")
-  void fail() {
+  public void fail() {
     failures++;
     pending.dropGoingThrough();
     openSlice = null;
@@ -106,13 +107,13 @@ final class WriteState {
 
   /** Whether something is gathered, or goes through: a failure would lose it. */
   @GuardedBy("this")
-  boolean hasUndurable() {
+  public boolean hasUndurable() {
     return !active.isEmpty() || pending.hasGoingThrough();
   }
 
   /** Some blocks are not pending any more. */
   @GuardedBy("this")
-  void gone() {
+  public void gone() {
     if (pending.isEmpty() && active.isEmpty()) {
       writtenEnd = 0;
     } else {
@@ -123,7 +124,7 @@ final class WriteState {
   }
 
   @GuardedBy("this")
-  void requireNoFailureSince(long failuresBefore) throws RefusedException {
+  public void requireNoFailureSince(long failuresBefore) throws RefusedException {
     if (failures > failuresBefore) {
       throw new RefusedException(
           Refusal.EIO, "writing inode " + inode + " failed: the log has the cause");
@@ -131,7 +132,7 @@ final class WriteState {
   }
 
   @GuardedBy("this")
-  void awaitChange(long stuckAt) throws RefusedException {
+  public void awaitChange(long stuckAt) throws RefusedException {
     if (!changesBefore(stuckAt)) {
       if (pending.hasGoingThrough()) {
         fail();
@@ -144,7 +145,7 @@ final class WriteState {
 
   /** Waits for a change; false when the time is over. */
   @GuardedBy("this")
-  boolean changesBefore(long until) throws RefusedException {
+  public boolean changesBefore(long until) throws RefusedException {
     long left = until - System.nanoTime();
     if (left <= 0) {
       return false;
@@ -159,7 +160,7 @@ final class WriteState {
   }
 
   /** Until when a wait that begins now is worth while. */
-  long stuckAt() {
+  public long stuckAt() {
     return System.nanoTime() + store.buffer().patience().toNanos();
   }
 
@@ -171,7 +172,7 @@ final class WriteState {
   /**
    * Where everything written since the last commit ends, and when; null: nothing is uncommitted.
    */
-  synchronized @Nullable Uncommitted uncommitted() {
+  public synchronized @Nullable Uncommitted uncommitted() {
     return writtenEnd == 0 ? null : new Uncommitted(writtenEnd, mtime, changed, attributes.get());
   }
 
@@ -186,7 +187,7 @@ final class WriteState {
   }
 
   /** How often writing has failed. */
-  synchronized long failures() {
+  public synchronized long failures() {
     return failures;
   }
 }

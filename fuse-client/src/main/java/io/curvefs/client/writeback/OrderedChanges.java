@@ -1,6 +1,8 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
 import io.curvefs.client.content.FileContent;
+import io.curvefs.client.data.FileCommits;
+import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.staging.Journal;
 import io.curvefs.error.Refusal;

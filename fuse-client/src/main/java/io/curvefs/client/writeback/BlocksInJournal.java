@@ -1,6 +1,9 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
 import io.curvefs.cache.BlockId;
+import io.curvefs.client.data.BlockInJournal;
+import io.curvefs.client.data.PendingBlock;
+import io.curvefs.client.data.PendingBlocks;
 import io.curvefs.client.staging.StagedBlock;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.StagedBlocks;

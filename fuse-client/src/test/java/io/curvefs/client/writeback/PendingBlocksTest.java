@@ -1,8 +1,10 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.BlockId;
+import io.curvefs.client.data.PendingBlock;
+import io.curvefs.client.data.PendingBlocks;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;

@@ -1,5 +1,7 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
+import io.curvefs.client.data.PendingBlock;
+import io.curvefs.client.data.SliceIds;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;

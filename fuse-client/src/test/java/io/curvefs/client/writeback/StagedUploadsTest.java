@@ -1,4 +1,4 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -6,6 +6,10 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.content.WriteBuffer;
+import io.curvefs.client.data.ChunkMap;
+import io.curvefs.client.data.FileStore;
+import io.curvefs.client.data.PendingBlock;
+import io.curvefs.client.data.WriteState;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.staging.Journal;
 import io.curvefs.client.staging.StagedBlock;

@@ -1,8 +1,9 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.BlockId;
+import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.staging.StagedBlock;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;

@@ -1,8 +1,15 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.client.content.FileContent;
+import io.curvefs.client.data.ChunkMap;
+import io.curvefs.client.data.FileCommits;
+import io.curvefs.client.data.FileStore;
+import io.curvefs.client.data.PendingBlock;
+import io.curvefs.client.data.PendingBlocks;
+import io.curvefs.client.data.Window;
+import io.curvefs.client.data.WriteState;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.staging.Journal;
 import io.curvefs.client.staging.StagedBlock;
@@ -259,13 +266,13 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  boolean mayCommit() {
+  protected boolean mayCommit() {
     return !state.committing && !unsure;
   }
 
   @Override
   @GuardedBy("state")
-  boolean isCommitDue(int blocksMin) {
+  protected boolean isCommitDue(int blocksMin) {
     if (!mayCommit()) {
       return false;
     }
@@ -288,14 +295,14 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  List<PendingBlock> committable() {
+  protected List<PendingBlock> committable() {
     int closed = staged.uploadedClosed();
     return state.pending.committable(closed > 0 ? closed : Integer.MAX_VALUE);
   }
 
   @Override
   @GuardedBy("state")
-  CommitExtents.Builder commitOf(List<PendingBlock> blocks) {
+  protected CommitExtents.Builder commitOf(List<PendingBlock> blocks) {
     PendingBlock last = blocks.get(blocks.size() - 1);
     seenTurn = Math.max(seenTurn, last.turn);
     boolean late = !last.goesThrough() && state.attributes.isEmpty();
@@ -306,13 +313,13 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  void committedUpTo(PendingBlock last) {
+  protected void committedUpTo(PendingBlock last) {
     seenTurn = Math.max(seenTurn, last.turn);
     lengthened &= !last.journal.closes;
   }
 
   @Override
-  void done(List<PendingBlock> blocks) {
+  protected void done(List<PendingBlock> blocks) {
     told(blocks.get(blocks.size() - 1).journal.sequence);
   }
 
@@ -338,7 +345,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  long patientUntil(long before) {
+  protected long patientUntil(long before) {
     return staged.waitsForItsTurn()
         ? uploads.lastUploadNanos() + store.buffer().patience().toNanos()
         : before;
@@ -361,7 +368,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
    * should, for it is safe.
    */
   @Override
-  void close(long since) throws IOException {
+  protected void close(long since) throws IOException {
     long last;
     synchronized (state) {
       last = state.pending.lastTurn();
@@ -386,7 +393,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   }
 
   @Override
-  void lengthening() {
+  protected void lengthening() {
     synchronized (state) {
       lengthened = true;
     }
@@ -395,13 +402,13 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   /** What is in the journal may be committed late: attributes go with none of that. */
   @Override
   @GuardedBy("state")
-  @Nullable PendingBlock lastCommittedSoon() {
+  protected @Nullable PendingBlock lastCommittedSoon() {
     return null;
   }
 
   @Override
-  Optional<Attributes> change(SetAttributes.Builder set, FileContent.AttributeSource action)
-      throws IOException {
+  protected Optional<Attributes> change(
+      SetAttributes.Builder set, FileContent.AttributeSource action) throws IOException {
     return changes.change(set, action);
   }
 
@@ -418,7 +425,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   }
 
   @Override
-  void vanished() {
+  protected void vanished() {
     List<PendingBlock> dropped;
     synchronized (state) {
       dropped = state.pending.all();
@@ -466,7 +473,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   /** Waits until it is known what of an earlier mount's blocks is to be shown. */
   @Override
-  WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
+  protected WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
     long stuckAt = state.stuckAt();
     synchronized (state) {
       while (recovering) {
@@ -478,7 +485,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  void notCommitted(List<PendingBlock> blocks, @Nullable RefusedException refused) {
+  protected void notCommitted(List<PendingBlock> blocks, @Nullable RefusedException refused) {
     unsure = !blocks.get(0).goesThrough();
     if (!unsure) {
       state.fail();
@@ -488,7 +495,8 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   }
 
   @Override
-  void refused(List<PendingBlock> blocks, RefusedException refused) throws RefusedException {
+  protected void refused(List<PendingBlock> blocks, RefusedException refused)
+      throws RefusedException {
     if (blocks.get(0).goesThrough()) {
       super.refused(blocks, refused);
     } else {

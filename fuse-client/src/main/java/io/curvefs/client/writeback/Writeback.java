@@ -1,8 +1,13 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockSource;
 import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.data.BlockPlaces;
+import io.curvefs.client.data.ChunkMap;
+import io.curvefs.client.data.FileCommits;
+import io.curvefs.client.data.FileStore;
+import io.curvefs.client.data.WriteState;
 import io.curvefs.client.staging.Journal;
 import io.curvefs.client.staging.StagedBlock;
 import io.curvefs.id.InodeId;
