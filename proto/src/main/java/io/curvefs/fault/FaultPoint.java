@@ -172,10 +172,10 @@ public enum FaultPoint {
       // told below
     }
     throw new IllegalArgumentException(
-        VARIABLE
-            + "="
-            + value
-            + ": use NAME, NAME:COUNT, or the path of a file, where NAME is one of "
-            + Arrays.stream(values()).map(Enum::name).collect(Collectors.joining(", ")));
+        "%s=%s: use NAME, NAME:COUNT, or the path of a file, where NAME is one of %s"
+            .formatted(
+                VARIABLE,
+                value,
+                Arrays.stream(values()).map(Enum::name).collect(Collectors.joining(", "))));
   }
 }

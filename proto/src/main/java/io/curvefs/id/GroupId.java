@@ -6,6 +6,8 @@ package io.curvefs.id;
  * @param value 0 or more
  */
 public record GroupId(int value) {
+  public static final GroupId COORDINATOR = new GroupId(0);
+
   public GroupId {
     if (value < 0) {
       throw new IllegalArgumentException("not a group id: " + value);

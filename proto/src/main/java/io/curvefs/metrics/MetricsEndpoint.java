@@ -56,12 +56,8 @@ public final class MetricsEndpoint implements AutoCloseable {
       server = HttpServer.create(local, CONNECTIONS_WAITING_MAX);
     } catch (IOException e) {
       throw new IOException(
-          option
-              + "="
-              + listen
-              + ": cannot listen there ("
-              + e.getMessage()
-              + "): choose another port, or 0 for any free one",
+          "%s=%s: cannot listen there (%s): choose another port, or 0 for any free one"
+              .formatted(option, listen, e.getMessage()),
           e);
     }
     ExecutorService thread =

@@ -4,6 +4,8 @@ import com.google.protobuf.MessageLite;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ServerInfo;
 import java.time.Duration;
 import java.util.List;
@@ -67,6 +69,17 @@ public final class LeaderClient {
     CompletableFuture<T> result = new CompletableFuture<>();
     new Call<>(group, method, request, replyType, deadline, attemptMax, result).attempt();
     return result;
+  }
+
+  /** {@link #call} of the coordinator. */
+  public CompletableFuture<CoordinateReply> coordinate(
+      CoordinateRequest.Builder request, Duration bound) {
+    return call(
+        GroupId.COORDINATOR,
+        RpcMethod.COORDINATE,
+        request.build(),
+        CoordinateReply.class,
+        Deadline.in(bound));
   }
 
   private final class Call<T extends MessageLite> {

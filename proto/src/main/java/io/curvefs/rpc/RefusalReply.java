@@ -53,6 +53,11 @@ public final class RefusalReply {
     return CompletableFuture.failedFuture(new Wrapped(failure));
   }
 
+  /** A future that has failed with a refusal. */
+  public static <T> CompletableFuture<T> refused(Refusal refusal, String detail) {
+    return CompletableFuture.failedFuture(new RefusedException(refusal, detail));
+  }
+
   private static final class Wrapped extends CompletionException {
     @Serial private static final long serialVersionUID = 1;
 

@@ -2,11 +2,12 @@ package io.curvefs.metaserver.backup;
 
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.raft.FirstSnapshot;
+import io.curvefs.metaserver.store.Disk;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BackupRow;
@@ -21,14 +22,13 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.Properties;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.LongConsumer;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -82,29 +82,21 @@ public final class RestoredDirectory {
       try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
         properties.store(writer, "What a metaserver begins from at its next start");
       }
-      StateStore.force(partial.resolve(PROPERTIES));
-      StateStore.force(partial);
-      Files.move(partial, root.resolve(RESTORED), StandardCopyOption.ATOMIC_MOVE);
-      StateStore.force(root);
+      Disk.force(partial.resolve(PROPERTIES));
+      Disk.publish(partial, root.resolve(RESTORED));
       done = true;
     } finally {
       if (!done) {
-        delete(partial);
+        Disk.deleteTree(partial);
       }
     }
   }
 
   private static void requireEmpty(Path root) throws IOException {
-    if (!Files.exists(root)) {
-      return;
-    }
-    try (Stream<Path> files = Files.list(root)) {
-      if (files.anyMatch(file -> !file.getFileName().toString().equals(LOST_AND_FOUND))) {
-        throw new IOException(
-            root
-                + " is not empty: restore into a new directory, and keep the old one until all is"
-                + " well");
-      }
+    if (Disk.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
+      throw new IOException(
+          root
+              + " is not empty: restore into a new directory, and keep the old one until all is well");
     }
   }
 
@@ -118,11 +110,7 @@ public final class RestoredDirectory {
           stores.put(group, StateStore.open(store, resources, damage -> {}));
         }
         for (BackupRows rows = backup.next(); rows != null; rows = backup.next()) {
-          StateStore store = stores.get(rows.getGroup());
-          if (store == null) {
-            throw new IllegalStateException("checked by the reader");
-          }
-          put(store, rows);
+          put(Objects.requireNonNull(stores.get(rows.getGroup()), "checked by the reader"), rows);
           progress.accept(backup.position());
         }
         stores.values().forEach(StateStore::flush);
@@ -155,7 +143,7 @@ public final class RestoredDirectory {
   public static @Nullable String adopt(
       Path root, Function<GroupId, Path> groups, SortedMap<Integer, HostPort> servers)
       throws IOException {
-    delete(root.resolve(ADOPTED));
+    Disk.deleteTree(root.resolve(ADOPTED));
     if (Files.exists(root.resolve(PARTIAL))) {
       throw new IOException(
           "'curvefs restore' into "
@@ -176,7 +164,7 @@ public final class RestoredDirectory {
     long term = Long.parseLong(properties.getProperty(TERM));
     List<HostPort> members = List.copyOf(servers.values());
     try (StoreResources resources = new StoreResources(MEMORY_BYTES, MEMORY_BYTES)) {
-      for (Path rows : directories(restored)) {
+      for (Path rows : Disk.list(restored).stream().filter(Files::isDirectory).toList()) {
         GroupId group = new GroupId(Integer.parseInt(rows.getFileName().toString()));
         try (StateStore store = StateStore.open(rows, resources, damage -> {})) {
           setMembers(store, servers);
@@ -192,20 +180,14 @@ public final class RestoredDirectory {
     Path restored = root.resolve(RESTORED);
     if (Files.exists(restored)) {
       Files.move(restored, root.resolve(ADOPTED), StandardCopyOption.ATOMIC_MOVE);
-      StateStore.force(root);
-      delete(root.resolve(ADOPTED));
+      Disk.force(root);
+      Disk.deleteTree(root.resolve(ADOPTED));
     }
   }
 
   /** Whether the next start on the directory begins from a backup. */
   public static boolean isIn(Path root) {
     return Files.exists(root.resolve(RESTORED));
-  }
-
-  private static List<Path> directories(Path parent) throws IOException {
-    try (Stream<Path> files = Files.list(parent)) {
-      return files.filter(Files::isDirectory).sorted().toList();
-    }
   }
 
   /**
@@ -216,10 +198,8 @@ public final class RestoredDirectory {
   private static void setMembers(StateStore store, SortedMap<Integer, HostPort> servers) {
     WriteSet changes = new WriteSet(store);
     for (Row row : store.scan(Keys.groups(), null, GROUPS_MAX)) {
-      GroupInfo group = Namespace.parse(row.value(), GroupInfo.parser());
-      changes.put(
-          row.key(),
-          group.toBuilder().clearServers().addAllServers(servers.keySet()).build().toByteArray());
+      GroupInfo group = View.parse(row.value(), GroupInfo.parser());
+      changes.put(row.key(), group.toBuilder().clearServers().addAllServers(servers.keySet()));
       servers.forEach(
           (id, raft) ->
               changes.put(
@@ -228,21 +208,8 @@ public final class RestoredDirectory {
                       .setId(id)
                       .setHost(raft.host())
                       .setPort(raft.port() - 1)
-                      .setFeatures(ServerFeatures.OURS)
-                      .build()
-                      .toByteArray()));
+                      .setFeatures(ServerFeatures.OURS)));
     }
     store.write(changes);
-  }
-
-  private static void delete(Path tree) throws IOException {
-    if (!Files.exists(tree)) {
-      return;
-    }
-    try (Stream<Path> files = Files.walk(tree)) {
-      for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-        Files.delete(file);
-      }
-    }
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.backup;
 
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.Cluster;
 import org.jspecify.annotations.Nullable;
@@ -22,7 +22,7 @@ final class RestoredRows {
   static @Nullable Row of(Row row) {
     byte table = row.key()[0];
     if (table == CLUSTER) {
-      Cluster cluster = Namespace.parse(row.value(), Cluster.parser());
+      Cluster cluster = View.parse(row.value(), Cluster.parser());
       return new Row(
           row.key(),
           cluster.toBuilder()

@@ -8,6 +8,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** A picture of a cluster as the limits see it, with all steps under way done. */
@@ -136,6 +137,11 @@ final class Cluster {
       hosts += newHost ? 1 : 0;
     }
     return zones * (members.size() + 1) + hosts;
+  }
+
+  /** The same with one more. */
+  int apart(List<ServerId> members, ServerId more) {
+    return apart(Stream.concat(members.stream(), Stream.of(more)).toList());
   }
 
   /** What {@link #apart} is at most, as far as there are zones and hosts. */

@@ -155,7 +155,5 @@ public record ClusterPicture(
    * @param operationsPerSecond averaged over minutes, so that a burst moves nothing
    * @param bytes that a replica takes on its server's disk; 0: unknown
    */
-  public record Load(double operationsPerSecond, long inodes, long bytes) {
-    public static final Load NONE = new Load(0, 0, 0);
-  }
+  public record Load(double operationsPerSecond, long inodes, long bytes) {}
 }

@@ -59,17 +59,11 @@ public final class GroupHomes {
           homes.stream()
               .filter(home -> !members.contains(home))
               .min(
-                  Comparator.comparingInt((ServerId home) -> -cluster.apart(with(members, home)))
+                  Comparator.comparingInt((ServerId home) -> -cluster.apart(members, home))
                       .thenComparing(home -> replicas.getOrDefault(home, 0))
                       .thenComparing(ServerId::value))
               .orElseThrow());
     }
     return members;
-  }
-
-  private static List<ServerId> with(List<ServerId> members, ServerId home) {
-    List<ServerId> more = new ArrayList<>(members);
-    more.add(home);
-    return more;
   }
 }

@@ -165,7 +165,7 @@ final class ReplicaNeeds {
     for (ServerId member : group.members()) {
       List<ServerId> rest = without(group, member);
       ServerId to = Cluster.mayGo(group, member) ? betterTarget(group, rest) : null;
-      if (to != null && cluster.apart(with(rest, to)) > apart) {
+      if (to != null && cluster.apart(rest, to) > apart) {
         return new MoveReplica(group.id(), member, to, "replicas share a zone or a host");
       }
     }
@@ -183,7 +183,7 @@ final class ReplicaNeeds {
           && Cluster.mayGo(group, member)) {
         List<ServerId> rest = without(group, member);
         ServerId to = betterTarget(group, rest);
-        if (to != null && cluster.apart(with(rest, to)) >= cluster.apart(group.members())) {
+        if (to != null && cluster.apart(rest, to) >= cluster.apart(group.members())) {
           long percent = Math.round(100 * Cluster.usedPart(server, 0));
           String reason = "the disk of server " + member + " is " + percent + " % full";
           return new MoveReplica(group.id(), member, to, reason);
@@ -226,7 +226,7 @@ final class ReplicaNeeds {
             server ->
                 new Target(
                     server.id(),
-                    cluster.apart(with(rest, server.id())),
+                    cluster.apart(rest, server.id()),
                     cluster.hasRoom(server, bytes),
                     !underWay.movesReplica(server.id()),
                     cluster.isSettled(server.id()),
@@ -237,11 +237,5 @@ final class ReplicaNeeds {
 
   private static List<ServerId> without(Group group, ServerId server) {
     return group.members().stream().filter(member -> !member.equals(server)).toList();
-  }
-
-  private static List<ServerId> with(List<ServerId> rest, ServerId server) {
-    List<ServerId> all = new ArrayList<>(rest);
-    all.add(server);
-    return all;
   }
 }

@@ -20,7 +20,7 @@ import java.util.stream.Collectors;
  * smaller by a part of what it moves, {@link Limits#replicaGainMin}; so under constant load the
  * steps come to an end.
  */
-final class ReplicaSpread {
+record ReplicaSpread(Cluster cluster, ReplicaLoads loads, UnderWay underWay) {
   /** Of how many servers of a zone replicas are offered to: those that have least, ... */
   private static final int TARGETS_MIN = 4;
 
@@ -30,17 +30,7 @@ final class ReplicaSpread {
   /** So many members outlive the loss of one. */
   private static final int SAFE = 3;
 
-  private final Cluster cluster;
-  private final ReplicaLoads loads;
-  private final UnderWay underWay;
-
   private record Move(Group group, ServerId from, ServerId to, double gain) {}
-
-  ReplicaSpread(Cluster cluster, ReplicaLoads loads, UnderWay underWay) {
-    this.cluster = cluster;
-    this.loads = loads;
-    this.underWay = underWay;
-  }
 
   void begin() {
     List<ServerId> targets = targets();

@@ -2,26 +2,22 @@ package io.curvefs.metaserver.coordinator;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.Balancer;
 import io.curvefs.metaserver.balance.ClusterPicture;
 import io.curvefs.metaserver.balance.Limits;
 import io.curvefs.metaserver.balance.Step;
-import io.curvefs.metaserver.balance.Step.AddReplica;
 import io.curvefs.metaserver.balance.Step.MoveLeader;
-import io.curvefs.metaserver.balance.Step.MoveReplica;
-import io.curvefs.metaserver.balance.Step.RemoveReplica;
 import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
-import io.curvefs.proto.RegisterServer;
-import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBalancing;
 import io.curvefs.proto.SteerRequest;
 import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.RefusalReply;
 import io.curvefs.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
@@ -32,7 +28,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,9 +37,8 @@ import org.slf4j.LoggerFactory;
  * command. All of it begins on one thread. What a leader of the coordinator knows of steps is gone
  * with its term: the next one sees in the servers' reports what was done.
  */
-public final class BalanceJobs implements AutoCloseable {
+public final class BalanceJobs extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(BalanceJobs.class);
-  private static final Duration TICK = Duration.ofSeconds(1);
   private static final Duration STEP_MAX = Duration.ofSeconds(10);
 
   /** A new leader only looks on for so long: what the groups have to do it learns from then on. */
@@ -58,11 +52,7 @@ public final class BalanceJobs implements AutoCloseable {
   private final ReplicaMoves moves;
   private final LeavingServers leaving;
   private final WallClock clock;
-  private final ScheduledExecutorService thread;
 
-  /**
-   * @param thread of its own; closed with this
-   */
   public BalanceJobs(
       Coordinator coordinator,
       Steering steering,
@@ -70,19 +60,16 @@ public final class BalanceJobs implements AutoCloseable {
       LeavingServers leaving,
       WallClock clock,
       ScheduledExecutorService thread) {
+    super(thread);
     this.coordinator = coordinator;
     this.steering = steering;
     this.moves = moves;
     this.leaving = leaving;
     this.clock = clock;
-    this.thread = thread;
   }
 
-  public void start() {
-    thread.scheduleWithFixedDelay(this::tick, 0, TICK.toMillis(), TimeUnit.MILLISECONDS);
-  }
-
-  void tick() {
+  @Override
+  void work() {
     Coordinator.Reign reign = coordinator.reign();
     if (reign != null) {
       Steps.attempt("balancing", () -> goOn(reign));
@@ -135,14 +122,9 @@ public final class BalanceJobs implements AutoCloseable {
             .toList();
     if (older.stream().allMatch(server -> lost.contains(server.getId()))) {
       for (ServerInfo server : older) {
+        ServerInfo updated = server.toBuilder().setFeatures(ServerFeatures.OURS).build();
         Steps.await(
-            coordinator.propose(
-                reign,
-                CoordinatorChange.newBuilder()
-                    .setRegisterServer(
-                        RegisterServer.newBuilder()
-                            .setServer(server.toBuilder().setFeatures(ServerFeatures.OURS)))),
-            Deadline.in(STEP_MAX));
+            coordinator.propose(reign, Membership.register(updated)), Deadline.in(STEP_MAX));
       }
     }
   }
@@ -197,20 +179,10 @@ public final class BalanceJobs implements AutoCloseable {
               .setLead(server(tables, move.to()))
               .build();
       return steering.ask(move.group(), request, Deadline.in(STEP_MAX));
-    } else if (step instanceof MoveReplica move) {
-      return move(reign, step, move.from().value(), move.to().value());
-    } else if (step instanceof AddReplica add) {
-      return move(reign, step, 0, add.to().value());
-    } else if (step instanceof RemoveReplica remove) {
-      return move(reign, step, remove.from().value(), 0);
     }
-    throw new IllegalArgumentException("no step that can be taken: " + step);
-  }
-
-  private CompletableFuture<ReplicaMove> move(
-      Coordinator.Reign reign, Step step, int from, int to) {
+    BalanceStep.Builder move = BalanceCourse.describe(step);
     return moves
-        .begin(reign, step.group().value(), from, to, step.reason())
+        .begin(reign, move.getGroup(), move.getFrom(), move.getTo(), step.reason())
         .thenCompose(moves::end);
   }
 
@@ -223,35 +195,29 @@ public final class BalanceJobs implements AutoCloseable {
 
   /** What 'curvefs balance' asks. */
   CompletableFuture<CoordinateReply> handle(Coordinator.Reign reign, BalanceRequest request) {
-    return coordinator
-        .read()
-        .thenComposeAsync( // a plan takes a while
-            tables -> {
-              if (!hasHeard(reign, tables)) {
-                return busy("the coordinator has just changed its leader: try again");
-              }
-              return switch (request.getKind()) {
-                case SHOW -> CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
-                case RUN -> {
-                  reign.balance().run();
-                  thread.execute(this::tick);
-                  yield CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
-                }
-                case PAUSE -> pause(reign, tables, true);
-                case RESUME -> pause(reign, tables, false);
-                case LEAD ->
-                    lead(
-                        reign,
-                        tables,
-                        new GroupId(request.getGroup()),
-                        new ServerId(request.getServer()));
-                case UNRECOGNIZED ->
-                    CompletableFuture.failedFuture(
-                        new RefusedException(
-                            Refusal.BAD_REQUEST, "a request this server does not know"));
-              };
-            },
-            thread);
+    // On the thread: a plan takes a while.
+    return coordinator.read().thenComposeAsync(tables -> handle(reign, tables, request), thread);
+  }
+
+  private CompletableFuture<CoordinateReply> handle(
+      Coordinator.Reign reign, CoordinatorTables tables, BalanceRequest request) {
+    if (!hasHeard(reign, tables)) {
+      return busy("the coordinator has just changed its leader: try again");
+    }
+    return switch (request.getKind()) {
+      case SHOW -> CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
+      case RUN -> {
+        reign.balance().run();
+        wake();
+        yield CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
+      }
+      case PAUSE -> pause(reign, tables, true);
+      case RESUME -> pause(reign, tables, false);
+      case LEAD ->
+          lead(reign, tables, new GroupId(request.getGroup()), new ServerId(request.getServer()));
+      case UNRECOGNIZED ->
+          RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
+    };
   }
 
   private CompletableFuture<CoordinateReply> pause(
@@ -260,11 +226,9 @@ public final class BalanceJobs implements AutoCloseable {
     if (!old.isEmpty()) {
       return refused("metaservers of an earlier version could not read that: update " + old);
     }
+    SetBalancing.Builder set = SetBalancing.newBuilder().setPaused(paused);
     return coordinator
-        .propose(
-            reign,
-            CoordinatorChange.newBuilder()
-                .setSetBalancing(SetBalancing.newBuilder().setPaused(paused)))
+        .propose(reign, CoordinatorChange.newBuilder().setSetBalancing(set))
         .thenApplyAsync(outcome -> BalanceReplies.of(reign, coordinator.tables()), thread);
   }
 
@@ -290,11 +254,8 @@ public final class BalanceJobs implements AutoCloseable {
     }
     if (tables.without(ServerFeatures.BALANCE).contains(from.value())) {
       return refused(
-          "server "
-              + from
-              + " leads group "
-              + id
-              + ", and its version cannot hand it over: update it");
+          "server %s leads group %s, and its version cannot hand it over: update it"
+              .formatted(from, id));
     }
     CompletableFuture<?> outcome = reign.balance().leading(id, to); // asked again
     if (outcome == null) {
@@ -307,16 +268,11 @@ public final class BalanceJobs implements AutoCloseable {
   }
 
   private static CompletableFuture<CoordinateReply> refused(String why) {
-    return CompletableFuture.failedFuture(new RefusedException(Refusal.WRONG_STATE, why));
+    return RefusalReply.refused(Refusal.WRONG_STATE, why);
   }
 
   /** Clients ask again for a while. */
   private static CompletableFuture<CoordinateReply> busy(String why) {
-    return CompletableFuture.failedFuture(new RefusedException(Refusal.BUSY, why));
-  }
-
-  @Override
-  public void close() {
-    thread.shutdownNow();
+    return RefusalReply.refused(Refusal.BUSY, why);
   }
 }

@@ -53,23 +53,20 @@ final class BalanceReplies {
     }
     for (ClusterPicture.Server server : reign.reports().servers(tables)) {
       ServerId id = server.id();
+      List<ClusterPicture.Group> has =
+          picture.groups().stream().filter(group -> group.members().contains(id)).toList();
       List<ClusterPicture.Group> leads = ledBy(picture, id);
       List<ClusterPicture.Group> willLead = ledBy(then, id);
       reply.addServers(
           ServerBalance.newBuilder()
               .setServer(id.value())
-              .setGroups(
-                  (int) picture.groups().stream().filter(one -> one.members().contains(id)).count())
+              .setGroups(has.size())
               .setLeaders(leads.size())
               .setOperations(operations(leads))
               .setLeadersPlanned(willLead.size())
               .setOperationsPlanned(operations(willLead))
               .setZone(server.zone())
-              .setInodes(
-                  picture.groups().stream()
-                      .filter(group -> group.members().contains(id))
-                      .mapToLong(group -> group.load().inodes())
-                      .sum())
+              .setInodes(has.stream().mapToLong(group -> group.load().inodes()).sum())
               .setUpMillis(server.upFor().toMillis())
               .setSilentMillis(server.silentFor().toMillis())
               .setUnheard(!reign.reports().areOf(id))
@@ -89,9 +86,7 @@ final class BalanceReplies {
   }
 
   private static List<ClusterPicture.Group> ledBy(ClusterPicture picture, ServerId server) {
-    return picture.groups().stream()
-        .filter(group -> server.equals(group.leader()))
-        .collect(Collectors.toList());
+    return picture.groups().stream().filter(group -> server.equals(group.leader())).toList();
   }
 
   private static double operations(List<ClusterPicture.Group> groups) {

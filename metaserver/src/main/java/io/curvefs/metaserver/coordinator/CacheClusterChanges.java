@@ -48,10 +48,7 @@ final class CacheClusterChanges {
     }
     List<String> users = tables.usersOf(remove.getName());
     if (!users.isEmpty()) {
-      return CoordinatorOutcome.newBuilder()
-          .setKind(CoordinatorOutcome.Kind.IN_USE)
-          .setDetail(String.join(", ", users))
-          .build();
+      return outcome(CoordinatorOutcome.Kind.IN_USE, String.join(", ", users));
     }
     rows.delete(Keys.cacheCluster(remove.getName()));
     return done(0);
@@ -69,9 +66,7 @@ final class CacheClusterChanges {
       return outcome(CoordinatorOutcome.Kind.NO_CACHE_CLUSTER);
     }
     if (!fileSystem.getCacheCluster().equals(bind.getCluster())) {
-      rows.put(
-          Keys.fileSystem(fileSystem.getId()),
-          fileSystem.toBuilder().setCacheCluster(bind.getCluster()).build().toByteArray());
+      CoordinatorReplica.put(rows, fileSystem.toBuilder().setCacheCluster(bind.getCluster()));
       nextEpoch(tables, rows);
     }
     return done(fileSystem.getId());

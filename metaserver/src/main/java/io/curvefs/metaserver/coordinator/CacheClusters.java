@@ -10,7 +10,6 @@ import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
-import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.PutCacheCluster;
 import io.curvefs.proto.PutCacheClusterRequest;
 import io.curvefs.proto.RemoveCacheCluster;
@@ -18,14 +17,13 @@ import io.curvefs.proto.RemoveCacheClusterRequest;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import java.util.regex.Pattern;
 
 /**
  * What is asked about memcached clusters. The coordinator keeps addresses and never talks to the
  * servers. Never blocks. Thread-safe.
  */
-final class CacheClusters {
+record CacheClusters(Coordinator coordinator) {
   /** Of one cluster. */
   static final int SERVERS_MAX = 128;
 
@@ -37,63 +35,42 @@ final class CacheClusters {
   private static final Comparator<CacheServer> ORDER =
       Comparator.comparing(CacheServer::getHost).thenComparing(CacheServer::getPort);
 
-  private final Coordinator coordinator;
-
-  CacheClusters(Coordinator coordinator) {
-    this.coordinator = coordinator;
-  }
-
-  CompletableFuture<CoordinateReply> list() {
-    return coordinator
-        .read()
-        .thenApply(
-            tables -> {
-              CoordinateReply.Builder reply = CoordinateReply.newBuilder();
-              for (CacheCluster cluster : tables.cacheClusters()) {
-                reply.addCacheClusters(
-                    CacheClusterStatus.newBuilder()
-                        .setCluster(cluster)
-                        .addAllFileSystems(tables.usersOf(cluster.getName())));
-              }
-              return reply.build();
-            });
-  }
-
-  CompletableFuture<CoordinateReply> put(Coordinator.Reign reign, PutCacheClusterRequest request) {
-    CacheCluster wanted;
-    try {
-      wanted = checked(request);
-    } catch (RefusedException e) {
-      return CompletableFuture.failedFuture(e);
+  static CoordinateReply list(CoordinatorTables tables) {
+    CoordinateReply.Builder reply = CoordinateReply.newBuilder();
+    for (CacheCluster cluster : tables.cacheClusters()) {
+      reply.addCacheClusters(
+          CacheClusterStatus.newBuilder()
+              .setCluster(cluster)
+              .addAllFileSystems(tables.usersOf(cluster.getName())));
     }
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              if (tables.cacheCluster(wanted.getName()) == null
-                  && tables.cacheClusters().size() >= CLUSTERS_MAX) {
-                return CompletableFuture.failedFuture(
-                    new RefusedException(
-                        Refusal.BAD_REQUEST,
-                        "there are "
-                            + CLUSTERS_MAX
-                            + " memcached clusters, the most there may be: remove one first with"
-                            + " 'curvefs cachecluster remove'"));
-              }
-              return propose(
-                  reign,
-                  CoordinatorChange.newBuilder()
-                      .setPutCacheCluster(
-                          PutCacheCluster.newBuilder()
-                              .setCluster(wanted)
-                              .setReplace(request.getReplace())),
-                  outcome ->
-                      new RefusedException(
-                          Refusal.NAME_TAKEN,
-                          "there is a memcached cluster '"
-                              + wanted.getName()
-                              + "' with other servers: --replace gives it these"));
-            });
+    return reply.build();
+  }
+
+  CompletableFuture<CoordinateReply> put(Coordinator.Reign reign, PutCacheClusterRequest request)
+      throws RefusedException {
+    String name = request.getName();
+    PutCacheCluster.Builder put =
+        PutCacheCluster.newBuilder().setCluster(checked(request)).setReplace(request.getReplace());
+    return coordinator.read(
+        tables -> {
+          if (tables.cacheCluster(name) == null && tables.cacheClusters().size() >= CLUSTERS_MAX) {
+            throw bad(
+                "there are "
+                    + CLUSTERS_MAX
+                    + " memcached clusters, the most there may be: remove one first with"
+                    + " 'curvefs cachecluster remove'");
+          }
+          return coordinator.change(
+              reign,
+              CoordinatorChange.newBuilder().setPutCacheCluster(put),
+              outcome -> nameTaken(name));
+        });
+  }
+
+  private static RefusedException nameTaken(String name) {
+    return new RefusedException(
+        Refusal.NAME_TAKEN,
+        "there is a memcached cluster '" + name + "' with other servers: --replace gives it these");
   }
 
   private static CacheCluster checked(PutCacheClusterRequest request) throws RefusedException {
@@ -116,11 +93,8 @@ final class CacheClusters {
           || server.getPort() < 1
           || server.getPort() > 65535) {
         throw bad(
-            "'"
-                + server.getHost()
-                + ":"
-                + server.getPort()
-                + "' cannot be a server's address: give HOST:PORT with a port of 1 to 65535");
+            "'%s:%s' cannot be a server's address: give HOST:PORT with a port of 1 to 65535"
+                .formatted(server.getHost(), server.getPort()));
       }
     }
     return CacheCluster.newBuilder()
@@ -136,7 +110,7 @@ final class CacheClusters {
   CompletableFuture<CoordinateReply> remove(
       Coordinator.Reign reign, RemoveCacheClusterRequest request) {
     String name = request.getName();
-    return propose(
+    return coordinator.change(
         reign,
         CoordinatorChange.newBuilder()
             .setRemoveCacheCluster(
@@ -145,11 +119,9 @@ final class CacheClusters {
             outcome.getKind() == CoordinatorOutcome.Kind.IN_USE
                 ? new RefusedException(
                     Refusal.IN_USE,
-                    "memcached cluster '"
-                        + name
-                        + "' is used by file systems ("
-                        + outcome.getDetail()
-                        + "): unbind them first with 'curvefs cachecluster unbind --fs NAME'")
+                    ("memcached cluster '%s' is used by file systems (%s): unbind them"
+                            + " first with 'curvefs cachecluster unbind --fs NAME'")
+                        .formatted(name, outcome.getDetail()))
                 : new RefusedException(
                     Refusal.WRONG_STATE,
                     "memcached cluster '"
@@ -160,36 +132,26 @@ final class CacheClusters {
 
   CompletableFuture<CoordinateReply> bind(
       Coordinator.Reign reign, BindCacheClusterRequest request) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              FileSystem fileSystem = tables.fileSystem(request.getFileSystem());
-              if (fileSystem == null) {
-                return CompletableFuture.failedFuture(
-                    CoordinatorService.noSuchFileSystem(request.getFileSystem(), tables));
-              }
-              return propose(
-                  reign,
-                  CoordinatorChange.newBuilder()
-                      .setBindCacheCluster(
-                          BindCacheCluster.newBuilder()
-                              .setFileSystem(fileSystem.getId())
-                              .setCluster(request.getCluster())),
-                  outcome ->
-                      switch (outcome.getKind()) {
-                        case NO_CACHE_CLUSTER -> noSuch(request.getCluster(), coordinator.tables());
-                        case NOT_FOUND ->
-                            CoordinatorService.noSuchFileSystem(
-                                request.getFileSystem(), coordinator.tables());
-                        default ->
-                            new RefusedException(
-                                Refusal.WRONG_STATE,
-                                "file system '"
-                                    + request.getFileSystem()
-                                    + "' is being deleted: no cluster can be bound to it");
-                      });
-            });
+    String name = request.getFileSystem();
+    BindCacheCluster.Builder bind = BindCacheCluster.newBuilder().setCluster(request.getCluster());
+    return coordinator.read(
+        tables -> {
+          bind.setFileSystem(tables.requireFileSystem(name).getId());
+          return coordinator.change(
+              reign,
+              CoordinatorChange.newBuilder().setBindCacheCluster(bind),
+              outcome ->
+                  switch (outcome.getKind()) {
+                    case NO_CACHE_CLUSTER -> noSuch(request.getCluster(), coordinator.tables());
+                    case NOT_FOUND -> coordinator.tables().noSuchFileSystem(name);
+                    default ->
+                        new RefusedException(
+                            Refusal.WRONG_STATE,
+                            "file system '"
+                                + name
+                                + "' is being deleted: no cluster can be bound to it");
+                  });
+        });
   }
 
   static RefusedException noSuch(String name, CoordinatorTables tables) {
@@ -200,18 +162,5 @@ final class CacheClusters {
             : "there are: " + String.join(", ", names);
     return new RefusedException(
         Refusal.NO_SUCH_CACHE_CLUSTER, "no memcached cluster '" + name + "': " + known);
-  }
-
-  private CompletableFuture<CoordinateReply> propose(
-      Coordinator.Reign reign,
-      CoordinatorChange.Builder change,
-      Function<CoordinatorOutcome, RefusedException> refusal) {
-    return coordinator
-        .propose(reign, change)
-        .thenCompose(
-            outcome ->
-                outcome.getKind() == CoordinatorOutcome.Kind.DONE
-                    ? CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance())
-                    : CompletableFuture.failedFuture(refusal.apply(outcome)));
   }
 }

@@ -12,7 +12,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** What admins let the cluster do when it balances itself. Thread-safe. */
-final class ClusterLimits {
+record ClusterLimits(Coordinator coordinator) {
   /** What nobody has set. */
   static final BalanceLimits DEFAULT =
       BalanceLimits.newBuilder()
@@ -32,12 +32,6 @@ final class ClusterLimits {
 
   /** With less, large groups would never arrive. */
   private static final long MOVE_BYTES_MIN = 1 << 20;
-
-  private final Coordinator coordinator;
-
-  ClusterLimits(Coordinator coordinator) {
-    this.coordinator = coordinator;
-  }
 
   /** All of them as they are. */
   static BalanceLimits of(CoordinatorTables tables) {
@@ -60,23 +54,16 @@ final class ClusterLimits {
    * @param wanted has only those that are to change
    */
   CompletableFuture<CoordinateReply> handle(Coordinator.Reign reign, BalanceLimits wanted) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              if (wanted.equals(BalanceLimits.getDefaultInstance())) {
-                return CompletableFuture.completedFuture(reply(tables));
-              }
-              try {
-                require(wanted);
-                requireAllUnderstand(tables);
-              } catch (RefusedException e) {
-                return CompletableFuture.failedFuture(e);
-              }
-              return coordinator
-                  .propose(reign, CoordinatorChange.newBuilder().setSetLimits(wanted))
-                  .thenApply(outcome -> reply(coordinator.tables()));
-            });
+    return coordinator.read(
+        tables -> {
+          if (wanted.equals(BalanceLimits.getDefaultInstance())) {
+            return CompletableFuture.completedFuture(reply(tables));
+          }
+          require(wanted);
+          requireAllUnderstand(tables);
+          CoordinatorChange.Builder set = CoordinatorChange.newBuilder().setSetLimits(wanted);
+          return coordinator.propose(reign, set, outcome -> reply(coordinator.tables()));
+        });
   }
 
   private static CoordinateReply reply(CoordinatorTables tables) {

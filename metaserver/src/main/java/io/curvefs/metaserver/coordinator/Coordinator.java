@@ -5,16 +5,21 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroup;
+import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RefusalReply;
 import io.curvefs.time.WallClock;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -102,14 +107,6 @@ public final class Coordinator {
     return current == null ? 0 : current.leases().count();
   }
 
-  Reign requireReign() throws NotLeaderException {
-    Reign current = reign;
-    if (current == null) {
-      throw new NotLeaderException(null);
-    }
-    return current;
-  }
-
   /** See {@link WallClock#idSeconds}. */
   int idSeconds() {
     return clock.idSeconds();
@@ -123,6 +120,28 @@ public final class Coordinator {
             current.term());
   }
 
+  /** Proposes a change, and makes an answer of what has come of it. */
+  <T> CompletableFuture<T> propose(
+      Reign current, CoordinatorChange.Builder change, Next<CoordinatorOutcome, T> answer) {
+    return propose(current, change).thenApply(stage(answer));
+  }
+
+  /** Proposes a change whose answer says nothing but that it is done. */
+  CompletableFuture<CoordinateReply> change(
+      Reign current,
+      CoordinatorChange.Builder change,
+      Function<CoordinatorOutcome, RefusedException> otherwise) {
+    return propose(
+        current,
+        change,
+        outcome -> {
+          if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
+            throw otherwise.apply(outcome);
+          }
+          return CoordinateReply.getDefaultInstance();
+        });
+  }
+
   /** The tables once everything acknowledged is in them and the cluster is formed. */
   CompletableFuture<CoordinatorTables> read() {
     return raft()
@@ -132,8 +151,33 @@ public final class Coordinator {
               CoordinatorTables tables = tables();
               return tables.isFormed()
                   ? CompletableFuture.completedFuture(tables)
-                  : CompletableFuture.failedFuture(
-                      new RefusedException(Refusal.BUSY, "the cluster is being formed"));
+                  : RefusalReply.refused(Refusal.BUSY, "the cluster is being formed");
             });
+  }
+
+  /** Goes on with the tables of {@link #read()}. */
+  <T> CompletableFuture<T> read(Next<CoordinatorTables, CompletableFuture<T>> next) {
+    return read().thenCompose(stage(next));
+  }
+
+  /** Answers from the tables of {@link #read()} alone. */
+  <T> CompletableFuture<T> answer(Next<CoordinatorTables, T> answer) {
+    return read().thenApply(stage(answer));
+  }
+
+  /** A stage on the way to an answer: what it throws, the answer fails with. */
+  @FunctionalInterface
+  interface Next<A, T> {
+    T after(A before) throws IOException, NotLeaderException;
+  }
+
+  private static <A, T> Function<A, T> stage(Next<A, T> next) {
+    return before -> {
+      try {
+        return next.after(before);
+      } catch (IOException | NotLeaderException e) {
+        throw new CompletionException(e);
+      }
+    };
   }
 }

@@ -8,6 +8,7 @@ import io.curvefs.proto.Cluster;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystem.State;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.LogEntry;
@@ -19,7 +20,6 @@ import io.curvefs.proto.SetObjectStore;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.Timestamp;
 import java.util.Arrays;
-import java.util.List;
 
 /** The state machine of group 0. Deterministic, stateless. */
 public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
@@ -36,23 +36,12 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       case CREATE_FILE_SYSTEM ->
           create(change.getCreateFileSystem().getFileSystem(), entry.getTime(), tables, rows);
       case ACTIVATE_FILE_SYSTEM ->
-          move(
-              change.getActivateFileSystem().getId(),
-              List.of(FileSystem.State.CREATING, FileSystem.State.ACTIVE),
-              FileSystem.State.ACTIVE,
-              tables,
-              rows);
+          move(change.getActivateFileSystem().getId(), State.CREATING, State.ACTIVE, tables, rows);
       case BEGIN_DELETE_FILE_SYSTEM -> {
         int id = change.getBeginDeleteFileSystem().getId();
-        if (!tables.sessionsOf(id).isEmpty()) {
-          yield outcome(CoordinatorOutcome.Kind.MOUNTED);
-        }
-        yield move(
-            id,
-            List.of(FileSystem.State.ACTIVE, FileSystem.State.DELETING),
-            FileSystem.State.DELETING,
-            tables,
-            rows);
+        yield tables.sessionsOf(id).isEmpty()
+            ? move(id, State.ACTIVE, State.DELETING, tables, rows)
+            : outcome(CoordinatorOutcome.Kind.MOUNTED);
       }
       case FORGET_FILE_SYSTEM -> forget(change.getForgetFileSystem().getId(), tables, rows);
       case OPEN_SESSION -> open(change.getOpenSession(), tables, rows);
@@ -81,7 +70,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
           ReplicaMoveChanges.begin(change.getBeginMove(), entry.getTime(), tables, rows);
       case END_MOVE -> ReplicaMoveChanges.end(change.getEndMove(), entry.getTime(), tables, rows);
       case SET_LIMITS -> {
-        put(rows, tables.cluster().toBuilder().mergeLimits(change.getSetLimits()).build());
+        put(rows, tables.cluster().toBuilder().mergeLimits(change.getSetLimits()));
         yield done(0);
       }
       case FORM_GROUPS -> GrowthChanges.form(change.getFormGroups(), tables, rows);
@@ -100,6 +89,10 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     return CoordinatorOutcome.newBuilder().setKind(kind).build();
   }
 
+  static CoordinatorOutcome outcome(CoordinatorOutcome.Kind kind, String detail) {
+    return CoordinatorOutcome.newBuilder().setKind(kind).setDetail(detail).build();
+  }
+
   private static CoordinatorOutcome form(
       FormCluster form, CoordinatorTables tables, WriteSet rows) {
     if (tables.isFormed()) {
@@ -111,8 +104,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
             .setUuid(form.getUuid())
             .setNextFileSystem(1)
             .setNextSession(1)
-            .setRoutingEpoch(1)
-            .build());
+            .setRoutingEpoch(1));
     for (GroupInfo group : form.getGroupsList()) {
       rows.put(Keys.group(group.getId()), group.toByteArray());
     }
@@ -150,33 +142,22 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     }
     Cluster cluster = tables.cluster();
     int id = cluster.getNextFileSystem();
-    rows.put(
-        Keys.fileSystem(id),
-        wanted.toBuilder()
-            .setId(id)
-            .setState(FileSystem.State.CREATING)
-            .setCreated(time)
-            .build()
-            .toByteArray());
-    put(rows, cluster.toBuilder().setNextFileSystem(id + 1).build());
+    put(rows, wanted.toBuilder().setId(id).setState(State.CREATING).setCreated(time));
+    put(rows, cluster.toBuilder().setNextFileSystem(id + 1));
     nextEpoch(tables, rows);
     return done(id);
   }
 
   private static CoordinatorOutcome move(
-      int id,
-      List<FileSystem.State> from,
-      FileSystem.State to,
-      CoordinatorTables tables,
-      WriteSet rows) {
+      int id, State from, State to, CoordinatorTables tables, WriteSet rows) {
     FileSystem fileSystem = tables.fileSystem(id);
     if (fileSystem == null) {
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    if (!from.contains(fileSystem.getState())) {
+    if (fileSystem.getState() != from && fileSystem.getState() != to) {
       return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
     }
-    rows.put(Keys.fileSystem(id), fileSystem.toBuilder().setState(to).build().toByteArray());
+    put(rows, fileSystem.toBuilder().setState(to));
     nextEpoch(tables, rows);
     return done(id);
   }
@@ -188,9 +169,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     if (fileSystem == null) {
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    rows.put(
-        Keys.fileSystem(fileSystem.getId()),
-        fileSystem.toBuilder().setTrashSeconds(set.getSeconds()).build().toByteArray());
+    put(rows, fileSystem.toBuilder().setTrashSeconds(set.getSeconds()));
     return done(fileSystem.getId());
   }
 
@@ -200,9 +179,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     if (fileSystem == null) {
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    rows.put(
-        Keys.fileSystem(fileSystem.getId()),
-        fileSystem.toBuilder().setObjectStore(set.getObjectStore()).build().toByteArray());
+    put(rows, fileSystem.toBuilder().setObjectStore(set.getObjectStore()));
     nextEpoch(tables, rows); // mounts need it
     return done(fileSystem.getId());
   }
@@ -211,7 +188,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       SetBalancing set, Timestamp time, Cluster cluster, WriteSet rows) {
     if (set.getPaused() != cluster.hasBalancingPaused()) {
       Cluster.Builder next = cluster.toBuilder().clearBalancingPaused();
-      put(rows, (set.getPaused() ? next.setBalancingPaused(time) : next).build());
+      put(rows, (set.getPaused() ? next.setBalancingPaused(time) : next));
     }
     return done(0);
   }
@@ -232,13 +209,13 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     if (fileSystem == null) {
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    if (fileSystem.getState() != FileSystem.State.ACTIVE) {
+    if (fileSystem.getState() != State.ACTIVE) {
       return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
     }
     Cluster cluster = tables.cluster();
     int id = Math.max(cluster.getNextSession(), open.getIdMin());
-    rows.put(Keys.liveSession(id), session.toBuilder().setId(id).build().toByteArray());
-    put(rows, cluster.toBuilder().setNextSession(id + 1).build());
+    rows.put(Keys.liveSession(id), session.toBuilder().setId(id));
+    put(rows, cluster.toBuilder().setNextSession(id + 1));
     return done(id);
   }
 
@@ -257,11 +234,15 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
   static long nextEpoch(CoordinatorTables tables, WriteSet rows) {
     Cluster cluster = tables.cluster();
     long epoch = cluster.getRoutingEpoch() + 1;
-    put(rows, cluster.toBuilder().setRoutingEpoch(epoch).build());
+    put(rows, cluster.toBuilder().setRoutingEpoch(epoch));
     return epoch;
   }
 
-  private static void put(WriteSet rows, Cluster cluster) {
-    rows.put(Keys.cluster(), cluster.toByteArray());
+  static void put(WriteSet rows, Cluster.Builder cluster) {
+    rows.put(Keys.cluster(), cluster);
+  }
+
+  static void put(WriteSet rows, FileSystem.Builder fileSystem) {
+    rows.put(Keys.fileSystem(fileSystem.getId()), fileSystem);
   }
 }

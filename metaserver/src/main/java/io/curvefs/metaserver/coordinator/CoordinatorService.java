@@ -8,7 +8,6 @@ import io.curvefs.proto.CloseSession;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CoordinatorChange;
-import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetRouting;
@@ -17,7 +16,6 @@ import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.OpenSession;
 import io.curvefs.proto.OpenSessionRequest;
-import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.Session;
@@ -25,6 +23,7 @@ import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.SetTrashRequest;
 import io.curvefs.proto.Volume;
 import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RefusalReply;
 import io.curvefs.space.VolumeUri;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -65,23 +64,30 @@ public final class CoordinatorService {
 
   /** Answers, when this server leads the coordinator group. */
   public CompletableFuture<CoordinateReply> handle(CoordinateRequest request) {
-    Coordinator.Reign reign;
+    Coordinator.Reign reign = coordinator.reign();
     try {
-      reign = coordinator.requireReign();
-    } catch (NotLeaderException e) {
+      return reign == null
+          ? CompletableFuture.failedFuture(new NotLeaderException(null))
+          : handle(reign, request);
+    } catch (RefusedException e) {
       return CompletableFuture.failedFuture(e);
     }
+  }
+
+  private CompletableFuture<CoordinateReply> handle(
+      Coordinator.Reign reign, CoordinateRequest request) throws RefusedException {
     return switch (request.getKindCase()) {
-      case GET_ROUTING -> routing(request.getGetRouting());
-      case LIST_FS -> list(request.getListFs());
+      case GET_ROUTING -> coordinator.answer(tables -> routing(tables, request.getGetRouting()));
+      case LIST_FS -> coordinator.answer(tables -> list(tables, request.getListFs()));
       case CREATE_FS -> jobs.create(reign, request.getCreateFs());
       case DELETE_FS -> jobs.delete(reign, request.getDeleteFs().getName());
-      case OPEN_SESSION -> open(reign, request.getOpenSession());
-      case HEARTBEAT -> heartbeat(reign, request.getHeartbeat());
+      case OPEN_SESSION ->
+          coordinator.read(tables -> open(reign, tables, request.getOpenSession()));
+      case HEARTBEAT -> coordinator.answer(tables -> renew(reign, tables, request.getHeartbeat()));
       case CLOSE_SESSION -> close(reign, request.getCloseSession().getSession());
-      case SERVER_BEAT -> serverBeat(reign, request.getServerBeat());
+      case SERVER_BEAT -> coordinator.read(tables -> hear(reign, tables, request.getServerBeat()));
       case PUT_CACHE_CLUSTER -> cacheClusters.put(reign, request.getPutCacheCluster());
-      case LIST_CACHE_CLUSTERS -> cacheClusters.list();
+      case LIST_CACHE_CLUSTERS -> coordinator.answer(CacheClusters::list);
       case REMOVE_CACHE_CLUSTER -> cacheClusters.remove(reign, request.getRemoveCacheCluster());
       case BIND_CACHE_CLUSTER -> cacheClusters.bind(reign, request.getBindCacheCluster());
       case ASSIGN_BLOCK_GROUPS -> volumes.assign(reign, request.getAssignBlockGroups());
@@ -98,63 +104,36 @@ public final class CoordinatorService {
       case BALANCE -> balance.handle(reign, request.getBalance());
       case BALANCE_LIMITS -> limits.handle(reign, request.getBalanceLimits());
       case KIND_NOT_SET ->
-          CompletableFuture.failedFuture(
-              new RefusedException(Refusal.BAD_REQUEST, "a request this server does not know"));
+          RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
     };
   }
 
-  private CompletableFuture<CoordinateReply> routing(GetRouting get) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              Routing.Builder routing = tables.routing();
-              if (!get.getFileSystem().isEmpty()) {
-                FileSystem fileSystem = tables.fileSystem(get.getFileSystem());
-                if (fileSystem == null) {
-                  return CompletableFuture.failedFuture(
-                      noSuchFileSystem(get.getFileSystem(), tables));
-                }
-                routing.setFileSystem(fileSystem);
-                CacheCluster shared = tables.cacheCluster(fileSystem.getCacheCluster());
-                if (shared != null) {
-                  routing.setCacheCluster(shared);
-                }
-              }
-              return CompletableFuture.completedFuture(
-                  CoordinateReply.newBuilder().setRouting(routing).build());
-            });
+  private static CoordinateReply routing(CoordinatorTables tables, GetRouting get)
+      throws RefusedException {
+    Routing.Builder routing = tables.routing();
+    if (!get.getFileSystem().isEmpty()) {
+      FileSystem fileSystem = tables.requireFileSystem(get.getFileSystem());
+      routing.setFileSystem(fileSystem);
+      CacheCluster shared = tables.cacheCluster(fileSystem.getCacheCluster());
+      if (shared != null) {
+        routing.setCacheCluster(shared);
+      }
+    }
+    return CoordinateReply.newBuilder().setRouting(routing).build();
   }
 
-  static RefusedException noSuchFileSystem(String name, CoordinatorTables tables) {
-    List<String> names = tables.fileSystems().stream().map(FileSystem::getName).toList();
-    String known =
-        names.isEmpty()
-            ? "there is none yet, create one with 'curvefs fs create'"
-            : "there are: " + String.join(", ", names);
-    return new RefusedException(
-        Refusal.NO_SUCH_FILE_SYSTEM, "no file system '" + name + "': " + known);
-  }
-
-  private CompletableFuture<CoordinateReply> list(ListFsRequest list) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              CoordinateReply.Builder reply = CoordinateReply.newBuilder();
-              for (FileSystem fileSystem : tables.fileSystems()) {
-                if (list.getName().isEmpty() || list.getName().equals(fileSystem.getName())) {
-                  reply.addFileSystems(
-                      FileSystemStatus.newBuilder()
-                          .setFileSystem(withoutSecrets(fileSystem))
-                          .addAllSessions(tables.sessionsOf(fileSystem.getId())));
-                }
-              }
-              if (!list.getName().isEmpty() && reply.getFileSystemsCount() == 0) {
-                return CompletableFuture.failedFuture(noSuchFileSystem(list.getName(), tables));
-              }
-              return CompletableFuture.completedFuture(reply.setRouting(tables.routing()).build());
-            });
+  private static CoordinateReply list(CoordinatorTables tables, ListFsRequest list)
+      throws RefusedException {
+    String name = list.getName();
+    CoordinateReply.Builder reply = CoordinateReply.newBuilder();
+    for (FileSystem fileSystem :
+        name.isEmpty() ? tables.fileSystems() : List.of(tables.requireFileSystem(name))) {
+      reply.addFileSystems(
+          FileSystemStatus.newBuilder()
+              .setFileSystem(withoutSecrets(fileSystem))
+              .addAllSessions(tables.sessionsOf(fileSystem.getId())));
+    }
+    return reply.setRouting(tables.routing()).build();
   }
 
   /** Ten years are more than anybody waits. */
@@ -167,37 +146,18 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> setTrash(
-      Coordinator.Reign reign, SetTrashRequest request) {
-    try {
-      requireTrash(request.getSeconds());
-    } catch (RefusedException e) {
-      return CompletableFuture.failedFuture(e);
-    }
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              FileSystem fileSystem = tables.fileSystem(request.getFileSystem());
-              if (fileSystem == null) {
-                return CompletableFuture.failedFuture(
-                    noSuchFileSystem(request.getFileSystem(), tables));
-              }
-              return coordinator
-                  .propose(
-                      reign,
-                      CoordinatorChange.newBuilder()
-                          .setSetTrash(
-                              SetTrash.newBuilder()
-                                  .setFileSystem(fileSystem.getId())
-                                  .setSeconds(request.getSeconds())))
-                  .thenCompose(
-                      outcome ->
-                          outcome.getKind() == CoordinatorOutcome.Kind.DONE
-                              ? CompletableFuture.completedFuture(
-                                  CoordinateReply.getDefaultInstance())
-                              : CompletableFuture.failedFuture(
-                                  noSuchFileSystem(request.getFileSystem(), coordinator.tables())));
-            });
+      Coordinator.Reign reign, SetTrashRequest request) throws RefusedException {
+    requireTrash(request.getSeconds());
+    String name = request.getFileSystem();
+    SetTrash.Builder set = SetTrash.newBuilder().setSeconds(request.getSeconds());
+    return coordinator.read(
+        tables -> {
+          set.setFileSystem(tables.requireFileSystem(name).getId());
+          return coordinator.change(
+              reign,
+              CoordinatorChange.newBuilder().setSetTrash(set),
+              outcome -> coordinator.tables().noSuchFileSystem(name));
+        });
   }
 
   private static FileSystem withoutSecrets(FileSystem fileSystem) {
@@ -213,50 +173,32 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> open(
-      Coordinator.Reign reign, OpenSessionRequest open) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              FileSystem fileSystem = tables.fileSystem(open.getFileSystem());
-              boolean isOther = // earlier builds do not say which they mean
-                  fileSystem != null
-                      && !open.getUuid().isEmpty()
-                      && !open.getUuid().equals(fileSystem.getUuid());
-              if (fileSystem == null || isOther) {
-                return CompletableFuture.failedFuture(
-                    noSuchFileSystem(open.getFileSystem(), tables));
-              }
-              Session session =
-                  open.getSession().toBuilder().setFileSystem(fileSystem.getId()).build();
-              return coordinator
-                  .propose(
-                      reign,
-                      CoordinatorChange.newBuilder()
-                          .setOpenSession(
-                              OpenSession.newBuilder()
-                                  .setSession(session)
-                                  .setIdMin(tables.haveEras() ? coordinator.idSeconds() : 0)))
-                  .thenCompose(
-                      outcome ->
-                          switch (outcome.getKind()) {
-                            case DONE -> {
-                              reign.leases().begin(new SessionId(outcome.getId()));
-                              yield CompletableFuture.completedFuture(
-                                  lease(tables).setSession(outcome.getId()).build());
-                            }
-                            case NOT_FOUND ->
-                                CompletableFuture.failedFuture(
-                                    noSuchFileSystem(open.getFileSystem(), coordinator.tables()));
-                            default ->
-                                CompletableFuture.failedFuture(
-                                    new RefusedException(
-                                        Refusal.WRONG_STATE,
-                                        "file system '"
-                                            + open.getFileSystem()
-                                            + "' is being created or deleted: try again later"));
-                          });
-            });
+      Coordinator.Reign reign, CoordinatorTables tables, OpenSessionRequest request)
+      throws RefusedException {
+    String name = request.getFileSystem();
+    FileSystem fileSystem = tables.requireFileSystem(name);
+    String meant = request.getUuid(); // earlier builds do not say which they mean
+    if (!meant.isEmpty() && !meant.equals(fileSystem.getUuid())) {
+      throw tables.noSuchFileSystem(name);
+    }
+    OpenSession.Builder open =
+        OpenSession.newBuilder()
+            .setSession(request.getSession().toBuilder().setFileSystem(fileSystem.getId()))
+            .setIdMin(tables.haveEras() ? coordinator.idSeconds() : 0);
+    return coordinator.propose(
+        reign,
+        CoordinatorChange.newBuilder().setOpenSession(open),
+        outcome -> {
+          switch (outcome.getKind()) {
+            case DONE -> reign.leases().begin(new SessionId(outcome.getId()));
+            case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
+            default ->
+                throw new RefusedException(
+                    Refusal.WRONG_STATE,
+                    "file system '" + name + "' is being created or deleted: try again later");
+          }
+          return lease(tables).setSession(outcome.getId()).build();
+        });
   }
 
   private static CoordinateReply.Builder lease(CoordinatorTables tables) {
@@ -265,24 +207,19 @@ public final class CoordinatorService {
         .setRoutingEpoch(tables.cluster().getRoutingEpoch());
   }
 
-  private CompletableFuture<CoordinateReply> heartbeat(
-      Coordinator.Reign reign, HeartbeatRequest beat) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              boolean live = tables.isLive(beat.getSession());
-              if (!reign.equals(coordinator.reign())) { // another leader may have begun the session
-                return CompletableFuture.failedFuture(new NotLeaderException(null));
-              }
-              if (!live || !reign.leases().renew(new SessionId(beat.getSession()))) {
-                return CompletableFuture.failedFuture(
-                    new RefusedException(
-                        Refusal.SESSION_EXPIRED, "session " + beat.getSession() + " has expired"));
-              }
-              reign.leases().hasRouting(new SessionId(beat.getSession()), beat.getRoutingEpoch());
-              return CompletableFuture.completedFuture(lease(tables).build());
-            });
+  private CoordinateReply renew(
+      Coordinator.Reign reign, CoordinatorTables tables, HeartbeatRequest beat)
+      throws RefusedException, NotLeaderException {
+    boolean live = tables.isLive(beat.getSession());
+    if (!reign.equals(coordinator.reign())) { // another leader may have begun the session
+      throw new NotLeaderException(null);
+    }
+    if (!live || !reign.leases().renew(new SessionId(beat.getSession()))) {
+      throw new RefusedException(
+          Refusal.SESSION_EXPIRED, "session " + beat.getSession() + " has expired");
+    }
+    reign.leases().hasRouting(new SessionId(beat.getSession()), beat.getRoutingEpoch());
+    return lease(tables).build();
   }
 
   private CompletableFuture<CoordinateReply> close(Coordinator.Reign reign, int session) {
@@ -299,38 +236,25 @@ public final class CoordinatorService {
             });
   }
 
-  private CompletableFuture<CoordinateReply> serverBeat(
-      Coordinator.Reign reign, ServerBeatRequest beat) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              String cluster = tables.cluster().getUuid();
-              if (!beat.getClusterUuid().isEmpty() && !beat.getClusterUuid().equals(cluster)) {
-                return CompletableFuture.failedFuture(
-                    new RefusedException(
-                        Refusal.OTHER_CLUSTER,
-                        "its data directory belongs to cluster "
-                            + beat.getClusterUuid()
-                            + ", this is cluster "
-                            + cluster));
-              }
-              RefusedException objection = Membership.objection(tables, beat.getServer());
-              if (objection != null) {
-                return CompletableFuture.failedFuture(objection);
-              }
-              reign.reports().add(beat);
-              if (tables.servers().contains(beat.getServer())) {
-                return CompletableFuture.completedFuture(welcome(reign, tables));
-              }
-              return coordinator
-                  .propose(
-                      reign,
-                      CoordinatorChange.newBuilder()
-                          .setRegisterServer(
-                              RegisterServer.newBuilder().setServer(beat.getServer())))
-                  .thenApply(outcome -> welcome(reign, coordinator.tables()));
-            });
+  private CompletableFuture<CoordinateReply> hear(
+      Coordinator.Reign reign, CoordinatorTables tables, ServerBeatRequest beat)
+      throws RefusedException {
+    String theirs = beat.getClusterUuid();
+    String ours = tables.cluster().getUuid();
+    if (!theirs.isEmpty() && !theirs.equals(ours)) {
+      throw new RefusedException(
+          Refusal.OTHER_CLUSTER,
+          "its data directory belongs to cluster " + theirs + ", this is cluster " + ours);
+    }
+    Membership.requireMember(tables, beat.getServer());
+    reign.reports().add(beat);
+    if (tables.servers().contains(beat.getServer())) {
+      return CompletableFuture.completedFuture(welcome(reign, tables));
+    }
+    return coordinator.propose(
+        reign,
+        Membership.register(beat.getServer()),
+        outcome -> welcome(reign, coordinator.tables()));
   }
 
   private static CoordinateReply welcome(Coordinator.Reign reign, CoordinatorTables tables) {

@@ -2,7 +2,8 @@ package io.curvefs.metaserver.coordinator;
 
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
-import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.proto.CacheCluster;
@@ -38,11 +39,11 @@ final class CoordinatorTables {
    * @throws IllegalStateException before the cluster is formed
    */
   Cluster cluster() {
-    byte[] value = view.get(Keys.cluster());
-    if (value == null) {
+    Cluster cluster = view.get(Keys.cluster(), Cluster.parser());
+    if (cluster == null) {
       throw new IllegalStateException("the cluster is not formed yet");
     }
-    return Namespace.parse(value, Cluster.parser());
+    return cluster;
   }
 
   List<ServerInfo> servers() {
@@ -50,8 +51,7 @@ final class CoordinatorTables {
   }
 
   @Nullable ServerInfo server(int id) {
-    byte[] value = view.get(Keys.server(id));
-    return value == null ? null : Namespace.parse(value, ServerInfo.parser());
+    return view.get(Keys.server(id), ServerInfo.parser());
   }
 
   /** Whether the id has ever been that of a server, even if it was never heard of. */
@@ -110,7 +110,7 @@ final class CoordinatorTables {
       return coordinators();
     }
     byte[] value = view.get(Keys.group(group));
-    return value == null ? List.of() : Namespace.parse(value, GroupInfo.parser()).getServersList();
+    return value == null ? List.of() : View.parse(value, GroupInfo.parser()).getServersList();
   }
 
   /** Groups, the coordinator's too, that have a replica on a server. */
@@ -130,8 +130,7 @@ final class CoordinatorTables {
   }
 
   @Nullable ReplicaMove move(int group) {
-    byte[] value = view.get(Keys.replicaMove(group));
-    return value == null ? null : Namespace.parse(value, ReplicaMove.parser());
+    return view.get(Keys.replicaMove(group), ReplicaMove.parser());
   }
 
   List<FileSystem> fileSystems() {
@@ -139,8 +138,7 @@ final class CoordinatorTables {
   }
 
   @Nullable FileSystem fileSystem(int id) {
-    byte[] value = view.get(Keys.fileSystem(id));
-    return value == null ? null : Namespace.parse(value, FileSystem.parser());
+    return view.get(Keys.fileSystem(id), FileSystem.parser());
   }
 
   @Nullable FileSystem fileSystem(String name) {
@@ -148,6 +146,24 @@ final class CoordinatorTables {
         .filter(fileSystem -> fileSystem.getName().equals(name))
         .findFirst()
         .orElse(null);
+  }
+
+  FileSystem requireFileSystem(String name) throws RefusedException {
+    FileSystem fileSystem = fileSystem(name);
+    if (fileSystem == null) {
+      throw noSuchFileSystem(name);
+    }
+    return fileSystem;
+  }
+
+  RefusedException noSuchFileSystem(String name) {
+    List<String> names = fileSystems().stream().map(FileSystem::getName).toList();
+    String known =
+        names.isEmpty()
+            ? "there is none yet, create one with 'curvefs fs create'"
+            : "there are: " + String.join(", ", names);
+    return new RefusedException(
+        Refusal.NO_SUCH_FILE_SYSTEM, "no file system '" + name + "': " + known);
   }
 
   List<Session> sessions() {
@@ -171,8 +187,7 @@ final class CoordinatorTables {
   }
 
   @Nullable CacheCluster cacheCluster(String name) {
-    byte[] value = view.get(Keys.cacheCluster(name));
-    return value == null ? null : Namespace.parse(value, CacheCluster.parser());
+    return view.get(Keys.cacheCluster(name), CacheCluster.parser());
   }
 
   /** Names of the file systems that use a memcached cluster and are not being deleted. */
@@ -199,7 +214,7 @@ final class CoordinatorTables {
 
   private <T extends MessageLite> List<T> all(byte[] prefix, Parser<T> parser) {
     return view.scan(prefix, null, ROWS_MAX).stream()
-        .map(row -> Namespace.parse(row.value(), parser))
+        .map(row -> View.parse(row.value(), parser))
         .toList();
   }
 }

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.coordinator;
 
-import com.google.protobuf.MessageLite;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.metaserver.transaction.GroupPort;
@@ -11,7 +10,6 @@ import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.CreateFileSystem;
 import io.curvefs.proto.CreateFsRequest;
-import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.DropFileSystem;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ForgetFileSystem;
@@ -19,7 +17,6 @@ import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Outcome;
-import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBucketKeysRequest;
@@ -37,9 +34,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -49,9 +43,8 @@ import org.slf4j.LoggerFactory;
  * them over a cluster that grows. Every step can be repeated, and what a step has done is in the
  * tables, so a new leader goes on where the old one stopped. All of it runs on one thread.
  */
-public final class FileSystemJobs implements AutoCloseable {
+public final class FileSystemJobs extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(FileSystemJobs.class);
-  private static final Duration TICK = Duration.ofSeconds(1);
   private static final Duration STEP_MAX = Duration.ofSeconds(20);
 
   /** Steps of rows that a group drops before the next file system has its turn. */
@@ -74,25 +67,19 @@ public final class FileSystemJobs implements AutoCloseable {
   private final Growth growth;
   private final BucketAccess buckets;
   private final List<GroupInfo> firstGroups;
-  private final ScheduledExecutorService thread;
-
-  /** Whether a tick is queued besides those at fixed times. */
-  private final AtomicBoolean woken = new AtomicBoolean();
 
   /** Until when, by {@link System#nanoTime}, a file system whose work failed has no turn. */
   private final Map<Integer, Long> restsUntil = new HashMap<>();
 
-  /** Creations under way, by uuid: who waits for long asks again and again. */
-  private final Map<String, CompletableFuture<CoordinateReply>> creating =
-      new ConcurrentHashMap<>();
-
-  /** Changes of buckets under way, by their requests. */
-  private final Map<MessageLite, CompletableFuture<CoordinateReply>> setting =
+  /**
+   * Creations under way, by uuid, and changes of buckets, by their requests: who waits for long
+   * asks again and again.
+   */
+  private final Map<Object, CompletableFuture<CoordinateReply>> underWay =
       new ConcurrentHashMap<>();
 
   /**
    * @param firstGroups the data groups of a cluster that is yet to be formed
-   * @param thread of its own; closed with this
    */
   public FileSystemJobs(
       Coordinator coordinator,
@@ -101,30 +88,16 @@ public final class FileSystemJobs implements AutoCloseable {
       List<GroupInfo> firstGroups,
       WallClock clock,
       ScheduledExecutorService thread) {
+    super(thread);
     this.coordinator = coordinator;
     this.steps = new Steps(coordinator, groups, clock);
     this.growth = new Growth(coordinator, steps);
     this.buckets = buckets;
     this.firstGroups = firstGroups;
-    this.thread = thread;
   }
 
-  public void start() {
-    thread.scheduleWithFixedDelay(this::tick, 0, TICK.toMillis(), TimeUnit.MILLISECONDS);
-  }
-
-  /**
-   * There may be work: do not wait for the next tick. One is enough, however many ask: requests
-   * have their turn on the same thread.
-   */
-  void wake() {
-    if (!woken.getAndSet(true)) {
-      thread.execute(this::tick);
-    }
-  }
-
-  private void tick() {
-    woken.set(false);
+  @Override
+  void work() {
     Coordinator.Reign reign = coordinator.reign();
     if (reign == null) {
       return;
@@ -156,7 +129,7 @@ public final class FileSystemJobs implements AutoCloseable {
 
   private void form(Coordinator.Reign reign) throws IOException {
     String uuid = UUID.randomUUID().toString();
-    propose(
+    steps.propose(
         reign,
         CoordinatorChange.newBuilder()
             .setFormCluster(FormCluster.newBuilder().setUuid(uuid).addAllGroups(firstGroups)));
@@ -176,13 +149,9 @@ public final class FileSystemJobs implements AutoCloseable {
 
   private void makePartitions(Coordinator.Reign reign, FileSystem fileSystem) throws IOException {
     for (int i = 0; i < fileSystem.getPartitionGroupsCount(); i++) {
-      ask(
-          fileSystem.getPartitionGroups(i),
-          ParticipateRequest.newBuilder()
-              .setCreatePartition(
-                  CreatePartition.newBuilder().setFileSystem(fileSystem.getId()).setPartition(i)));
+      steps.createPartition(fileSystem.getPartitionGroups(i), fileSystem.getId(), i, STEP_MAX);
     }
-    propose(
+    steps.propose(
         reign,
         CoordinatorChange.newBuilder()
             .setActivateFileSystem(ActivateFileSystem.newBuilder().setId(fileSystem.getId())));
@@ -197,9 +166,9 @@ public final class FileSystemJobs implements AutoCloseable {
     for (GroupInfo group : coordinator.tables().groups()) {
       DropFileSystem.Builder drop = DropFileSystem.newBuilder().setFileSystem(fileSystem.getId());
       for (int drops = 0; ; drops++) {
-        Outcome dropped =
-            ask(group.getId(), ParticipateRequest.newBuilder().setDropFileSystem(drop))
-                .getOutcome();
+        ParticipateRequest.Builder request =
+            ParticipateRequest.newBuilder().setDropFileSystem(drop);
+        Outcome dropped = steps.ask(group.getId(), request, STEP_MAX).getOutcome();
         if (dropped.getKind() != Outcome.Kind.MORE) {
           break;
         }
@@ -218,7 +187,9 @@ public final class FileSystemJobs implements AutoCloseable {
     CoordinatorChange.Builder forget =
         CoordinatorChange.newBuilder()
             .setForgetFileSystem(ForgetFileSystem.newBuilder().setId(fileSystem.getId()));
-    for (int drops = 0; propose(reign, forget).getKind() == CoordinatorOutcome.Kind.MORE; drops++) {
+    for (int drops = 0;
+        steps.propose(reign, forget).getKind() == CoordinatorOutcome.Kind.MORE;
+        drops++) {
       if (drops == DROPS_PER_TURN) {
         wake();
         return;
@@ -232,108 +203,82 @@ public final class FileSystemJobs implements AutoCloseable {
     return fileSystem.hasVolumeStorage() || buckets.deleteSome(fileSystem);
   }
 
-  private ParticipateReply ask(int group, ParticipateRequest.Builder request) throws IOException {
-    Deadline deadline = Deadline.in(STEP_MAX);
-    return Steps.await(steps.ask(group, request, deadline), deadline);
-  }
-
-  private CoordinatorOutcome propose(Coordinator.Reign reign, CoordinatorChange.Builder change)
-      throws IOException {
-    return steps.propose(reign, change);
-  }
-
   /** Makes a file system; completes when it can be mounted. */
   CompletableFuture<CoordinateReply> create(Coordinator.Reign reign, CreateFsRequest request) {
-    CompletableFuture<CoordinateReply> reply =
-        creating.computeIfAbsent(request.getUuid(), uuid -> createOnThread(reign, request));
-    reply.whenComplete((done, failure) -> creating.remove(request.getUuid(), reply));
-    return reply;
+    return once(request.getUuid(), () -> make(reign, request));
   }
 
-  private CompletableFuture<CoordinateReply> createOnThread(
-      Coordinator.Reign reign, CreateFsRequest request) {
-    return onThread(
-        () -> {
-          if (!NAME.matcher(request.getName()).matches()) {
-            throw new RefusedException(
-                Refusal.BAD_REQUEST,
-                "'"
-                    + request.getName()
-                    + "' cannot be a file system's name: use 1 to 63 lower-case letters, digits and"
-                    + " inner hyphens");
-          }
-          CoordinatorService.requireTrash(request.getTrashSeconds());
-          CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
-          if (request.hasVolumeStorage() && request.hasObjectStore()) {
-            throw new RefusedException(
-                Refusal.BAD_REQUEST, "a file system has a bucket or volumes, not both: name one");
-          }
-          FileSystem existing = tables.fileSystem(request.getName());
-          if (existing != null) {
-            if (!existing.getUuid().equals(request.getUuid())) {
-              throw nameTaken(request.getName());
-            }
-            resume(reign, existing); // asked before, by the same asker
-            return;
-          }
-          if (!request.getCacheCluster().isEmpty()
-              && tables.cacheCluster(request.getCacheCluster()) == null) {
-            throw CacheClusters.noSuch(request.getCacheCluster(), tables);
-          }
-          FileSystem wanted = wanted(request, tables.groups());
-          if (wanted.hasVolumeStorage()) {
-            FileSystemVolumes.require(
-                VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
-          } else {
-            wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
-          }
-          CoordinatorOutcome outcome =
-              propose(
-                  reign,
-                  CoordinatorChange.newBuilder()
-                      .setCreateFileSystem(CreateFileSystem.newBuilder().setFileSystem(wanted)));
-          if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
-            throw nameTaken(request.getName());
-          }
-          if (outcome.getKind() == CoordinatorOutcome.Kind.NO_CACHE_CLUSTER) {
-            throw CacheClusters.noSuch(request.getCacheCluster(), coordinator.tables());
-          }
-          if (outcome.getKind() == CoordinatorOutcome.Kind.BAD_VOLUMES) {
-            throw new RefusedException(Refusal.BAD_VOLUME, outcome.getDetail());
-          }
-          makePartitions(reign, wanted.toBuilder().setId(outcome.getId()).build());
-        });
+  private void make(Coordinator.Reign reign, CreateFsRequest request) throws IOException {
+    if (!NAME.matcher(request.getName()).matches()) {
+      throw new RefusedException(
+          Refusal.BAD_REQUEST,
+          "'"
+              + request.getName()
+              + "' cannot be a file system's name: use 1 to 63 lower-case letters, digits and"
+              + " inner hyphens");
+    }
+    CoordinatorService.requireTrash(request.getTrashSeconds());
+    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+    if (request.hasVolumeStorage() && request.hasObjectStore()) {
+      throw new RefusedException(
+          Refusal.BAD_REQUEST, "a file system has a bucket or volumes, not both: name one");
+    }
+    FileSystem existing = tables.fileSystem(request.getName());
+    if (existing != null) {
+      if (!existing.getUuid().equals(request.getUuid())) {
+        throw nameTaken(request.getName());
+      }
+      resume(reign, existing); // asked before, by the same asker
+      return;
+    }
+    if (!request.getCacheCluster().isEmpty()
+        && tables.cacheCluster(request.getCacheCluster()) == null) {
+      throw CacheClusters.noSuch(request.getCacheCluster(), tables);
+    }
+    FileSystem wanted = wanted(request, tables.groups());
+    if (wanted.hasVolumeStorage()) {
+      FileSystemVolumes.require(
+          VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
+    } else {
+      wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
+    }
+    CoordinatorOutcome outcome =
+        steps.propose(
+            reign,
+            CoordinatorChange.newBuilder()
+                .setCreateFileSystem(CreateFileSystem.newBuilder().setFileSystem(wanted)));
+    if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
+      throw nameTaken(request.getName());
+    }
+    if (outcome.getKind() == CoordinatorOutcome.Kind.NO_CACHE_CLUSTER) {
+      throw CacheClusters.noSuch(request.getCacheCluster(), coordinator.tables());
+    }
+    if (outcome.getKind() == CoordinatorOutcome.Kind.BAD_VOLUMES) {
+      throw new RefusedException(Refusal.BAD_VOLUME, outcome.getDetail());
+    }
+    makePartitions(reign, wanted.toBuilder().setId(outcome.getId()).build());
   }
 
   /** Gives a file system other credentials for its bucket, once they have proved to work. */
   CompletableFuture<CoordinateReply> setKeys(
       Coordinator.Reign reign, SetBucketKeysRequest request) {
-    return settingOnce(
-        request,
-        () ->
-            setObjectStore(
-                reign,
-                request.getFileSystem(),
-                fileSystem ->
-                    buckets.claim(
-                        fileSystem.toBuilder()
-                            .setObjectStore(
-                                fileSystem.getObjectStore().toBuilder()
-                                    .setAccessKey(request.getAccessKey())
-                                    .setSecretKey(request.getSecretKey()))
-                            .build())));
+    NextObjectStore next =
+        fileSystem -> {
+          FileSystem.Builder changed = fileSystem.toBuilder();
+          changed
+              .getObjectStoreBuilder()
+              .setAccessKey(request.getAccessKey())
+              .setSecretKey(request.getSecretKey());
+          return buckets.claim(changed.build());
+        };
+    return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
   }
 
   /** Gives a file system another way to its objects, once they have been seen there. */
   CompletableFuture<CoordinateReply> setBucket(Coordinator.Reign reign, SetBucketRequest request) {
-    return settingOnce(
-        request,
-        () ->
-            setObjectStore(
-                reign,
-                request.getFileSystem(),
-                fileSystem ->
-                    buckets.recognise(fileSystem, changed(fileSystem.getObjectStore(), request))));
+    NextObjectStore next =
+        fileSystem -> buckets.recognise(fileSystem, changed(fileSystem.getObjectStore(), request));
+    return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
   }
 
   private static ObjectStoreConfig changed(ObjectStoreConfig now, SetBucketRequest request) {
@@ -350,46 +295,32 @@ public final class FileSystemJobs implements AutoCloseable {
     return next.build();
   }
 
-  /** Asked for again while it goes on, it is done once. */
-  private CompletableFuture<CoordinateReply> settingOnce(
-      MessageLite request, Supplier<CompletableFuture<CoordinateReply>> job) {
-    CompletableFuture<CoordinateReply> reply = setting.computeIfAbsent(request, asked -> job.get());
-    reply.whenComplete((done, failure) -> setting.remove(request, reply));
-    return reply;
-  }
-
   /** What the bucket is to be; fails when it cannot be used. */
   @FunctionalInterface
   private interface NextObjectStore {
     ObjectStoreConfig of(FileSystem fileSystem) throws IOException;
   }
 
-  private CompletableFuture<CoordinateReply> setObjectStore(
-      Coordinator.Reign reign, String name, NextObjectStore next) {
-    return onThread(
-        () -> {
-          CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
-          FileSystem fileSystem = tables.fileSystem(name);
-          if (fileSystem == null) {
-            throw CoordinatorService.noSuchFileSystem(name, tables);
-          }
-          if (fileSystem.hasVolumeStorage()) {
-            throw new RefusedException(
-                Refusal.BAD_REQUEST,
-                "file system '" + fileSystem.getName() + "' is on volumes and has no bucket");
-          }
-          CoordinatorOutcome outcome =
-              propose(
-                  reign,
-                  CoordinatorChange.newBuilder()
-                      .setSetObjectStore(
-                          SetObjectStore.newBuilder()
-                              .setFileSystem(fileSystem.getId())
-                              .setObjectStore(checked(next, fileSystem))));
-          if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
-            throw CoordinatorService.noSuchFileSystem(name, coordinator.tables());
-          }
-        });
+  private void setObjectStore(Coordinator.Reign reign, String name, NextObjectStore next)
+      throws IOException {
+    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+    FileSystem fileSystem = tables.requireFileSystem(name);
+    if (fileSystem.hasVolumeStorage()) {
+      throw new RefusedException(
+          Refusal.BAD_REQUEST,
+          "file system '" + fileSystem.getName() + "' is on volumes and has no bucket");
+    }
+    CoordinatorOutcome outcome =
+        steps.propose(
+            reign,
+            CoordinatorChange.newBuilder()
+                .setSetObjectStore(
+                    SetObjectStore.newBuilder()
+                        .setFileSystem(fileSystem.getId())
+                        .setObjectStore(checked(next, fileSystem))));
+    if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
+      throw coordinator.tables().noSuchFileSystem(name);
+    }
   }
 
   private static ObjectStoreConfig checked(NextObjectStore next, FileSystem fileSystem)
@@ -430,56 +361,54 @@ public final class FileSystemJobs implements AutoCloseable {
 
   /** Begins to remove a file system; what it holds goes in the background. */
   CompletableFuture<CoordinateReply> delete(Coordinator.Reign reign, String name) {
-    return answerOnThread(
-        () -> {
-          CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
-          FileSystem fileSystem = tables.fileSystem(name);
-          if (fileSystem == null) {
-            throw CoordinatorService.noSuchFileSystem(name, tables);
-          }
-          CoordinatorOutcome outcome =
-              propose(
-                  reign,
-                  CoordinatorChange.newBuilder()
-                      .setBeginDeleteFileSystem(
-                          BeginDeleteFileSystem.newBuilder().setId(fileSystem.getId())));
-          switch (outcome.getKind()) {
-            case DONE -> wake();
-            case MOUNTED -> throw mounted(name, tables.sessionsOf(fileSystem.getId()));
-            default ->
-                throw new RefusedException(
-                    Refusal.WRONG_STATE, "file system '" + name + "' is being created");
-          }
-          Duration quarantine =
-              Duration.ofSeconds(fileSystem.getVolumeStorage().getQuarantineSeconds());
-          return CoordinateReply.newBuilder()
-              .setWritesMillis(
-                  fileSystem.hasVolumeStorage()
-                      ? reign.lost().mayWriteFor(fileSystem.getId(), quarantine).toMillis()
-                      : 0)
-              .build();
-        });
+    return onThread(() -> beginDelete(reign, name));
+  }
+
+  private CoordinateReply beginDelete(Coordinator.Reign reign, String name) throws IOException {
+    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+    FileSystem fileSystem = tables.requireFileSystem(name);
+    CoordinatorOutcome outcome =
+        steps.propose(
+            reign,
+            CoordinatorChange.newBuilder()
+                .setBeginDeleteFileSystem(
+                    BeginDeleteFileSystem.newBuilder().setId(fileSystem.getId())));
+    switch (outcome.getKind()) {
+      case DONE -> wake();
+      case MOUNTED -> throw mounted(name, tables.sessionsOf(fileSystem.getId()));
+      default ->
+          throw new RefusedException(
+              Refusal.WRONG_STATE, "file system '" + name + "' is being created");
+    }
+    Duration quarantine = Duration.ofSeconds(fileSystem.getVolumeStorage().getQuarantineSeconds());
+    return CoordinateReply.newBuilder()
+        .setWritesMillis(
+            fileSystem.hasVolumeStorage()
+                ? reign.lost().mayWriteFor(fileSystem.getId(), quarantine).toMillis()
+                : 0)
+        .build();
   }
 
   private static RefusedException mounted(String name, List<Session> sessions) {
     List<String> where = sessions.stream().map(s -> s.getHost() + ":" + s.getMountPoint()).toList();
     return new RefusedException(
         Refusal.MOUNTED,
-        "file system '"
-            + name
-            + "' is mounted ("
-            + String.join(", ", where)
-            + "): unmount it first; a client that died is forgotten after "
-            + Coordinator.LEASE.toSeconds()
-            + " s");
+        ("file system '%s' is mounted (%s): unmount it first; a client that died is"
+                + " forgotten after %s s")
+            .formatted(name, String.join(", ", where), Coordinator.LEASE.toSeconds()));
   }
 
-  private CompletableFuture<CoordinateReply> onThread(Steps.Work job) {
-    return answerOnThread(
+  /** Asked for again while it goes on, it is done once. */
+  private CompletableFuture<CoordinateReply> once(Object key, Steps.Work job) {
+    Answer done =
         () -> {
           job.run();
           return CoordinateReply.getDefaultInstance();
-        });
+        };
+    CompletableFuture<CoordinateReply> reply =
+        underWay.computeIfAbsent(key, asked -> onThread(done));
+    reply.whenComplete((answer, failure) -> underWay.remove(key, reply));
+    return reply;
   }
 
   @FunctionalInterface
@@ -487,7 +416,7 @@ public final class FileSystemJobs implements AutoCloseable {
     CoordinateReply get() throws IOException;
   }
 
-  private CompletableFuture<CoordinateReply> answerOnThread(Answer job) {
+  private CompletableFuture<CoordinateReply> onThread(Answer job) {
     return CompletableFuture.supplyAsync(
         () -> {
           try {
@@ -497,10 +426,5 @@ public final class FileSystemJobs implements AutoCloseable {
           }
         },
         thread);
-  }
-
-  @Override
-  public void close() {
-    thread.shutdownNow();
   }
 }

@@ -2,7 +2,6 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.WriteSet;
@@ -19,6 +18,7 @@ import io.curvefs.proto.PutVolumes;
 import io.curvefs.proto.PutVolumesRequest;
 import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Volume;
+import io.curvefs.rpc.RefusalReply;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -31,15 +31,9 @@ import org.jspecify.annotations.Nullable;
  * What is asked about volumes and their block groups. The coordinator never opens a volume. Never
  * blocks. Thread-safe.
  */
-final class FileSystemVolumes {
+record FileSystemVolumes(Coordinator coordinator) {
   /** Rows that one answer is made of. */
   static final int LISTED_MAX = 1 << 16;
-
-  private final Coordinator coordinator;
-
-  FileSystemVolumes(Coordinator coordinator) {
-    this.coordinator = coordinator;
-  }
 
   /** Throws what {@link VolumeRules} say, when they say something. */
   static void require(@Nullable String problem) throws RefusedException {
@@ -49,27 +43,17 @@ final class FileSystemVolumes {
   }
 
   CompletableFuture<CoordinateReply> put(Coordinator.Reign reign, PutVolumesRequest request) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              FileSystem fileSystem = tables.fileSystem(request.getFileSystem());
-              if (fileSystem == null) {
-                return CompletableFuture.failedFuture(
-                    CoordinatorService.noSuchFileSystem(request.getFileSystem(), tables));
-              }
-              return propose(
-                  reign,
-                  fileSystem.getId(),
-                  CoordinatorChange.newBuilder()
-                      .setPutVolumes(
-                          PutVolumes.newBuilder()
-                              .setFileSystem(fileSystem.getId())
-                              .addAllVolumes(request.getVolumesList())
-                              .setQuarantineSeconds(request.getQuarantineSeconds())),
-                  outcome ->
-                      CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance()));
-            });
+    return coordinator.read(
+        tables -> {
+          int id = tables.requireFileSystem(request.getFileSystem()).getId();
+          PutVolumes.Builder put =
+              PutVolumes.newBuilder()
+                  .setFileSystem(id)
+                  .addAllVolumes(request.getVolumesList())
+                  .setQuarantineSeconds(request.getQuarantineSeconds());
+          return coordinator.change(
+              reign, CoordinatorChange.newBuilder().setPutVolumes(put), no -> refusal(id, no));
+        });
   }
 
   /**
@@ -77,36 +61,34 @@ final class FileSystemVolumes {
    * file system that is full asks often.
    */
   CompletableFuture<CoordinateReply> assign(Coordinator.Reign reign, AssignBlockGroups ask) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              if (tables.groups().stream().noneMatch(group -> group.getId() == ask.getGroup())) {
-                return CompletableFuture.failedFuture(
-                    new RefusedException(
-                        Refusal.BAD_REQUEST, "there is no raft group " + ask.getGroup()));
-              }
-              WriteSet trial = new WriteSet(coordinator.raft().rows());
-              CoordinatorOutcome expected =
-                  VolumeChanges.assign(ask, 0, new CoordinatorTables(trial), trial);
-              if (expected.getKind() == CoordinatorOutcome.Kind.DONE
-                  && expected.getBlockGroupsCount() == 0) {
-                return CompletableFuture.completedFuture(given(ask, expected));
-              }
-              return proposeAssignment(reign, ask);
-            });
+    return coordinator.read(
+        tables -> {
+          if (tables.groups().stream().noneMatch(group -> group.getId() == ask.getGroup())) {
+            return RefusalReply.refused(
+                Refusal.BAD_REQUEST, "there is no raft group " + ask.getGroup());
+          }
+          WriteSet trial = new WriteSet(coordinator.raft().rows());
+          CoordinatorOutcome expected =
+              VolumeChanges.assign(ask, 0, new CoordinatorTables(trial), trial);
+          if (expected.getKind() == CoordinatorOutcome.Kind.DONE
+              && expected.getBlockGroupsCount() == 0) {
+            return CompletableFuture.completedFuture(given(ask, expected));
+          }
+          return proposeAssignment(reign, ask);
+        });
   }
 
   private CompletableFuture<CoordinateReply> proposeAssignment(
       Coordinator.Reign reign, AssignBlockGroups ask) {
-    return propose(
-        reign,
-        ask.getFileSystem(),
-        CoordinatorChange.newBuilder().setAssignBlockGroups(ask),
-        outcome ->
-            outcome.getKind() == CoordinatorOutcome.Kind.MORE
-                ? proposeAssignment(reign, ask)
-                : CompletableFuture.completedFuture(given(ask, outcome)));
+    return coordinator
+        .propose(reign, CoordinatorChange.newBuilder().setAssignBlockGroups(ask))
+        .thenCompose(
+            outcome ->
+                switch (outcome.getKind()) {
+                  case DONE -> CompletableFuture.completedFuture(given(ask, outcome));
+                  case MORE -> proposeAssignment(reign, ask);
+                  default -> CompletableFuture.failedFuture(refusal(ask.getFileSystem(), outcome));
+                });
   }
 
   private static CoordinateReply given(AssignBlockGroups ask, CoordinatorOutcome outcome) {
@@ -120,34 +102,28 @@ final class FileSystemVolumes {
 
   CompletableFuture<CoordinateReply> release(Coordinator.Reign reign, ReleaseBlockGroups release) {
     if (release.getAddressesCount() > VolumeChanges.BLOCK_GROUPS_MAX) {
-      return CompletableFuture.failedFuture(
-          new RefusedException(
-              Refusal.BAD_REQUEST,
-              "at most "
-                  + VolumeChanges.BLOCK_GROUPS_MAX
-                  + " block groups are released at once, not "
-                  + release.getAddressesCount()));
+      return RefusalReply.refused(
+          Refusal.BAD_REQUEST,
+          "at most "
+              + VolumeChanges.BLOCK_GROUPS_MAX
+              + " block groups are released at once, not "
+              + release.getAddressesCount());
     }
-    return propose(
-        reign,
-        release.getFileSystem(),
-        CoordinatorChange.newBuilder().setReleaseBlockGroups(release),
-        outcome -> CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance()));
+    CoordinatorChange.Builder change =
+        CoordinatorChange.newBuilder().setReleaseBlockGroups(release);
+    return coordinator.change(reign, change, no -> refusal(release.getFileSystem(), no));
   }
 
   CompletableFuture<CoordinateReply> list(ListBlockGroupsRequest list) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              FileSystem fileSystem = tables.fileSystem(list.getFileSystem());
-              return fileSystem == null
-                  ? CompletableFuture.failedFuture(noSuch(list.getFileSystem()))
-                  : CompletableFuture.completedFuture(list(fileSystem, list));
-            });
+    return coordinator.answer(tables -> list(tables, list));
   }
 
-  private CoordinateReply list(FileSystem fileSystem, ListBlockGroupsRequest list) {
+  private CoordinateReply list(CoordinatorTables tables, ListBlockGroupsRequest list)
+      throws RefusedException {
+    FileSystem fileSystem = tables.fileSystem(list.getFileSystem());
+    if (fileSystem == null) {
+      throw noSuch(list.getFileSystem());
+    }
     Map<Integer, Volume> volumes =
         fileSystem.getVolumeStorage().getVolumesList().stream()
             .collect(Collectors.toMap(Volume::getNumber, Function.identity()));
@@ -160,7 +136,7 @@ final class FileSystemVolumes {
             .rows()
             .scan(Keys.assignedBlockGroups(fileSystem.getId()), after, LISTED_MAX);
     for (View.Row row : rows) {
-      AssignedBlockGroup assigned = Namespace.parse(row.value(), AssignedBlockGroup.parser());
+      AssignedBlockGroup assigned = View.parse(row.value(), AssignedBlockGroup.parser());
       if (list.getGroup() == 0 || list.getGroup() == assigned.getGroup()) {
         long address = Keys.addressOf(row.key());
         Volume volume = volumes.get(VolumeRules.numberOf(address));
@@ -191,28 +167,12 @@ final class FileSystemVolumes {
         Refusal.NO_SUCH_FILE_SYSTEM, "no file system " + fileSystem + ": it has been deleted");
   }
 
-  private CompletableFuture<CoordinateReply> propose(
-      Coordinator.Reign reign,
-      int fileSystem,
-      CoordinatorChange.Builder change,
-      Function<CoordinatorOutcome, CompletableFuture<CoordinateReply>> then) {
-    return coordinator
-        .propose(reign, change)
-        .thenCompose(
-            outcome ->
-                switch (outcome.getKind()) {
-                  case DONE, MORE -> then.apply(outcome);
-                  case NOT_FOUND -> CompletableFuture.failedFuture(noSuch(fileSystem));
-                  case BAD_VOLUMES ->
-                      CompletableFuture.failedFuture(
-                          new RefusedException(Refusal.BAD_VOLUME, outcome.getDetail()));
-                  default -> CompletableFuture.failedFuture(wrongState(fileSystem));
-                });
-  }
-
-  private RefusedException wrongState(int id) {
+  private RefusedException refusal(int id, CoordinatorOutcome outcome) {
+    if (outcome.getKind() == CoordinatorOutcome.Kind.BAD_VOLUMES) {
+      return new RefusedException(Refusal.BAD_VOLUME, outcome.getDetail());
+    }
     FileSystem fileSystem = coordinator.tables().fileSystem(id);
-    if (fileSystem == null) {
+    if (fileSystem == null || outcome.getKind() == CoordinatorOutcome.Kind.NOT_FOUND) {
       return noSuch(id);
     }
     return new RefusedException(

@@ -8,13 +8,10 @@ import io.curvefs.metaserver.balance.GroupHomes;
 import io.curvefs.metaserver.balance.Limits;
 import io.curvefs.proto.AddPartitions;
 import io.curvefs.proto.CoordinatorChange;
-import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FormGroups;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.OpenPartitions;
-import io.curvefs.proto.ParticipateRequest;
-import io.curvefs.rpc.Deadline;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -28,17 +25,9 @@ import org.slf4j.LoggerFactory;
  * group a partition of every file system, so that new directories lie there too. Interrupted, the
  * next leader goes on from the tables. For one thread.
  */
-final class Growth {
+record Growth(Coordinator coordinator, Steps steps) {
   private static final Logger log = LoggerFactory.getLogger(Growth.class);
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
-
-  private final Coordinator coordinator;
-  private final Steps steps;
-
-  Growth(Coordinator coordinator, Steps steps) {
-    this.coordinator = coordinator;
-    this.steps = steps;
-  }
 
   /** Forms some of the groups that are missing. */
   void formGroups(Coordinator.Reign reign) throws IOException {
@@ -103,7 +92,7 @@ final class Growth {
       if (!led.contains(new GroupId(group))) {
         break; // none is passed over: whoever goes on gives each group the same number
       }
-      create(group, fileSystem.getId(), first + add.getGroupsCount());
+      steps.createPartition(group, fileSystem.getId(), first + add.getGroupsCount(), ANSWER_MAX);
       add.addGroups(group);
     }
     if (add.getGroupsCount() == 0) {
@@ -115,15 +104,6 @@ final class Growth {
         fileSystem.getName(),
         add.getGroupsCount());
     return true;
-  }
-
-  private void create(int group, int fileSystem, int partition) throws IOException {
-    Deadline deadline = Deadline.in(ANSWER_MAX);
-    ParticipateRequest.Builder request =
-        ParticipateRequest.newBuilder()
-            .setCreatePartition(
-                CreatePartition.newBuilder().setFileSystem(fileSystem).setPartition(partition));
-    Steps.await(steps.ask(group, request, deadline), deadline);
   }
 
   /**

@@ -36,14 +36,12 @@ final class GrowthChanges {
     }
     if (fileSystem.getPartitionGroupsCount() == add.getFirst()) { // else it was asked before
       int open = fileSystem.getOpenPartitions();
-      rows.put(
-          Keys.fileSystem(fileSystem.getId()),
+      CoordinatorReplica.put(
+          rows,
           fileSystem.toBuilder()
               .addAllPartitionGroups(add.getGroupsList())
               .setOpenPartitions(open == 0 ? add.getFirst() : open)
-              .setPartitionsEpoch(CoordinatorReplica.nextEpoch(tables, rows))
-              .build()
-              .toByteArray());
+              .setPartitionsEpoch(CoordinatorReplica.nextEpoch(tables, rows)));
     }
     return CoordinatorReplica.done(fileSystem.getId());
   }
@@ -52,13 +50,8 @@ final class GrowthChanges {
   static CoordinatorOutcome open(OpenPartitions open, CoordinatorTables tables, WriteSet rows) {
     FileSystem fileSystem = tables.fileSystem(open.getFileSystem());
     if (fileSystem != null && fileSystem.getPartitionGroupsCount() == open.getPartitions()) {
-      rows.put(
-          Keys.fileSystem(fileSystem.getId()),
-          fileSystem.toBuilder()
-              .clearOpenPartitions()
-              .clearPartitionsEpoch()
-              .build()
-              .toByteArray());
+      CoordinatorReplica.put(
+          rows, fileSystem.toBuilder().clearOpenPartitions().clearPartitionsEpoch());
     }
     return CoordinatorReplica.done(open.getFileSystem());
   }

@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.Balancer;
@@ -15,6 +14,7 @@ import io.curvefs.proto.EmptyServerRequest;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.SetLeaving;
 import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.RefusalReply;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashSet;
@@ -73,35 +73,30 @@ public final class LeavingServers {
   }
 
   CompletableFuture<CoordinateReply> handle(Coordinator.Reign reign, EmptyServerRequest request) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              if (!BalanceJobs.hasHeard(reign, tables)) {
-                return refused(
-                    Refusal.BUSY, "the coordinator has just changed its leader: try again");
-              }
-              int id = request.getId();
-              boolean isLeaving = tables.cluster().getLeavingServersList().contains(id);
-              if (request.getKeep()) {
-                return isLeaving ? setLeaving(reign, id, false) : told(reign, tables, id);
-              }
-              if (request.getLost() && answers(reign, tables, id)) {
-                return refused(
-                    Refusal.WRONG_STATE,
-                    "metaserver "
-                        + id
-                        + " answers, it is not lost: 'curvefs cluster remove "
-                        + id
-                        + "'");
-              }
-              if (tables.server(id) == null || replicas(tables, id) == 0) {
-                return membership
-                    .remove(reign, RemoveServer.newBuilder().setId(id).build())
-                    .thenApply(removed -> reply(EmptyServerReply.newBuilder().setRemoved(true)));
-              }
-              return isLeaving ? told(reign, tables, id) : begin(reign, tables, id);
-            });
+    return coordinator.read(
+        tables -> {
+          if (!BalanceJobs.hasHeard(reign, tables)) {
+            return RefusalReply.refused(
+                Refusal.BUSY, "the coordinator has just changed its leader: try again");
+          }
+          int id = request.getId();
+          boolean isLeaving = tables.cluster().getLeavingServersList().contains(id);
+          if (request.getKeep()) {
+            return isLeaving ? setLeaving(reign, id, false) : told(reign, tables, id);
+          }
+          if (request.getLost() && answers(reign, tables, id)) {
+            return RefusalReply.refused(
+                Refusal.WRONG_STATE,
+                "metaserver %s answers, it is not lost: 'curvefs cluster remove %s'"
+                    .formatted(id, id));
+          }
+          if (tables.server(id) == null || replicas(tables, id) == 0) {
+            return membership
+                .remove(reign, RemoveServer.newBuilder().setId(id).build())
+                .thenApply(removed -> reply(EmptyServerReply.newBuilder().setRemoved(true)));
+          }
+          return isLeaving ? told(reign, tables, id) : begin(reign, tables, id);
+        });
   }
 
   private static boolean answers(Coordinator.Reign reign, CoordinatorTables tables, int id) {
@@ -115,20 +110,19 @@ public final class LeavingServers {
       Coordinator.Reign reign, CoordinatorTables tables, int id) {
     String older = Membership.older(tables, ServerFeatures.CARE);
     if (!older.isEmpty()) {
-      return refused(
+      return RefusalReply.refused(
           Refusal.WRONG_STATE,
-          "the cluster can empty a metaserver once all have this version: upgrade "
-              + older
-              + " first, or wait until a lost one has been silent for "
-              + ClusterLimits.policy(tables).lostAfter().toMinutes()
-              + " minutes");
+          ("the cluster can empty a metaserver once all have this version: upgrade %s"
+                  + " first, or wait until a lost one has been silent for %s minutes")
+              .formatted(older, ClusterLimits.policy(tables).lostAfter().toMinutes()));
     }
     ClusterPicture picture = reign.reports().picture(tables, List.of());
     Limits limits = BalanceJobs.limits(tables);
     String problem = homeless(picture, limits, id);
     return problem.isEmpty()
         ? setLeaving(reign, id, true)
-        : refused(Refusal.WRONG_STATE, problem + ": start another metaserver with --join first");
+        : RefusalReply.refused(
+            Refusal.WRONG_STATE, problem + ": start another metaserver with --join first");
   }
 
   /** Why its replicas cannot go; empty: they can. */
@@ -136,11 +130,9 @@ public final class LeavingServers {
     List<GroupId> groups = Balancer.withoutHome(picture, limits, new ServerId(id));
     return groups.isEmpty()
         ? ""
-        : "no other metaserver can take the replicas of metaserver "
-            + id
-            + " (groups "
-            + groups.stream().map(GroupId::toString).collect(Collectors.joining(", "))
-            + ")";
+        : "no other metaserver can take the replicas of metaserver %s (groups %s)"
+            .formatted(
+                id, groups.stream().map(GroupId::toString).collect(Collectors.joining(", ")));
   }
 
   private CompletableFuture<CoordinateReply> setLeaving(
@@ -154,7 +146,8 @@ public final class LeavingServers {
             outcome ->
                 outcome.getKind() == CoordinatorOutcome.Kind.DONE
                     ? told(reign, coordinator.tables(), id)
-                    : refused(Refusal.NO_MEMBER, "there is no metaserver " + id + " any more"));
+                    : RefusalReply.refused(
+                        Refusal.NO_MEMBER, "there is no metaserver " + id + " any more"));
   }
 
   private static CompletableFuture<CoordinateReply> told(
@@ -181,9 +174,5 @@ public final class LeavingServers {
 
   private static CoordinateReply reply(EmptyServerReply.Builder reply) {
     return CoordinateReply.newBuilder().setEmptied(reply).build();
-  }
-
-  private static CompletableFuture<CoordinateReply> refused(Refusal refusal, String why) {
-    return CompletableFuture.failedFuture(new RefusedException(refusal, why));
   }
 }

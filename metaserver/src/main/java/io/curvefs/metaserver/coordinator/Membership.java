@@ -6,21 +6,15 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.JoinServer;
+import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.rpc.LeaderClient;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
-import org.jspecify.annotations.Nullable;
 
 /** Which servers the cluster has. Thread-safe. */
-final class Membership {
-  private final Coordinator coordinator;
-
-  Membership(Coordinator coordinator) {
-    this.coordinator = coordinator;
-  }
-
+record Membership(Coordinator coordinator) {
   CompletableFuture<CoordinateReply> join(Coordinator.Reign reign, JoinServer join) {
     return change(reign, CoordinatorChange.newBuilder().setJoinServer(join), join.getServer());
   }
@@ -34,31 +28,30 @@ final class Membership {
 
   private CompletableFuture<CoordinateReply> change(
       Coordinator.Reign reign, CoordinatorChange.Builder change, ServerInfo server) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              String old = older(tables, ServerFeatures.NAMES);
-              if (!old.isEmpty()) {
-                return CompletableFuture.failedFuture(
-                    new RefusedException(
-                        Refusal.WRONG_STATE,
-                        "servers can join and be removed once all metaservers have this version:"
-                            + " upgrade "
-                            + old
-                            + " first"));
-              }
-              return coordinator
-                  .propose(reign, change)
-                  .thenCompose(
-                      outcome ->
-                          outcome.getKind() == CoordinatorOutcome.Kind.DONE
-                              ? CompletableFuture.completedFuture(
-                                  CoordinateReply.newBuilder()
-                                      .setRouting(coordinator.tables().routing())
-                                      .build())
-                              : CompletableFuture.failedFuture(refusal(outcome, server)));
-            });
+    return coordinator.read(
+        tables -> {
+          requireAll(tables, ServerFeatures.NAMES, "servers can join and be removed");
+          return coordinator
+              .change(reign, change, outcome -> refusal(outcome, server))
+              .thenApply(
+                  done -> done.toBuilder().setRouting(coordinator.tables().routing()).build());
+        });
+  }
+
+  static CoordinatorChange.Builder register(ServerInfo server) {
+    return CoordinatorChange.newBuilder()
+        .setRegisterServer(RegisterServer.newBuilder().setServer(server));
+  }
+
+  /** Refuses what needs a feature while some server lacks it. */
+  static void requireAll(CoordinatorTables tables, int feature, String what)
+      throws RefusedException {
+    String older = older(tables, feature);
+    if (!older.isEmpty()) {
+      throw new RefusedException(
+          Refusal.WRONG_STATE,
+          what + " once all metaservers have this version: upgrade " + older + " first");
+    }
   }
 
   /** Servers that do not understand a feature, for a person; empty: none. */
@@ -91,11 +84,8 @@ final class Membership {
       case IN_USE ->
           new RefusedException(
               Refusal.IN_USE,
-              "metaserver "
-                  + id
-                  + " has replicas of raft groups ("
-                  + outcome.getDetail()
-                  + "): its groups have to move first");
+              "metaserver %s has replicas of raft groups (%s): its groups have to move first"
+                  .formatted(id, outcome.getDetail()));
       default ->
           new RefusedException(
               Refusal.NO_MEMBER,
@@ -108,23 +98,23 @@ final class Membership {
     };
   }
 
-  /** Why a server may not go on, although it has been of this cluster; null: it may. */
-  static @Nullable RefusedException objection(CoordinatorTables tables, ServerInfo server) {
+  /** Refuses a server that may not go on, although it has been of this cluster. */
+  static void requireMember(CoordinatorTables tables, ServerInfo server) throws RefusedException {
     ServerInfo known = tables.server(server.getId());
     boolean isRemoved = tables.cluster().getRemovedServersList().contains(server.getId());
     boolean isOther =
         known == null
             ? !server.getDirectory().isEmpty()
             : !known.getDirectory().isEmpty() && !MembershipChanges.isSame(known, server);
-    return isRemoved || isOther
-        ? new RefusedException(
-            Refusal.NO_MEMBER,
-            "metaserver "
-                + server.getId()
-                + (isRemoved
-                    ? " was removed from the cluster"
-                    : " of this data directory is not of the cluster")
-                + ": to use its host again, start it with --join, a new --id and an empty --data-dir")
-        : null;
+    if (isRemoved || isOther) {
+      throw new RefusedException(
+          Refusal.NO_MEMBER,
+          "metaserver "
+              + server.getId()
+              + (isRemoved
+                  ? " was removed from the cluster"
+                  : " of this data directory is not of the cluster")
+              + ": to use its host again, start it with --join, a new --id and an empty --data-dir");
+    }
   }
 }

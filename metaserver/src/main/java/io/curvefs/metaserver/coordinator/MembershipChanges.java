@@ -46,9 +46,7 @@ final class MembershipChanges {
             .map(String::valueOf)
             .collect(Collectors.joining(", "));
     if (!groups.isEmpty()) {
-      return CoordinatorReplica.outcome(CoordinatorOutcome.Kind.IN_USE).toBuilder()
-          .setDetail(groups)
-          .build();
+      return CoordinatorReplica.outcome(CoordinatorOutcome.Kind.IN_USE, groups);
     }
     if (tables.server(id) == null) {
       return tables.wasMember(id)
@@ -57,8 +55,7 @@ final class MembershipChanges {
     }
     rows.delete(Keys.server(id));
     putLeaving(id, false, tables, rows);
-    rows.put(
-        Keys.cluster(), tables.cluster().toBuilder().addRemovedServers(id).build().toByteArray());
+    rows.put(Keys.cluster(), tables.cluster().toBuilder().addRemovedServers(id));
     CoordinatorReplica.nextEpoch(tables, rows);
     return CoordinatorReplica.done(id);
   }
@@ -77,11 +74,7 @@ final class MembershipChanges {
     if (leaving ? servers.add(server) : servers.remove(server)) {
       rows.put(
           Keys.cluster(),
-          tables.cluster().toBuilder()
-              .clearLeavingServers()
-              .addAllLeavingServers(servers)
-              .build()
-              .toByteArray());
+          tables.cluster().toBuilder().clearLeavingServers().addAllLeavingServers(servers));
     }
   }
 }

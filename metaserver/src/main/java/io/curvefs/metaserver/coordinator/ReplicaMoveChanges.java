@@ -27,9 +27,7 @@ final class ReplicaMoveChanges {
     }
     String problem = problem(begin, members, tables);
     if (problem != null) {
-      return CoordinatorReplica.outcome(CoordinatorOutcome.Kind.CANNOT_MOVE).toBuilder()
-          .setDetail(problem)
-          .build();
+      return CoordinatorReplica.outcome(CoordinatorOutcome.Kind.CANNOT_MOVE, problem);
     }
     rows.put(
         Keys.replicaMove(group),
@@ -40,9 +38,7 @@ final class ReplicaMoveChanges {
             .setEpoch(CoordinatorReplica.nextEpoch(tables, rows))
             .setState(ReplicaMove.State.RUNNING)
             .setBegun(time)
-            .setReason(begin.getReason())
-            .build()
-            .toByteArray());
+            .setReason(begin.getReason()));
     return CoordinatorReplica.done(group);
   }
 
@@ -75,12 +71,8 @@ final class ReplicaMoveChanges {
       return "metaserver " + add + " has a replica of raft group " + begin.getGroup() + " already";
     }
     if (remove != 0 && !members.contains(remove)) {
-      return "metaserver "
-          + remove
-          + " has no replica of raft group "
-          + begin.getGroup()
-          + ": "
-          + whose;
+      return "metaserver %s has no replica of raft group %s: %s"
+          .formatted(remove, begin.getGroup(), whose);
     }
     if (remove != 0 && tables.server(remove) == null) {
       return "metaserver " + remove + " has never been heard of: start it once";
@@ -130,9 +122,7 @@ final class ReplicaMoveChanges {
       if (group == 0) {
         setCoordinators(members, tables, rows);
       } else {
-        rows.put(
-            Keys.group(group),
-            GroupInfo.newBuilder().setId(group).addAllServers(members).build().toByteArray());
+        rows.put(Keys.group(group), GroupInfo.newBuilder().setId(group).addAllServers(members));
       }
     }
     rows.put(
@@ -140,9 +130,7 @@ final class ReplicaMoveChanges {
         move.toBuilder()
             .setState(isDone ? ReplicaMove.State.DONE : ReplicaMove.State.UNDONE)
             .setEnded(time)
-            .setProblem(end.getProblem())
-            .build()
-            .toByteArray());
+            .setProblem(end.getProblem()));
     CoordinatorReplica.nextEpoch(tables, rows);
     return CoordinatorReplica.done(group);
   }
@@ -158,10 +146,6 @@ final class ReplicaMoveChanges {
       List<Integer> servers, CoordinatorTables tables, WriteSet rows) {
     rows.put(
         Keys.cluster(),
-        tables.cluster().toBuilder()
-            .clearCoordinators()
-            .addAllCoordinators(servers)
-            .build()
-            .toByteArray());
+        tables.cluster().toBuilder().clearCoordinators().addAllCoordinators(servers));
   }
 }

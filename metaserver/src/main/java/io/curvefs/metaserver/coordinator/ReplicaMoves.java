@@ -27,10 +27,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -43,9 +40,8 @@ import org.slf4j.LoggerFactory;
  * then the routing follows. The servers themselves make and remove replicas as they hear of it. A
  * next leader goes on from the rows. All of it runs on one thread.
  */
-public final class ReplicaMoves implements AutoCloseable {
+public final class ReplicaMoves extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(ReplicaMoves.class);
-  private static final Duration TICK = Duration.ofSeconds(1);
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
   private static final Duration PROPOSAL_MAX = Duration.ofSeconds(20);
 
@@ -56,8 +52,6 @@ public final class ReplicaMoves implements AutoCloseable {
   private final Steering steering;
   private final RaftReach reach;
   private final LongSupplier nanoTime;
-  private final ScheduledExecutorService thread;
-  private final AtomicBoolean woken = new AtomicBoolean();
 
   /** By epoch of the move. */
   private final Map<Long, Course> courses = new ConcurrentHashMap<>();
@@ -78,7 +72,6 @@ public final class ReplicaMoves implements AutoCloseable {
 
   /**
    * @param nanoTime the monotonic clock
-   * @param thread of its own; closed with this
    */
   public ReplicaMoves(
       Coordinator coordinator,
@@ -86,25 +79,11 @@ public final class ReplicaMoves implements AutoCloseable {
       RaftReach reach,
       LongSupplier nanoTime,
       ScheduledExecutorService thread) {
+    super(thread);
     this.coordinator = coordinator;
     this.steering = steering;
     this.reach = reach;
     this.nanoTime = nanoTime;
-    this.thread = thread;
-  }
-
-  public void start() {
-    thread.scheduleWithFixedDelay(this::tick, 0, TICK.toMillis(), TimeUnit.MILLISECONDS);
-  }
-
-  private void wake() {
-    if (!woken.getAndSet(true)) {
-      try {
-        thread.execute(this::tick);
-      } catch (RejectedExecutionException e) {
-        // the server ends: the next leader goes on
-      }
-    }
   }
 
   /** Begins a move, or tells how one is. */
@@ -141,38 +120,26 @@ public final class ReplicaMoves implements AutoCloseable {
    */
   CompletableFuture<ReplicaMove> begin(
       Coordinator.Reign reign, int group, int from, int to, String reason) {
-    return coordinator
-        .read()
-        .thenCompose(
-            tables -> {
-              String older = Membership.older(tables, ServerFeatures.MOVES);
-              if (!older.isEmpty()) {
-                return refused(
-                    "replicas can be moved once all metaservers have this version: upgrade "
-                        + older
-                        + " first");
-              }
-              return coordinator
-                  .propose(
-                      reign,
-                      CoordinatorChange.newBuilder()
-                          .setBeginMove(
-                              BeginMove.newBuilder()
-                                  .setGroup(group)
-                                  .setRemove(from)
-                                  .setAdd(to)
-                                  .setReason(reason)))
-                  .thenCompose(
-                      outcome -> {
-                        if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
-                          return refused(outcome.getDetail());
-                        }
-                        ReplicaMove move = Objects.requireNonNull(coordinator.tables().move(group));
-                        log.info("{} begins", text(move));
-                        wake();
-                        return CompletableFuture.completedFuture(move);
-                      });
-            });
+    BeginMove.Builder begin =
+        BeginMove.newBuilder().setGroup(group).setRemove(from).setAdd(to).setReason(reason);
+    return coordinator.read(
+        tables -> {
+          Membership.requireAll(tables, ServerFeatures.MOVES, "replicas can be moved");
+          return coordinator.propose(
+              reign,
+              CoordinatorChange.newBuilder().setBeginMove(begin),
+              done -> begun(group, done));
+        });
+  }
+
+  private ReplicaMove begun(int group, CoordinatorOutcome outcome) throws RefusedException {
+    if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
+      throw new RefusedException(Refusal.WRONG_STATE, outcome.getDetail());
+    }
+    ReplicaMove move = Objects.requireNonNull(coordinator.tables().move(group));
+    log.info("{} begins", text(move));
+    wake();
+    return move;
   }
 
   /**
@@ -207,13 +174,9 @@ public final class ReplicaMoves implements AutoCloseable {
   }
 
   private void tellNobodyLeads() {
-    waiting
-        .values()
-        .forEach(
-            end ->
-                end.completeExceptionally(
-                    new RefusedException(
-                        Refusal.BUSY, "the next leader of the coordinator goes on with it")));
+    RefusedException busy =
+        new RefusedException(Refusal.BUSY, "the next leader of the coordinator goes on with it");
+    waiting.values().forEach(end -> end.completeExceptionally(busy));
     waiting.clear();
   }
 
@@ -229,12 +192,8 @@ public final class ReplicaMoves implements AutoCloseable {
         : new MoveReplica(group, from, new ServerId(move.getAdd()), move.getReason());
   }
 
-  private static CompletableFuture<ReplicaMove> refused(String why) {
-    return CompletableFuture.failedFuture(new RefusedException(Refusal.WRONG_STATE, why));
-  }
-
-  void tick() {
-    woken.set(false);
+  @Override
+  void work() {
     Coordinator.Reign reign = coordinator.reign();
     if (reign == null || !coordinator.tables().isFormed()) {
       courses.clear();
@@ -330,15 +289,13 @@ public final class ReplicaMoves implements AutoCloseable {
   }
 
   private void end(Coordinator.Reign reign, ReplicaMove move, String problem) throws IOException {
+    EndMove.Builder end =
+        EndMove.newBuilder()
+            .setGroup(move.getGroup())
+            .setEpoch(move.getEpoch())
+            .setProblem(problem);
     Steps.await(
-        coordinator.propose(
-            reign,
-            CoordinatorChange.newBuilder()
-                .setEndMove(
-                    EndMove.newBuilder()
-                        .setGroup(move.getGroup())
-                        .setEpoch(move.getEpoch())
-                        .setProblem(problem))),
+        coordinator.propose(reign, CoordinatorChange.newBuilder().setEndMove(end)),
         Deadline.in(PROPOSAL_MAX));
     log.info("{} {}", text(move), problem.isEmpty() ? "is done" : "is undone: " + problem);
   }
@@ -348,10 +305,5 @@ public final class ReplicaMoves implements AutoCloseable {
         + move.getGroup()
         + (move.getRemove() == 0 ? "" : " from metaserver " + move.getRemove())
         + (move.getAdd() == 0 ? "" : " to metaserver " + move.getAdd());
-  }
-
-  @Override
-  public void close() {
-    thread.shutdownNow();
   }
 }

@@ -21,7 +21,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -29,37 +28,24 @@ import org.slf4j.LoggerFactory;
  * Ends sessions whose lease has run out, and tells the groups of every session that has ended.
  * Never waits for a bucket. All of it runs on one thread; a new leader goes on from the tables.
  */
-public final class SessionJobs implements AutoCloseable {
+public final class SessionJobs extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(SessionJobs.class);
-  private static final Duration TICK = Duration.ofSeconds(1);
 
   /** A group that does not answer for so long is not asked again in the same round. */
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
   private final Coordinator coordinator;
   private final Steps steps;
-  private final ScheduledExecutorService thread;
 
-  /**
-   * @param thread of its own; closed with this
-   */
   public SessionJobs(
       Coordinator coordinator, GroupPort groups, WallClock clock, ScheduledExecutorService thread) {
+    super(thread);
     this.coordinator = coordinator;
     this.steps = new Steps(coordinator, groups, clock);
-    this.thread = thread;
   }
 
-  public void start() {
-    thread.scheduleWithFixedDelay(this::tick, 0, TICK.toMillis(), TimeUnit.MILLISECONDS);
-  }
-
-  /** A session has ended: do not wait for the next tick. */
-  void wake() {
-    thread.execute(this::tick);
-  }
-
-  private void tick() {
+  @Override
+  void work() {
     Coordinator.Reign reign = coordinator.reign();
     if (reign != null) {
       Steps.attempt("sessions", () -> endAll(reign));
@@ -106,18 +92,12 @@ public final class SessionJobs implements AutoCloseable {
       throws IOException {
     Deadline deadline = Deadline.in(ANSWER_MAX);
     Map<Integer, CompletableFuture<ParticipateReply>> asked = new LinkedHashMap<>();
-    boolean allHeard = true;
+    ParticipateRequest.Builder expire =
+        ParticipateRequest.newBuilder()
+            .setExpireSession(ExpireSession.newBuilder().setSession(session));
     for (GroupInfo group : tables.groups()) {
-      if (silent.contains(group.getId())) {
-        allHeard = false;
-      } else {
-        asked.put(
-            group.getId(),
-            steps.ask(
-                group.getId(),
-                ParticipateRequest.newBuilder()
-                    .setExpireSession(ExpireSession.newBuilder().setSession(session)),
-                deadline));
+      if (!silent.contains(group.getId())) {
+        asked.put(group.getId(), steps.ask(group.getId(), expire, deadline));
       }
     }
     for (Map.Entry<Integer, CompletableFuture<ParticipateReply>> answer : asked.entrySet()) {
@@ -126,19 +106,13 @@ public final class SessionJobs implements AutoCloseable {
       } catch (RefusedException e) {
         log.info("group {} will hear of its sessions later: {}", answer.getKey(), e.getMessage());
         silent.add(answer.getKey());
-        allHeard = false;
       }
     }
-    if (allHeard) {
+    if (silent.isEmpty()) {
       steps.propose(
           reign,
           CoordinatorChange.newBuilder()
               .setForgetSession(ForgetSession.newBuilder().setId(session)));
     }
-  }
-
-  @Override
-  public void close() {
-    thread.shutdownNow();
   }
 }

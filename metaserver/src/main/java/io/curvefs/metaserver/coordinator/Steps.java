@@ -6,6 +6,7 @@ import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.transaction.GroupPort;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.rpc.Deadline;
@@ -24,19 +25,9 @@ import org.slf4j.LoggerFactory;
  * The steps that the coordinator's long work is made of. Each wait has a bound, and one piece of
  * work that fails does not end the others. Thread-safe.
  */
-final class Steps {
+record Steps(Coordinator coordinator, GroupPort groups, WallClock clock) {
   private static final Logger log = LoggerFactory.getLogger(Steps.class);
   private static final Duration PROPOSAL_MAX = Duration.ofSeconds(20);
-
-  private final Coordinator coordinator;
-  private final GroupPort groups;
-  private final WallClock clock;
-
-  Steps(Coordinator coordinator, GroupPort groups, WallClock clock) {
-    this.coordinator = coordinator;
-    this.groups = groups;
-    this.clock = clock;
-  }
 
   /** Part of the work, to be repeated in a later round when it fails. */
   @FunctionalInterface
@@ -64,6 +55,20 @@ final class Steps {
   CompletableFuture<ParticipateReply> ask(
       int group, ParticipateRequest.Builder request, Deadline deadline) {
     return groups.ask(new GroupId(group), request.setTime(clock.now()).build(), deadline);
+  }
+
+  /** Asks a group's leader, and waits for the answer. */
+  ParticipateReply ask(int group, ParticipateRequest.Builder request, Duration bound)
+      throws IOException {
+    Deadline deadline = Deadline.in(bound);
+    return await(ask(group, request, deadline), deadline);
+  }
+
+  void createPartition(int group, int fileSystem, int partition, Duration bound)
+      throws IOException {
+    CreatePartition.Builder create =
+        CreatePartition.newBuilder().setFileSystem(fileSystem).setPartition(partition);
+    ask(group, ParticipateRequest.newBuilder().setCreatePartition(create), bound);
   }
 
   /** Changes the coordinator's tables, and waits for it. */

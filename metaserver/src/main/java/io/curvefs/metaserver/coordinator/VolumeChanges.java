@@ -4,7 +4,6 @@ import static io.curvefs.metaserver.coordinator.CoordinatorReplica.done;
 import static io.curvefs.metaserver.coordinator.CoordinatorReplica.nextEpoch;
 import static io.curvefs.metaserver.coordinator.CoordinatorReplica.outcome;
 
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.WriteSet;
@@ -42,10 +41,7 @@ final class VolumeChanges {
   private VolumeChanges() {}
 
   static CoordinatorOutcome badVolumes(String problem) {
-    return CoordinatorOutcome.newBuilder()
-        .setKind(CoordinatorOutcome.Kind.BAD_VOLUMES)
-        .setDetail(problem)
-        .build();
+    return outcome(CoordinatorOutcome.Kind.BAD_VOLUMES, problem);
   }
 
   static CoordinatorOutcome put(PutVolumes put, CoordinatorTables tables, WriteSet rows) {
@@ -80,9 +76,7 @@ final class VolumeChanges {
         markGrown(fileSystem, volume, rows);
       }
     }
-    rows.put(
-        Keys.fileSystem(fileSystem.getId()),
-        fileSystem.toBuilder().setVolumeStorage(after).build().toByteArray());
+    CoordinatorReplica.put(rows, fileSystem.toBuilder().setVolumeStorage(after));
     nextEpoch(tables, rows);
     return done(fileSystem.getId());
   }
@@ -217,9 +211,7 @@ final class VolumeChanges {
           AssignedBlockGroup.newBuilder()
               .setGroup(ask.getGroup())
               .setBlocks(blocks)
-              .setGiven(index)
-              .build()
-              .toByteArray());
+              .setGiven(index));
       byte[] mark = Keys.grownBlockGroup(fileSystem.getId(), address);
       if (rows.get(mark) != null) {
         rows.delete(mark);
@@ -268,16 +260,15 @@ final class VolumeChanges {
   }
 
   private static @Nullable AssignedBlockGroup assigned(View rows, int fileSystem, long address) {
-    byte[] value = rows.get(Keys.assignedBlockGroup(fileSystem, address));
-    return value == null ? null : Namespace.parse(value, AssignedBlockGroup.parser());
+    return rows.get(Keys.assignedBlockGroup(fileSystem, address), AssignedBlockGroup.parser());
   }
 
   private static long freeFrom(View rows, byte[] key) {
     byte[] value = rows.get(key);
-    return value == null ? 0 : Namespace.parse(value, VolumeAllotment.parser()).getFreeFrom();
+    return value == null ? 0 : View.parse(value, VolumeAllotment.parser()).getFreeFrom();
   }
 
   private static void putFreeFrom(WriteSet rows, byte[] key, long group) {
-    rows.put(key, VolumeAllotment.newBuilder().setFreeFrom(group).build().toByteArray());
+    rows.put(key, VolumeAllotment.newBuilder().setFreeFrom(group));
   }
 }

@@ -82,13 +82,9 @@ final class VolumeRules {
   private static @Nullable String quarantineProblem(int seconds) {
     return seconds >= QUARANTINE_SECONDS_MIN && seconds <= QUARANTINE_SECONDS_MAX
         ? null
-        : "freed blocks can rest for "
-            + QUARANTINE_SECONDS_MIN
-            + " to "
-            + QUARANTINE_SECONDS_MAX
-            + " seconds, not "
-            + Integer.toUnsignedString(seconds)
-            + ": give another --quarantine";
+        : "freed blocks can rest for %s to %s seconds, not %s: give another --quarantine"
+            .formatted(
+                QUARANTINE_SECONDS_MIN, QUARANTINE_SECONDS_MAX, Integer.toUnsignedString(seconds));
   }
 
   /**
@@ -180,13 +176,9 @@ final class VolumeRules {
             + " hyphens";
       }
       if (volume.getBlocks() < 1 || volume.getBlocks() > BLOCKS_MAX) {
-        return "volume "
-            + uri
-            + " cannot have "
-            + Long.toUnsignedString(volume.getBlocks())
-            + " blocks of 4 KiB, but 1 to "
-            + BLOCKS_MAX
-            + ": take a device of another size";
+        return ("volume %s cannot have %s blocks of 4 KiB, but 1 to %s: take a device of"
+                + " another size")
+            .formatted(uri, Long.toUnsignedString(volume.getBlocks()), BLOCKS_MAX);
       }
       Volume before = own.get(volume.getNumber());
       return before == null ? unfit(volume) : unlike(before, volume);
@@ -212,15 +204,12 @@ final class VolumeRules {
       for (FileSystem other : others) {
         for (Volume used : other.getVolumeStorage().getVolumesList()) {
           if (used.getUuid().equals(added.getUuid())) {
-            return "volume "
-                + VolumeUri.shown(added.getUri())
-                + " is volume "
-                + used.getNumber()
-                + " of file system '"
-                + other.getName()
-                + "' ("
-                + VolumeUri.shown(used.getUri())
-                + "): name another one";
+            return "volume %s is volume %s of file system '%s' (%s): name another one"
+                .formatted(
+                    VolumeUri.shown(added.getUri()),
+                    used.getNumber(),
+                    other.getName(),
+                    VolumeUri.shown(used.getUri()));
           }
         }
       }
@@ -230,28 +219,18 @@ final class VolumeRules {
     private static @Nullable String unlike(Volume before, Volume after) {
       String which = "volume " + before.getNumber() + " (" + VolumeUri.shown(before.getUri()) + ")";
       if (!before.getUuid().equals(after.getUuid())) {
-        return which
-            + " has the uuid "
-            + before.getUuid()
-            + ", and what is there now has "
-            + after.getUuid()
-            + ": let its URI lead to the right device; if that was formatted anew, its data is lost";
+        return ("%s has the uuid %s, and what is there now has %s: let its URI lead to the"
+                + " right device; if that was formatted anew, its data is lost")
+            .formatted(which, before.getUuid(), after.getUuid());
       }
       if (after.getBlocks() < before.getBlocks()) {
-        return which
-            + " has "
-            + before.getBlocks()
-            + " blocks of 4 KiB and cannot shrink to "
-            + after.getBlocks()
-            + ": give its device the old size back";
+        return ("%s has %s blocks of 4 KiB and cannot shrink to %s: give its device the old"
+                + " size back")
+            .formatted(which, before.getBlocks(), after.getBlocks());
       }
       if (!before.getPoolSet().equals(after.getPoolSet())) {
-        return which
-            + " is in pool set '"
-            + before.getPoolSet()
-            + "' and stays there: do not name '"
-            + after.getPoolSet()
-            + "'";
+        return "%s is in pool set '%s' and stays there: do not name '%s'"
+            .formatted(which, before.getPoolSet(), after.getPoolSet());
       }
       return null;
     }
@@ -262,21 +241,18 @@ final class VolumeRules {
       for (Volume volume : all) {
         Volume sameUri = byUri.put(volume.getUri(), volume);
         if (sameUri != null) {
-          return VolumeUri.shown(volume.getUri())
-              + " would be volume "
-              + sameUri.getNumber()
-              + " and volume "
-              + volume.getNumber()
-              + ": name each device once; one that has grown is told with 'curvefs volume expand'";
+          return ("%s would be volume %s and volume %s: name each device once; one that has"
+                  + " grown is told with 'curvefs volume expand'")
+              .formatted(VolumeUri.shown(volume.getUri()), sameUri.getNumber(), volume.getNumber());
         }
         Volume sameUuid = byUuid.put(volume.getUuid(), volume);
         if (sameUuid != null) {
-          return VolumeUri.shown(volume.getUri())
-              + " is the same volume as "
-              + VolumeUri.shown(sameUuid.getUri())
-              + " (number "
-              + sameUuid.getNumber()
-              + "), under another URI: name each device once";
+          return ("%s is the same volume as %s (number %s), under another URI: name each"
+                  + " device once")
+              .formatted(
+                  VolumeUri.shown(volume.getUri()),
+                  VolumeUri.shown(sameUuid.getUri()),
+                  sameUuid.getNumber());
         }
       }
       return null;

@@ -22,6 +22,7 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.NotLeaderException;
 import io.curvefs.rpc.RefusalReply;
+import io.curvefs.time.WallClock;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -107,17 +108,6 @@ public final class DataGroup {
                 leadership == since
                     ? CompletableFuture.completedFuture(null)
                     : CompletableFuture.failedFuture(new NotLeaderException(null)));
-  }
-
-  /**
-   * @throws NotLeaderException when this server does not lead
-   */
-  public Leadership requireLeadership() throws NotLeaderException {
-    Leadership current = leadership;
-    if (current == null) {
-      throw new NotLeaderException(null);
-    }
-    return current;
   }
 
   /**
@@ -296,6 +286,11 @@ public final class DataGroup {
                   return outcome;
                 })
         : put(leader, entry);
+  }
+
+  /** As {@link #propose(Leadership, LogEntry)}, with the time of this server. */
+  public CompletableFuture<Outcome> proposeNow(Leadership leader, LogEntry.Builder entry) {
+    return propose(leader, entry.setTime(WallClock.SYSTEM.now()).build());
   }
 
   private CompletableFuture<Outcome> put(Leadership leader, LogEntry entry) {

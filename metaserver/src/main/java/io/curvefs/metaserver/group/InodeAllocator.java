@@ -41,11 +41,8 @@ public final class InodeAllocator {
     Partition partition = new Namespace(rows, range.fileSystem).partition(range.partition);
     if (partition == null) {
       throw new IllegalStateException(
-          "partition "
-              + range.partition
-              + " of file system "
-              + range.fileSystem
-              + " is not in this group");
+          "partition %s of file system %s is not in this group"
+              .formatted(range.partition, range.fileSystem));
     }
     return new AtomicLong(partition.getNextInode());
   }

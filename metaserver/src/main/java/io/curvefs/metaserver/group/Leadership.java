@@ -4,7 +4,6 @@ import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.partition.ChangedInodes;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.partition.Slots;
 import io.curvefs.metaserver.session.LeaseTable;
 import io.curvefs.metaserver.session.OpenTable;
@@ -81,7 +80,7 @@ public final class Leadership {
         new LeaseTable(
             term, sessions.stream().filter(mayHaveLeases).toList(), System::nanoTime, this::silent);
     for (View.Row row : rows.scan(Keys.prepared(), null, Integer.MAX_VALUE)) {
-      PreparedTransaction part = Namespace.parse(row.value(), PreparedTransaction.parser());
+      PreparedTransaction part = View.parse(row.value(), PreparedTransaction.parser());
       prepared(
           part.getId(),
           leases.begin(part.getFileSystem(), ChangedInodes.of(part.getEffectsList())));

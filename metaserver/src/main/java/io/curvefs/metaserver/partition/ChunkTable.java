@@ -102,7 +102,7 @@ final class ChunkTable {
     } else {
       // A cut that is not freed yet must not take it for one of its own.
       after.setNumber(inode.getCutsCount() == 0 ? 0 : logIndex);
-      rows.put(key, after.build().toByteArray());
+      rows.put(key, after);
     }
     inodes.setAllocated(inode, inode.getAllocated() - allocated(before) + allocated(after.build()));
   }

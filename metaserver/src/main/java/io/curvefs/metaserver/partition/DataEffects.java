@@ -194,7 +194,7 @@ final class DataEffects {
     chunks.putExtents(inode, replace.getIndex(), chunk, extents);
     chunks.collect(inode.getId());
     // Neither the bytes nor any time changed, so neither does a version.
-    rows.put(Keys.inode(fileSystem, inode.getId()), inode.build().toByteArray());
+    rows.put(Keys.inode(fileSystem, inode.getId()), inode);
   }
 
   /**
@@ -204,7 +204,7 @@ final class DataEffects {
   private void announce(ReplaceExtents replace) {
     rows.put(
         Keys.garbage(fileSystem, replace.getInode(), replace.getReservation()),
-        Garbage.newBuilder().addSlices(replace.getAnnounced()).build().toByteArray());
+        Garbage.newBuilder().addSlices(replace.getAnnounced()));
   }
 
   /** The announced objects are in use from now on; unless they have been collected. */

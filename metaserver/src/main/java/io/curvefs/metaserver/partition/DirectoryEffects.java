@@ -98,7 +98,7 @@ final class DirectoryEffects {
   private void put(long parent, ByteString name, long child, FileType type) {
     rows.put(
         Keys.dentry(fileSystem, parent, name.toByteArray()),
-        Dentry.newBuilder().setChild(child).setType(type).build().toByteArray());
+        Dentry.newBuilder().setChild(child).setType(type));
   }
 
   private void touch(Inode.Builder directory, int entries, int links) {

@@ -83,7 +83,7 @@ final class InodeTable {
 
   private void changed(Inode.Builder inode, Timestamp ctime) {
     inode.setCtime(ctime).setVersion(Versions.next(inode.getVersion(), era));
-    rows.put(Keys.inode(fileSystem, inode.getId()), inode.build().toByteArray());
+    rows.put(Keys.inode(fileSystem, inode.getId()), inode);
   }
 
   /** Writes a row whose length changed; the partition's bytes follow. */
@@ -147,9 +147,7 @@ final class InodeTable {
       rows.delete(Keys.cutFile(fileSystem, id));
     }
     if (inode.getType() == FileType.REGULAR && hasBytes(inode)) {
-      rows.put(
-          Keys.garbage(fileSystem, id, logIndex),
-          Garbage.newBuilder().setWholeInode(true).build().toByteArray());
+      rows.put(Keys.garbage(fileSystem, id, logIndex), Garbage.newBuilder().setWholeInode(true));
     }
     Partition.Builder partition = partition(id);
     partition.setInodes(partition.getInodes() - 1).setBytes(partition.getBytes() - bytesOf(inode));
@@ -192,9 +190,7 @@ final class InodeTable {
   }
 
   private void put(long inode, Partition.Builder partition) {
-    rows.put(
-        Keys.partition(fileSystem, new InodeId(inode).partition()),
-        partition.build().toByteArray());
+    rows.put(Keys.partition(fileSystem, new InodeId(inode).partition()), partition);
   }
 
   Timestamp time() {

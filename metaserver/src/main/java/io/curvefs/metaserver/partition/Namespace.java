@@ -1,9 +1,6 @@
 package io.curvefs.metaserver.partition;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.InvalidProtocolBufferException;
-import com.google.protobuf.MessageLite;
-import com.google.protobuf.Parser;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.Keys;
@@ -32,11 +29,11 @@ public final class Namespace {
   }
 
   public @Nullable Inode inode(InodeId id) {
-    return value(Keys.inode(fileSystem, id.value()), Inode.parser());
+    return view.get(Keys.inode(fileSystem, id.value()), Inode.parser());
   }
 
   public @Nullable Dentry dentry(InodeId parent, ByteString name) {
-    return value(Keys.dentry(fileSystem, parent.value(), name.toByteArray()), Dentry.parser());
+    return view.get(Keys.dentry(fileSystem, parent.value(), name.toByteArray()), Dentry.parser());
   }
 
   /**
@@ -52,7 +49,7 @@ public final class Namespace {
     Dentry[] dentries = new Dentry[rows.size()];
     long[] children = new long[dentries.length];
     for (int i = 0; i < dentries.length; i++) {
-      dentries[i] = parse(rows.get(i).value(), Dentry.parser());
+      dentries[i] = View.parse(rows.get(i).value(), Dentry.parser());
       children[i] = dentries[i].getChild();
     }
     StoredInodes inodes = StoredInodes.read(view, fileSystem, children);
@@ -112,7 +109,7 @@ public final class Namespace {
 
   /** The chunk's row, be it cut off the file. */
   @Nullable Chunk chunkRow(InodeId inode, int index) {
-    return value(Keys.chunk(fileSystem, inode.value(), index), Chunk.parser());
+    return view.get(Keys.chunk(fileSystem, inode.value(), index), Chunk.parser());
   }
 
   /** Whether a file has blocks in all these places of a chunk. */
@@ -144,7 +141,8 @@ public final class Namespace {
     return view.scan(prefix, before, limit).stream()
         .map(
             row ->
-                new IndexedChunk(Keys.chunkIndexOf(row.key()), parse(row.value(), Chunk.parser())))
+                new IndexedChunk(
+                    Keys.chunkIndexOf(row.key()), View.parse(row.value(), Chunk.parser())))
         .toList();
   }
 
@@ -162,20 +160,6 @@ public final class Namespace {
   }
 
   public @Nullable Partition partition(int index) {
-    return value(Keys.partition(fileSystem, index), Partition.parser());
-  }
-
-  private <T extends MessageLite> @Nullable T value(byte[] key, Parser<T> parser) {
-    byte[] bytes = view.get(key);
-    return bytes == null ? null : parse(bytes, parser);
-  }
-
-  /** Reads a stored value; one that cannot be read stops the replica. */
-  public static <T extends MessageLite> T parse(byte[] bytes, Parser<T> parser) {
-    try {
-      return parser.parseFrom(bytes);
-    } catch (InvalidProtocolBufferException e) {
-      throw new IllegalStateException("a stored row is damaged", e);
-    }
+    return view.get(Keys.partition(fileSystem, index), Partition.parser());
   }
 }

@@ -169,7 +169,7 @@ public final class PartitionReplica implements Replica<Outcome> {
     byte[] key = Keys.prepared(id, prepare.getPart());
     byte[] arrived = rows.get(key);
     if (arrived != null) { // the second time it may name another inode, which is not to be
-      return prepared(Namespace.parse(arrived, PreparedTransaction.parser()).getEffectsList());
+      return prepared(View.parse(arrived, PreparedTransaction.parser()).getEffectsList());
     }
     int fileSystem = prepare.getFileSystem();
     EffectApplier applier =
@@ -190,9 +190,7 @@ public final class PartitionReplica implements Replica<Outcome> {
             .setId(id)
             .setFileSystem(fileSystem)
             .addAllEffects(prepare.getEffectsList())
-            .setTime(time)
-            .build()
-            .toByteArray());
+            .setTime(time));
     return prepared(prepare.getEffectsList());
   }
 
@@ -210,7 +208,7 @@ public final class PartitionReplica implements Replica<Outcome> {
   private static Outcome finish(FinishTransaction finish, long index, WriteSet rows) {
     TransactionId id = finish.getId();
     for (View.Row row : rows.scan(Keys.prepared(id), null, PARTS_MAX)) {
-      PreparedTransaction part = Namespace.parse(row.value(), PreparedTransaction.parser());
+      PreparedTransaction part = View.parse(row.value(), PreparedTransaction.parser());
       if (finish.getCommit() && isThere(part.getFileSystem(), rows)) {
         carryOut(part, index, rows);
       }
@@ -274,7 +272,7 @@ public final class PartitionReplica implements Replica<Outcome> {
     } else {
       partition.setNextInode(first + 1);
     }
-    rows.put(key, partition.build().toByteArray());
+    rows.put(key, partition);
     return applied();
   }
 
@@ -335,7 +333,7 @@ public final class PartitionReplica implements Replica<Outcome> {
     chunks.freeCut(inode, free.getExtentsMax());
     chunks.collect(inode.getId());
     // Neither the bytes nor any time changed, so neither does a version.
-    rows.put(Keys.inode(fileSystem, inode.getId()), inode.build().toByteArray());
+    rows.put(Keys.inode(fileSystem, inode.getId()), inode);
     return inode.getCutsCount() > 0 ? Slots.outcome(Outcome.Kind.MORE) : applied();
   }
 

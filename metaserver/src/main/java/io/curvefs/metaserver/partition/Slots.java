@@ -52,7 +52,7 @@ public final class Slots {
     }
     long last = sequence(stored);
     if (last == request.getSequence()) {
-      return Namespace.parse(stored, SlotReply.parser()).getOutcome().toBuilder()
+      return View.parse(stored, SlotReply.parser()).getOutcome().toBuilder()
           .setKind(Outcome.Kind.REPEATED)
           .build();
     }
@@ -78,11 +78,7 @@ public final class Slots {
   static void remember(WriteSet rows, RequestId request, Outcome outcome) {
     rows.put(
         Keys.slot(request.getSession(), request.getSlot()),
-        SlotReply.newBuilder()
-            .setSequence(request.getSequence())
-            .setOutcome(outcome)
-            .build()
-            .toByteArray());
+        SlotReply.newBuilder().setSequence(request.getSequence()).setOutcome(outcome));
   }
 
   /**

@@ -161,7 +161,7 @@ public final class SpaceAudit {
     forEachRow(
         Keys.chunks(fileSystem),
         row -> {
-          Chunk chunk = Namespace.parse(row.value(), Chunk.parser());
+          Chunk chunk = View.parse(row.value(), Chunk.parser());
           if (chunk.getBlocksCount() == 0) {
             return;
           }
@@ -207,7 +207,7 @@ public final class SpaceAudit {
     forEachRow(
         Keys.inodes(fileSystem),
         row -> {
-          Inode inode = Namespace.parse(row.value(), Inode.parser());
+          Inode inode = View.parse(row.value(), Inode.parser());
           if (inode.getAllocated() != 0
               && namespace.chunkRows(new InodeId(inode.getId()), 0, 1).isEmpty()) {
             problem(

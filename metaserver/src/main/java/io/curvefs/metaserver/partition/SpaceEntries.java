@@ -2,6 +2,7 @@ package io.curvefs.metaserver.partition;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BlockExtent;
@@ -112,7 +113,7 @@ final class SpaceEntries {
       if (value != null && isHere(key)) {
         List<BlockRange> blocks =
             byFileSystem.computeIfAbsent(Keys.fileSystemOf(key), f -> new ArrayList<>());
-        for (BlockExtent extent : Namespace.parse(value, Chunk.parser()).getBlocksList()) {
+        for (BlockExtent extent : View.parse(value, Chunk.parser()).getBlocksList()) {
           blocks.add(BlockRanges.of(extent));
         }
         rows.delete(key);

@@ -89,8 +89,7 @@ public final class SpaceRows {
   }
 
   public @Nullable HeldBlockGroup heldBlockGroup(long address) {
-    byte[] value = view.get(Keys.heldBlockGroup(fileSystem, address));
-    return value == null ? null : Namespace.parse(value, HeldBlockGroup.parser());
+    return view.get(Keys.heldBlockGroup(fileSystem, address), HeldBlockGroup.parser());
   }
 
   /** All block groups that are held, by address. */
@@ -112,8 +111,7 @@ public final class SpaceRows {
   }
 
   private static Held held(Row row) {
-    return new Held(
-        Keys.addressOf(row.key()), Namespace.parse(row.value(), HeldBlockGroup.parser()));
+    return new Held(Keys.addressOf(row.key()), View.parse(row.value(), HeldBlockGroup.parser()));
   }
 
   /** All block groups that a group holds of any file system. */
@@ -215,7 +213,7 @@ public final class SpaceRows {
 
   /** The number of a row of reserved blocks: of the entry that has reserved or lent them. */
   static long numberOf(byte @Nullable [] value) {
-    return value == null ? 0 : Namespace.parse(value, BlockCount.parser()).getNumber();
+    return value == null ? 0 : View.parse(value, BlockCount.parser()).getNumber();
   }
 
   /**
@@ -283,6 +281,6 @@ public final class SpaceRows {
   /** The blocks of a row of reserved blocks, or of blocks in quarantine. */
   public static BlockRange blocksOf(Row row) {
     return new BlockRange(
-        Keys.addressOf(row.key()), Namespace.parse(row.value(), BlockCount.parser()).getCount());
+        Keys.addressOf(row.key()), View.parse(row.value(), BlockCount.parser()).getCount());
   }
 }

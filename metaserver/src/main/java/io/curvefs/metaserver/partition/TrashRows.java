@@ -37,8 +37,7 @@ public final class TrashRows {
   public long bytes(String poolSet) {
     long bytes = 0;
     for (Row row : view.scan(Keys.partitions(fileSystem), null, PARTITIONS_MAX)) {
-      for (TrashedBytes some :
-          Namespace.parse(row.value(), Partition.parser()).getTrashedBytesList()) {
+      for (TrashedBytes some : View.parse(row.value(), Partition.parser()).getTrashedBytesList()) {
         bytes += some.getPoolSet().equals(poolSet) ? some.getBytes() : 0;
       }
     }

@@ -167,7 +167,7 @@ final class GroupLog implements LogStorage {
     if (!written) {
       return 0;
     }
-    last = stored.get(stored.size() - 1).index;
+    last = stored.get(stored.size() - 1).index();
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
         tell(entry);

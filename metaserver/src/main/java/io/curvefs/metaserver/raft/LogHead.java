@@ -27,8 +27,4 @@ record LogHead(GroupId group, long first) {
         .putLong(first)
         .array();
   }
-
-  LogHead withFirst(long newFirst) {
-    return new LogHead(group, newFirst);
-  }
 }

@@ -1,15 +1,13 @@
 package io.curvefs.metaserver.raft;
 
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.store.Disk;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -21,24 +19,13 @@ import org.slf4j.LoggerFactory;
  * <p>The file is named as that with which RocksDB begins to read. Older versions kept a RocksDB
  * there; they refuse to start the group instead of beginning an empty log. Replacing the file is
  * the one step by which a log of theirs is taken over.
+ *
+ * @param directory of the link; missing at the first start of the group
  */
-final class LogLink {
+record LogLink(GroupId group, Path directory, LogStore store) {
   private static final Logger log = LoggerFactory.getLogger(LogLink.class);
   private static final String FILE = "CURRENT";
   private static final Pattern CONTENT = Pattern.compile("log (\\d+) .*\n");
-
-  private final GroupId group;
-  private final Path directory;
-  private final LogStore store;
-
-  /**
-   * @param directory of the link; missing at the first start of the group
-   */
-  LogLink(GroupId group, Path directory, LogStore store) {
-    this.group = group;
-    this.directory = directory;
-    this.store = store;
-  }
 
   /**
    * Finds the group's log. It is begun if the group is new, and taken over if an older version has
@@ -62,12 +49,8 @@ final class LogLink {
     LogHead head = store.head(number);
     if (head == null || !head.group().equals(group)) {
       throw new LostLogException(
-          directory
-              + " names log "
-              + number
-              + ", which is not in "
-              + store.directory()
-              + ": put both back from the same copy");
+          "%s names log %s, which is not in %s: put both back from the same copy"
+              .formatted(directory, number, store.directory()));
     }
     removeFormer();
     return number;
@@ -114,10 +97,8 @@ final class LogLink {
     Files.createDirectories(directory);
     Path next = directory.resolve(FILE + ".new");
     Files.writeString(next, content(number));
-    StateStore.force(next);
-    Files.move(next, directory.resolve(FILE), StandardCopyOption.ATOMIC_MOVE);
-    StateStore.force(directory);
-    StateStore.force(directory.resolveSibling("."));
+    Disk.publish(next, directory.resolve(FILE));
+    Disk.force(directory.resolveSibling("."));
   }
 
   /** The words are for people who wonder why an older version does not start. */
@@ -127,12 +108,10 @@ final class LogLink {
 
   /** What is left of a log that was taken over. */
   private void removeFormer() throws IOException {
-    List<Path> files;
-    try (Stream<Path> found = Files.list(directory)) {
-      files = found.filter(file -> !file.endsWith(FILE)).toList();
-    }
-    for (Path file : files) {
-      Files.delete(file);
+    for (Path file : Disk.list(directory)) {
+      if (!file.endsWith(FILE)) {
+        Files.delete(file);
+      }
     }
   }
 }

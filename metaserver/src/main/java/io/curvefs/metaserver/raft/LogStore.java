@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ExecutorService;
@@ -56,22 +57,14 @@ final class LogStore implements AutoCloseable {
 
   private static final int BACKGROUND_JOBS = 2;
 
-  /** An entry as it is stored. */
-  static final class Entry {
-    final long index;
-    final byte[] content;
-    final boolean isConfiguration;
-
-    /**
-     * @param content is not copied: nobody may change it afterwards
-     * @param isConfiguration whether it changes the members of the group
-     */
-    Entry(long index, byte[] content, boolean isConfiguration) {
-      this.index = index;
-      this.content = content;
-      this.isConfiguration = isConfiguration;
-    }
-  }
+  /**
+   * An entry as it is stored.
+   *
+   * @param content is not copied: nobody may change it afterwards
+   * @param isConfiguration whether it changes the members of the group
+   */
+  @SuppressWarnings("ArrayRecordComponent") // never compared
+  record Entry(long index, byte[] content, boolean isConfiguration) {}
 
   private final Path directory;
   private final Options options;
@@ -227,14 +220,10 @@ final class LogStore implements AutoCloseable {
 
   /** The numbers of a group's logs, in the order in which they were begun. */
   List<Integer> of(GroupId group) {
-    List<Integer> numbers = new ArrayList<>();
-    heads.forEach(
-        (number, head) -> {
-          if (head.group().equals(group)) {
-            numbers.add(number);
-          }
-        });
-    return numbers;
+    return heads.entrySet().stream()
+        .filter(head -> head.getValue().group().equals(group))
+        .map(Map.Entry::getKey)
+        .toList();
   }
 
   void delete(int number) throws IOException {
@@ -310,7 +299,7 @@ final class LogStore implements AutoCloseable {
     if (old == null) {
       throw new IOException("the raft logs in " + directory + " have no log " + number);
     }
-    LogHead head = old.withFirst(first);
+    LogHead head = new LogHead(old.group(), first);
     write(
         batch -> {
           batch.put(LogKeys.head(number), head.bytes());

@@ -78,12 +78,10 @@ final class LogWatch {
       log.late = isLate && log.isLed.getAsBoolean() ? log.late + 1 : 0;
       if (log.late == LOOKS) {
         fatal.accept(
-            "the disk of "
-                + log.directory
-                + " has not taken an entry for "
-                + WRITE_MAX.toSeconds()
-                + " s, so that other servers have to lead: look for a dead disk in the kernel's log"
-                + " (dmesg), then start the server again");
+            ("the disk of %s has not taken an entry for %s s, so that other servers"
+                    + " have to lead: look for a dead disk in the kernel's log (dmesg), then"
+                    + " start the server again")
+                .formatted(log.directory, WRITE_MAX.toSeconds()));
       }
     }
   }

@@ -271,11 +271,8 @@ public final class RaftGroup<O> implements AutoCloseable {
             changed.completeExceptionally(
                 new RefusedException(
                     Refusal.WRONG_STATE,
-                    "the new member does not take what group "
-                        + id
-                        + " has: does its server run? ("
-                        + status.getErrorMsg()
-                        + ")"));
+                    "the new member does not take what group %s has: does its server run? (%s)"
+                        .formatted(id, status.getErrorMsg())));
           } else {
             changed.completeExceptionally(new NotLeaderException(null));
           }

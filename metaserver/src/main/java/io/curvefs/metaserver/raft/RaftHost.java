@@ -10,6 +10,7 @@ import com.alipay.sofa.jraft.option.ReadOnlyOption;
 import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcServer;
 import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.store.Disk;
 import io.curvefs.metaserver.store.Replica;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreResources;
@@ -20,7 +21,6 @@ import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
@@ -98,41 +98,6 @@ public final class RaftHost implements AutoCloseable {
       Executors.newFixedThreadPool(
           Runtime.getRuntime().availableProcessors(), new DefaultThreadFactory("raft-read", true));
 
-  private RaftHost(
-      HostPort name,
-      HostPort listen,
-      RaftAddresses addresses,
-      String cluster,
-      StoreResources resources,
-      RaftSettings settings,
-      LogStore logStore,
-      RpcServer rpcServer,
-      Consumer<String> fatal) {
-    this.fatal = fatal;
-    this.name = name;
-    this.listen = listen;
-    this.addresses = addresses;
-    this.cluster = cluster;
-    this.resources = resources;
-    this.settings = settings;
-    this.logStore = logStore;
-    this.rpcServer = rpcServer;
-    this.logs = new LogWatch(System::nanoTime, fatal);
-    looking.scheduleWithFixedDelay(logs::look, 1, 1, TimeUnit.SECONDS);
-  }
-
-  /** Begins to listen for raft traffic, where its name says; so are all others. */
-  public static RaftHost start(
-      HostPort address,
-      String cluster,
-      Path logs,
-      StoreResources resources,
-      RaftSettings settings,
-      Consumer<String> fatal)
-      throws IOException {
-    return start(address, address, new RaftAddresses(), cluster, logs, resources, settings, fatal);
-  }
-
   /**
    * Begins to listen for raft traffic.
    *
@@ -145,7 +110,7 @@ public final class RaftHost implements AutoCloseable {
    *     person. Must not wait for a group
    * @throws IOException when the address cannot be had, or the logs cannot be opened
    */
-  public static RaftHost start(
+  public RaftHost(
       HostPort name,
       HostPort listen,
       RaftAddresses addresses,
@@ -155,25 +120,25 @@ public final class RaftHost implements AutoCloseable {
       RaftSettings settings,
       Consumer<String> fatal)
       throws IOException {
-    RpcServer rpcServer = RaftRpcServerFactory.createRaftRpcServer(peer(listen).getEndpoint());
+    this.name = name;
+    this.listen = listen;
+    this.addresses = addresses;
+    this.cluster = cluster;
+    this.resources = resources;
+    this.settings = settings;
+    this.fatal = fatal;
+    this.logs = new LogWatch(System::nanoTime, fatal);
+    this.rpcServer = RaftRpcServerFactory.createRaftRpcServer(peer(listen).getEndpoint());
     if (!listening(rpcServer)) {
       throw new IOException("cannot listen for raft on " + listen + ": is it in use?");
     }
     try {
-      return new RaftHost(
-          name,
-          listen,
-          addresses,
-          cluster,
-          resources,
-          settings,
-          LogStore.open(logs),
-          rpcServer,
-          fatal);
+      this.logStore = LogStore.open(logs);
     } catch (IOException e) {
       rpcServer.shutdown();
       throw e;
     }
+    looking.scheduleWithFixedDelay(this.logs::look, 1, 1, TimeUnit.SECONDS);
   }
 
   private static boolean listening(RpcServer rpcServer) {
@@ -300,9 +265,7 @@ public final class RaftHost implements AutoCloseable {
     if (!named.isEmpty() && !Files.exists(directory.resolve(STATE))) {
       Path next = directory.resolve(MEMBERS + ".new");
       Files.write(next, named.stream().map(HostPort::toString).toList());
-      StateStore.force(next);
-      Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
-      StateStore.force(directory);
+      Disk.publish(next, file);
     }
     return named;
   }

@@ -21,14 +21,8 @@ public record RaftSettings(
   public RaftSettings {
     if (electionMillis < 100 || snapshotSeconds < 1 || snapshotEntriesMin < 0 || flushEntries < 1) {
       throw new IllegalArgumentException(
-          "bad raft settings: "
-              + electionMillis
-              + ", "
-              + snapshotSeconds
-              + ", "
-              + snapshotEntriesMin
-              + ", "
-              + flushEntries);
+          "bad raft settings: %s, %s, %s, %s"
+              .formatted(electionMillis, snapshotSeconds, snapshotEntriesMin, flushEntries));
     }
   }
 

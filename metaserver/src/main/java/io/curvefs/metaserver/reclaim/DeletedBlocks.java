@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.RefusedException;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FreeChunks;
@@ -39,7 +39,7 @@ final class DeletedBlocks {
       int taken = 0;
       while (taken < chunks.size() && room > 0 && extents < EXTENTS_PER_STEP) {
         Row chunk = chunks.get(taken++);
-        extents += Namespace.parse(chunk.value(), Chunk.parser()).getBlocksCount();
+        extents += View.parse(chunk.value(), Chunk.parser()).getBlocksCount();
         free.addChunkKeys(ByteString.copyFrom(chunk.key()));
       }
       if (taken < chunks.size() || (taken > 0 && taken == room)) {

@@ -22,21 +22,14 @@ import org.slf4j.LoggerFactory;
  * Expires the sessions of a group that are over and of which the coordinator will not speak again.
  * A session whose end the group has missed would count as one that may hold anything open, and no
  * orphan would ever be reclaimed.
+ *
+ * @param isLive the coordinator's word. No may only be said by one who asked it after the call: a
+ *     session that was admitted before the call was opened before
  */
-final class EndedSessions {
+record EndedSessions(Function<SessionId, CompletableFuture<Boolean>> isLive) {
   private static final Logger log = LoggerFactory.getLogger(EndedSessions.class);
   private static final int SESSIONS_MAX = 1_000_000;
   private static final int SECONDS_MAX = 10;
-
-  private final Function<SessionId, CompletableFuture<Boolean>> isLive;
-
-  /**
-   * @param isLive the coordinator's word. No may only be said by one who asked it after the call: a
-   *     session that was admitted before the call was opened before
-   */
-  EndedSessions(Function<SessionId, CompletableFuture<Boolean>> isLive) {
-    this.isLive = isLive;
-  }
 
   void expire(DataGroup group, Leadership leadership) throws RefusedException {
     for (Row row : group.rows().scan(Keys.sessions(), null, SESSIONS_MAX)) {

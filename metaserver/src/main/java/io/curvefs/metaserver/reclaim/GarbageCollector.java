@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -154,7 +154,7 @@ final class GarbageCollector {
 
   /** Of a file that is gone, some chunks at a time. */
   private static Step step(DataGroup group, FileSystem fileSystem, Row row) {
-    Garbage left = Namespace.parse(row.value(), Garbage.parser());
+    Garbage left = View.parse(row.value(), Garbage.parser());
     BlockSet blocks = new BlockSet();
     left.getSlicesList().forEach(blocks::add);
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
@@ -175,7 +175,7 @@ final class GarbageCollector {
     byte[] prefix = Keys.chunks(Keys.fileSystemOf(garbage.key()), Keys.inodeOf(garbage.key()));
     List<Row> chunks = group.rows().scan(prefix, null, CHUNKS_PER_STEP);
     for (Row row : chunks) {
-      Namespace.parse(row.value(), Chunk.parser()).getExtentsList().forEach(blocks::add);
+      View.parse(row.value(), Chunk.parser()).getExtentsList().forEach(blocks::add);
       forget.addChunkKeys(ByteString.copyFrom(row.key()));
     }
     return chunks.size() < CHUNKS_PER_STEP;

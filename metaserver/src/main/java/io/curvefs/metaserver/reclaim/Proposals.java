@@ -6,7 +6,6 @@ import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
-import io.curvefs.time.WallClock;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -20,9 +19,7 @@ final class Proposals {
   static Outcome propose(DataGroup group, Leadership leadership, LogEntry.Builder entry)
       throws RefusedException {
     try {
-      return group
-          .propose(leadership, entry.setTime(WallClock.SYSTEM.now()).build())
-          .get(SECONDS_MAX, TimeUnit.SECONDS);
+      return group.proposeNow(leadership, entry).get(SECONDS_MAX, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
       throw new RefusedException(
           Refusal.BUSY, "group " + group.id() + " did not take the entry: " + e.getMessage());

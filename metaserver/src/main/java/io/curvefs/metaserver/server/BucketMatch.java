@@ -67,12 +67,9 @@ record BucketMatch(FileSystem fileSystem, String place, ObjectStore store) {
           && key.compareTo(last) <= 0
           && !keys(old, key).isEmpty()) { // else it was deleted meanwhile
         throw new IOException(
-            place
-                + " has a copy of file system '"
-                + fileSystem.getName()
-                + "' that lacks objects, such as "
-                + key
-                + ": complete it while nothing is mounted, then ask again");
+            ("%s has a copy of file system '%s' that lacks objects, such as %s:"
+                    + " complete it while nothing is mounted, then ask again")
+                .formatted(place, fileSystem.getName(), key));
       }
     }
   }

@@ -16,21 +16,13 @@ import io.curvefs.rpc.RpcMethod;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
-/** Reaches the leader of any group: a call when it is here, a request otherwise. Thread-safe. */
-final class ClusterGroups implements GroupPort {
-  private final HostedGroups hosted;
-  private final LeaderClient leaders;
-  private final Executor readers;
-
-  /**
-   * @param readers run reads of many rows
-   */
-  ClusterGroups(HostedGroups hosted, LeaderClient leaders, Executor readers) {
-    this.hosted = hosted;
-    this.leaders = leaders;
-    this.readers = readers;
-  }
-
+/**
+ * Reaches the leader of any group: a call when it is here, a request otherwise. Thread-safe.
+ *
+ * @param readers run reads of many rows
+ */
+record ClusterGroups(HostedGroups hosted, LeaderClient leaders, Executor readers)
+    implements GroupPort {
   @Override
   public CompletableFuture<ParticipateReply> ask(
       GroupId group, ParticipateRequest request, Deadline deadline) {

@@ -19,16 +19,8 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** Asks the leaders of raft groups for free blocks. Thread-safe. */
-final class ClusterLenders implements Lenders {
+record ClusterLenders(ClusterMap map, GroupPort groups) implements Lenders {
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
-
-  private final ClusterMap map;
-  private final GroupPort groups;
-
-  ClusterLenders(ClusterMap map, GroupPort groups) {
-    this.map = map;
-    this.groups = groups;
-  }
 
   /** Those behind the borrower come first, so that not all ask the same one. */
   @Override

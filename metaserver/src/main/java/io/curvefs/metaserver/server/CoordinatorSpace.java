@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.supply.BlockGroupSource;
 import io.curvefs.proto.AssignBlockGroups;
 import io.curvefs.proto.BlockGroup;
@@ -8,9 +7,7 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ListBlockGroupsRequest;
 import io.curvefs.proto.ReleaseBlockGroups;
-import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.RpcMethod;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,25 +15,20 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** Asks the coordinator for block groups. Thread-safe. */
-final class CoordinatorSpace implements BlockGroupSource {
+record CoordinatorSpace(LeaderClient leaders) implements BlockGroupSource {
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
-  private static final GroupId COORDINATOR = new GroupId(0);
-
-  private final LeaderClient leaders;
-
-  CoordinatorSpace(LeaderClient leaders) {
-    this.leaders = leaders;
-  }
 
   @Override
   public CompletableFuture<List<BlockGroup>> assign(AssignBlockGroups assign) {
-    return ask(CoordinateRequest.newBuilder().setAssignBlockGroups(assign))
+    return leaders
+        .coordinate(CoordinateRequest.newBuilder().setAssignBlockGroups(assign), ANSWER_MAX)
         .thenApply(reply -> of(assign.getGroup(), reply));
   }
 
   @Override
   public CompletableFuture<@Nullable Void> release(ReleaseBlockGroups release) {
-    return ask(CoordinateRequest.newBuilder().setReleaseBlockGroups(release))
+    return leaders
+        .coordinate(CoordinateRequest.newBuilder().setReleaseBlockGroups(release), ANSWER_MAX)
         .thenApply(reply -> null);
   }
 
@@ -48,7 +40,8 @@ final class CoordinatorSpace implements BlockGroupSource {
   /** One answer after the other, each from where the last one ended. */
   private CompletableFuture<List<BlockGroup>> list(
       ListBlockGroupsRequest list, List<BlockGroup> found) {
-    return ask(CoordinateRequest.newBuilder().setListBlockGroups(list))
+    return leaders
+        .coordinate(CoordinateRequest.newBuilder().setListBlockGroups(list), ANSWER_MAX)
         .thenCompose(
             reply -> {
               found.addAll(of(list.getGroup(), reply));
@@ -64,14 +57,5 @@ final class CoordinatorSpace implements BlockGroupSource {
         .filter(assigned -> assigned.getGroup() == group)
         .flatMap(assigned -> assigned.getBlockGroupsList().stream())
         .toList();
-  }
-
-  private CompletableFuture<CoordinateReply> ask(CoordinateRequest.Builder request) {
-    return leaders.call(
-        COORDINATOR,
-        RpcMethod.COORDINATE,
-        request.build(),
-        CoordinateReply.class,
-        Deadline.in(ANSWER_MAX));
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.server;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.backup.RestoredDirectory;
+import io.curvefs.metaserver.store.Disk;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
@@ -13,7 +14,6 @@ import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.channels.OverlappingFileLockException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -22,7 +22,6 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.Collection;
-import java.util.Comparator;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -32,7 +31,6 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -123,7 +121,9 @@ final class DataDirectory implements AutoCloseable {
         HostPort own =
             Objects.requireNonNull(first.get(config.id()), "checked when it was written");
         identity.setProperty(RAFT_NAME, RaftNames.first(own).toString());
-        first.forEach((server, address) -> know(identity, info(server, address)));
+        first.forEach(
+            (server, address) ->
+                know(identity, info(server, address, RaftNames.first(address).toString())));
       }
       takeNews(identity, config);
       deleteGone(root);
@@ -164,12 +164,12 @@ final class DataDirectory implements AutoCloseable {
     }
   }
 
-  private static ServerInfo info(ServerId id, HostPort address) {
+  private static ServerInfo info(ServerId id, HostPort address, String raftName) {
     return ServerInfo.newBuilder()
         .setId(id.value())
         .setHost(address.host())
         .setPort(address.port())
-        .setRaftName(RaftNames.first(address).toString())
+        .setRaftName(raftName)
         .build();
   }
 
@@ -202,13 +202,8 @@ final class DataDirectory implements AutoCloseable {
         .map(
             name -> {
               String[] fields = identity.getProperty(name).split(" ", 2);
-              HostPort address = HostPort.parse(fields[0]);
-              return ServerInfo.newBuilder()
-                  .setId(Integer.parseInt(name.substring(KNOWN.length())))
-                  .setHost(address.host())
-                  .setPort(address.port())
-                  .setRaftName(fields[1])
-                  .build();
+              ServerId id = new ServerId(Integer.parseInt(name.substring(KNOWN.length())));
+              return info(id, HostPort.parse(fields[0]), fields[1]);
             })
         .toList();
   }
@@ -278,15 +273,8 @@ final class DataDirectory implements AutoCloseable {
     String owner = identity.getProperty(ID, "");
     if (!owner.equals(id.toString())) {
       throw new IOException(
-          root
-              + " belongs to server "
-              + owner
-              + ", not "
-              + id
-              + ": give --id "
-              + owner
-              + ", or the --data-dir of server "
-              + id);
+          "%s belongs to server %s, not %s: give --id %s, or the --data-dir of server %s"
+              .formatted(root, owner, id, owner, id));
     }
   }
 
@@ -308,9 +296,7 @@ final class DataDirectory implements AutoCloseable {
           "cannot write " + next + " (" + e.getMessage() + "): make room there if the disk is full",
           e);
     }
-    try (FileChannel written = FileChannel.open(next, StandardOpenOption.WRITE)) {
-      written.force(true);
-    }
+    Disk.force(next);
     Files.move(next, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
   }
 
@@ -404,45 +390,25 @@ final class DataDirectory implements AutoCloseable {
   void forget(GroupId group) throws IOException {
     Path gone = root.resolve(GROUPS).resolve(group + GONE);
     Files.move(group(group), gone, StandardCopyOption.ATOMIC_MOVE);
-    delete(gone);
+    Disk.deleteTree(gone);
   }
 
   /** What an end of the process has kept from being deleted. */
   private static void deleteGone(Path root) throws IOException {
-    Path groups = root.resolve(GROUPS);
-    if (Files.exists(groups)) {
-      try (DirectoryStream<Path> gone = Files.newDirectoryStream(groups, "*" + GONE)) {
-        for (Path group : gone) {
-          delete(group);
-        }
-      }
-    }
-  }
-
-  private static void delete(Path tree) throws IOException {
-    if (!Files.exists(tree)) {
-      return;
-    }
-    try (Stream<Path> files = Files.walk(tree)) {
-      for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
-        Files.delete(file);
+    for (Path group : Disk.list(root.resolve(GROUPS))) {
+      if (group.toString().endsWith(GONE)) {
+        Disk.deleteTree(group);
       }
     }
   }
 
   /** Groups that this server has hosted before. */
   List<GroupId> groups() throws IOException {
-    Path groups = root.resolve(GROUPS);
-    if (!Files.exists(groups)) {
-      return List.of();
-    }
-    try (Stream<Path> found = Files.list(groups)) {
-      return found
-          .map(path -> path.getFileName().toString())
-          .filter(name -> name.matches("\\d+"))
-          .map(name -> new GroupId(Integer.parseInt(name)))
-          .toList();
-    }
+    return Disk.list(root.resolve(GROUPS)).stream()
+        .map(path -> path.getFileName().toString())
+        .filter(name -> name.matches("\\d+"))
+        .map(name -> new GroupId(Integer.parseInt(name)))
+        .toList();
   }
 
   @Override

@@ -35,50 +35,26 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** The way from a request to the service that answers it. Thread-safe. */
-final class Dispatcher implements RpcHandler {
-  private final Function<GroupId, @Nullable DataGroup> groups;
-  private final NamespaceService namespace;
-  private final CoordinatorService coordinator;
-  private final BackupService backups;
-  private final HandOver handOver;
-  private final Function<GroupId, Optional<ServerInfo>> leaders;
-  private final DiskReserve reserve;
-  private final Function<HelloRequest, HelloReply> hello;
-  private final Supplier<String> cluster;
-  private final ServerMetrics metrics;
-  private final Executor readers;
-
-  /**
-   * @param leaders the leader of a group as far as this server knows
-   * @param cluster uuid of the one that this server belongs to; empty until it has joined
-   * @param readers for what reads many rows or files
-   */
-  Dispatcher(
-      Function<GroupId, @Nullable DataGroup> groups,
-      NamespaceService namespace,
-      CoordinatorService coordinator,
-      BackupService backups,
-      HandOver handOver,
-      Function<GroupId, Optional<ServerInfo>> leaders,
-      DiskReserve reserve,
-      Function<HelloRequest, HelloReply> hello,
-      Supplier<String> cluster,
-      ServerMetrics metrics,
-      Executor readers) {
-    this.groups = groups;
-    this.namespace = namespace;
-    this.coordinator = coordinator;
-    this.backups = backups;
-    this.handOver = handOver;
-    this.leaders = leaders;
-    this.reserve = reserve;
-    this.hello = hello;
-    this.cluster = cluster;
-    this.metrics = metrics;
-    this.readers = readers;
-  }
-
+/**
+ * The way from a request to the service that answers it. Thread-safe.
+ *
+ * @param leaders the leader of a group as far as this server knows
+ * @param cluster uuid of the one that this server belongs to; empty until it has joined
+ * @param readers for what reads many rows or files
+ */
+record Dispatcher(
+    Function<GroupId, @Nullable DataGroup> groups,
+    NamespaceService namespace,
+    CoordinatorService coordinator,
+    BackupService backups,
+    HandOver handOver,
+    Function<GroupId, Optional<ServerInfo>> leaders,
+    DiskReserve reserve,
+    Function<HelloRequest, HelloReply> hello,
+    Supplier<String> cluster,
+    ServerMetrics metrics,
+    Executor readers)
+    implements RpcHandler {
   @Override
   public CompletableFuture<? extends MessageLite> handle(
       RpcMethod method, MessageLite request, Deadline deadline) {
@@ -116,7 +92,7 @@ final class Dispatcher implements RpcHandler {
       case COORDINATE -> {
         CoordinateRequest coordinate = (CoordinateRequest) request;
         yield isMeant(coordinate.getCluster())
-            ? hinted(new GroupId(0), coordinator.handle(coordinate))
+            ? hinted(GroupId.COORDINATOR, coordinator.handle(coordinate))
             : CompletableFuture.failedFuture(otherCluster());
       }
       case HELLO -> CompletableFuture.completedFuture(hello.apply((HelloRequest) request));
@@ -170,8 +146,7 @@ final class Dispatcher implements RpcHandler {
     try {
       return hinted(id, work.apply(group));
     } catch (IllegalArgumentException e) {
-      return CompletableFuture.failedFuture(
-          new RefusedException(Refusal.BAD_REQUEST, String.valueOf(e.getMessage())));
+      return RefusalReply.refused(Refusal.BAD_REQUEST, String.valueOf(e.getMessage()));
     }
   }
 

@@ -14,7 +14,6 @@ import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
 import io.curvefs.rpc.RefusalReply;
-import io.curvefs.rpc.RpcMethod;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -28,41 +27,23 @@ import org.slf4j.LoggerFactory;
 /**
  * The way of a server into its cluster, before it takes part in anything: whether those that run
  * are of the same cluster, where it is now, and, of a new one, whether it may join.
+ *
+ * @param self this server, as the directory names it now
+ * @param join see {@link MetaServerConfig#join}
  */
-final class Entrance {
+record Entrance(
+    Supplier<ServerInfo> self,
+    List<HostPort> join,
+    DataDirectory directory,
+    KnownServers servers,
+    Rejoining others,
+    LeaderClient leaders) {
   private static final Logger log = LoggerFactory.getLogger(Entrance.class);
-  private static final GroupId COORDINATOR = new GroupId(0);
 
   /** Long enough for an election. */
   private static final Duration JOIN_MAX = Duration.ofSeconds(15);
 
   private static final long GREET_PAUSE_NANOS = 200_000_000;
-
-  private final Supplier<ServerInfo> self;
-  private final List<HostPort> join;
-  private final DataDirectory directory;
-  private final KnownServers servers;
-  private final Rejoining others;
-  private final LeaderClient leaders;
-
-  /**
-   * @param self this server, as the directory names it now
-   * @param join see {@link MetaServerConfig#join}
-   */
-  Entrance(
-      Supplier<ServerInfo> self,
-      List<HostPort> join,
-      DataDirectory directory,
-      KnownServers servers,
-      Rejoining others,
-      LeaderClient leaders) {
-    this.self = self;
-    this.join = join;
-    this.directory = directory;
-    this.servers = servers;
-    this.others = others;
-    this.leaders = leaders;
-  }
 
   /**
    * Returns when this server may take part.
@@ -72,7 +53,7 @@ final class Entrance {
    */
   boolean pass() throws IOException {
     if (directory.isJoining() && directory.clusterUuid().isEmpty()) {
-      join();
+      joinCluster();
     }
     Optional<HostPort> old = oldAddress(servers.all());
     if (old.isPresent()) {
@@ -129,11 +110,9 @@ final class Entrance {
         && (directory.clusterUuid().isEmpty()
             || there.get().getClusterUuid().equals(directory.clusterUuid()))) {
       throw new IOException(
-          "metaserver "
-              + id
-              + " still runs at "
-              + old
-              + ": stop it there first, or give this one another --id and --join");
+          ("metaserver %s still runs at %s: stop it there first, or give this one"
+                  + " another --id and --join")
+              .formatted(id, old));
     }
   }
 
@@ -144,25 +123,15 @@ final class Entrance {
     if (!theirs.isEmpty() && !ours.isEmpty() && !theirs.equals(ours)) {
       throw new RefusedException(
           Refusal.OTHER_CLUSTER,
-          "this data directory belongs to cluster "
-              + ours
-              + ", but "
-              + address
-              + " is of cluster "
-              + theirs
-              + ServerBeats.OTHER_CLUSTER_REMEDY);
+          "this data directory belongs to cluster %s, but %s is of cluster %s%s"
+              .formatted(ours, address, theirs, ServerBeats.OTHER_CLUSTER_REMEDY));
     }
     // In a cluster that runs, servers may have moved to where others were.
     if (ours.isEmpty() && reply.getServer().getId() != expected.getId()) {
       throw new RefusedException(
           Refusal.OTHER_CLUSTER,
-          "--peers says that server "
-              + expected.getId()
-              + " is at "
-              + address
-              + ", but server "
-              + reply.getServer().getId()
-              + " answers there");
+          "--peers says that server %s is at %s, but server %s answers there"
+              .formatted(expected.getId(), address, reply.getServer().getId()));
     }
   }
 
@@ -179,7 +148,7 @@ final class Entrance {
   /** A first server that has nothing on its disk, while its cluster runs: the disk is new. */
   private void takeNames(HelloReply other) throws IOException {
     if (!directory.clusterUuid().isEmpty()
-        || directory.has(COORDINATOR)
+        || directory.has(GroupId.COORDINATOR)
         || other.getRaftTag().isEmpty()) {
       return;
     }
@@ -191,11 +160,9 @@ final class Entrance {
             .orElseThrow(
                 () ->
                     new IOException(
-                        "the cluster of --peers runs, and has no metaserver "
-                            + id
-                            + ": add it with --join "
-                            + LeaderClient.address(other.getServer())
-                            + " instead of --peers"));
+                        ("the cluster of --peers runs, and has no metaserver %s: add it"
+                                + " with --join %s instead of --peers")
+                            .formatted(id, LeaderClient.address(other.getServer()))));
     Optional<HostPort> old = oldAddress(List.of(known));
     if (old.isPresent()) {
       requireStopped(old.get());
@@ -204,25 +171,18 @@ final class Entrance {
     servers.learn(other.getServersList());
   }
 
-  private void join() throws IOException {
+  private void joinCluster() throws IOException {
     HelloReply member = member();
     if (member.getRaftTag().isEmpty()) {
       throw older(" at " + LeaderClient.address(member.getServer()));
     }
+    CoordinateRequest.Builder request =
+        CoordinateRequest.newBuilder()
+            .setCluster(ClusterMark.of(member.getClusterUuid()))
+            .setJoinServer(JoinServer.newBuilder().setServer(self.get()));
     CoordinateReply reply;
     try {
-      reply =
-          leaders
-              .call(
-                  COORDINATOR,
-                  RpcMethod.COORDINATE,
-                  CoordinateRequest.newBuilder()
-                      .setCluster(ClusterMark.of(member.getClusterUuid()))
-                      .setJoinServer(JoinServer.newBuilder().setServer(self.get()))
-                      .build(),
-                  CoordinateReply.class,
-                  Deadline.in(JOIN_MAX))
-              .join();
+      reply = leaders.coordinate(request, JOIN_MAX).join();
     } catch (CompletionException e) {
       if (!(RefusalReply.unwrap(e) instanceof RefusedException refused)) {
         throw e;

@@ -12,6 +12,7 @@ import io.curvefs.proto.SteerRequest;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
 import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RefusalReply;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -88,10 +89,9 @@ final class HandOver {
       case CHANGE_MEMBERS ->
           MemberChanges.handle(group, request.getChangeMembers(), () -> giveWay(group));
       case KIND_NOT_SET ->
-          CompletableFuture.failedFuture(
-              new RefusedException(
-                  Refusal.BAD_REQUEST,
-                  "metaserver " + self.getId() + " does not know the request: upgrade it"));
+          RefusalReply.refused(
+              Refusal.BAD_REQUEST,
+              "metaserver " + self.getId() + " does not know the request: upgrade it");
     };
   }
 
@@ -183,12 +183,8 @@ final class HandOver {
             ? null
             : new RefusedException(
                 Refusal.BUSY,
-                name
-                    + " lacks "
-                    + lacks
-                    + " entries of group "
-                    + group.id()
-                    + ": it is catching up");
+                "%s lacks %s entries of group %s: it is catching up"
+                    .formatted(name, lacks, group.id()));
       }
     }
     return refused(name + " has no replica of group " + group.id());

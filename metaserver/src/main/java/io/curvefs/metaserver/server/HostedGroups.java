@@ -7,13 +7,13 @@ import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorReplica;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.partition.PartitionReplica;
 import io.curvefs.metaserver.raft.GroupPosition;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.GroupLoad;
@@ -36,7 +36,6 @@ import org.slf4j.LoggerFactory;
 /** The groups that this server has a replica of. Thread-safe. */
 final class HostedGroups implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(HostedGroups.class);
-  private static final GroupId COORDINATOR = new GroupId(0);
   private static final int PARTITIONS_MAX = 100_000;
 
   private final RaftHost host;
@@ -75,7 +74,7 @@ final class HostedGroups implements AutoCloseable {
     if (closed || raft(id) != null) {
       return;
     }
-    if (id.equals(COORDINATOR)) {
+    if (id.equals(GroupId.COORDINATOR)) {
       RaftGroup<CoordinatorOutcome> raft =
           host.startGroup(
               id, directory.group(id), members, new CoordinatorReplica(), metrics.group(id));
@@ -100,7 +99,7 @@ final class HostedGroups implements AutoCloseable {
       return;
     }
     metrics.leave(id);
-    if (id.equals(COORDINATOR)) {
+    if (id.equals(GroupId.COORDINATOR)) {
       coordinatorGroup = null;
     } else {
       groups.remove(id);
@@ -121,7 +120,7 @@ final class HostedGroups implements AutoCloseable {
   }
 
   @Nullable RaftGroup<?> raft(GroupId id) {
-    if (id.equals(COORDINATOR)) {
+    if (id.equals(GroupId.COORDINATOR)) {
       return coordinatorGroup;
     }
     DataGroup group = groups.get(id);
@@ -184,7 +183,7 @@ final class HostedGroups implements AutoCloseable {
       return load.clearLeader().build();
     }
     for (Row row : group.rows().scan(Keys.partitions(), null, PARTITIONS_MAX)) {
-      Partition partition = Namespace.parse(row.value(), Partition.parser());
+      Partition partition = View.parse(row.value(), Partition.parser());
       load.setInodes(load.getInodes() + partition.getInodes());
       load.setBytes(load.getBytes() + partition.getBytes());
     }

@@ -66,7 +66,6 @@ import org.slf4j.LoggerFactory;
 /** One metaserver process, wired. */
 public final class MetaServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MetaServer.class);
-  private static final GroupId COORDINATOR = new GroupId(0);
   private static final int RPC_THREADS = 2;
   private static final int READER_THREADS = 4;
   private static final Duration HELLO_MAX = Duration.ofSeconds(1);
@@ -85,23 +84,9 @@ public final class MetaServer implements AutoCloseable {
   private final ServerMetrics metrics;
   private @Nullable HandOver handOver;
 
-  private MetaServer(
-      MetaServerConfig config,
-      MeterRegistry registry,
-      Consumer<String> fatal,
-      LongSupplier caretakerTime)
-      throws IOException {
+  private MetaServer(MetaServerConfig config, MeterRegistry registry) {
     this.config = config;
     this.metrics = new ServerMetrics(registry);
-    boolean started = false;
-    try {
-      start(fatal, caretakerTime);
-      started = true;
-    } finally {
-      if (!started) {
-        close();
-      }
-    }
   }
 
   /**
@@ -128,7 +113,14 @@ public final class MetaServer implements AutoCloseable {
       Consumer<String> fatal,
       LongSupplier caretakerTime)
       throws IOException {
-    return new MetaServer(config, registry, fatal, caretakerTime);
+    MetaServer server = new MetaServer(config, registry);
+    try {
+      server.start(fatal, caretakerTime);
+      return server;
+    } catch (IOException | RuntimeException | Error e) {
+      server.close();
+      throw e;
+    }
   }
 
   private void start(Consumer<String> fatal, LongSupplier caretakerTime) throws IOException {
@@ -148,8 +140,8 @@ public final class MetaServer implements AutoCloseable {
     if (config.peers().size() == 2) {
       judgeTwo(isFormed);
     }
-    boolean coordinates = !directory.isJoining() || directory.has(COORDINATOR);
-    boolean isNoneYet = isFormed && !directory.has(COORDINATOR); // or none any more
+    boolean coordinates = !directory.isJoining() || directory.has(GroupId.COORDINATOR);
+    boolean isNoneYet = isFormed && !directory.has(GroupId.COORDINATOR); // or none any more
     if (coordinates && isNoneYet && !servers.others(config.id().value()).isEmpty()) {
       rejoining.awaitCoordinator();
     }
@@ -158,7 +150,7 @@ public final class MetaServer implements AutoCloseable {
         opened(new StoreResources(config.blockCacheBytes(), config.writeBufferBytes()));
     RaftHost host =
         opened(
-            RaftHost.start(
+            new RaftHost(
                 directory.raftName(),
                 MetaServerConfig.raftAddress(address()),
                 raftAddresses,
@@ -167,9 +159,9 @@ public final class MetaServer implements AutoCloseable {
                 resources,
                 config.raft(),
                 fatal));
-    metrics.memory(resources::blockCacheBytes);
+    metrics.gauge("curvefs.store.block.cache.bytes", resources::blockCacheBytes);
     Coordinator coordinator = new Coordinator(WallClock.SYSTEM);
-    metrics.sessions(coordinator::sessions);
+    metrics.gauge("curvefs.sessions", coordinator::sessions);
     HostedGroups hosted =
         opened(new HostedGroups(host, directory, metrics, coordinator, map::mayHaveLeases));
     List<HostPort> raftPeers =
@@ -177,7 +169,8 @@ public final class MetaServer implements AutoCloseable {
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))
             .toList();
     if (coordinates) {
-      hosted.ensure(COORDINATOR, isNoneYet ? List.of() : raftPeers); // its leader knows the members
+      hosted.ensure(
+          GroupId.COORDINATOR, isNoneYet ? List.of() : raftPeers); // its leader knows the members
     }
     for (GroupId known : directory.groups()) { // its log knows its members, if it is not empty
       hosted.ensure(known, directory.isJoining() ? List.of() : raftPeers);
@@ -259,7 +252,7 @@ public final class MetaServer implements AutoCloseable {
     DiskReserve reserve =
         new DiskReserve(() -> Files.getFileStore(config.dataDirectory()).getUsableSpace());
     reserve.look();
-    metrics.disk(reserve::free);
+    metrics.gauge("curvefs.server.disk.free.bytes", reserve::free);
     opened(scheduler("disk-reserve", 1))
         .scheduleWithFixedDelay(reserve::look, 1, 1, TimeUnit.SECONDS);
 
@@ -267,18 +260,13 @@ public final class MetaServer implements AutoCloseable {
         opened(
             new BackupService(
                 self, hosted::raft, readers, System::nanoTime, scheduler("backup", 1)));
+    HelloRequest whoIs = HelloRequest.getDefaultInstance();
     HandOver handOver =
         new HandOver(
             self,
             map::servers,
             hosted::rafts,
-            server ->
-                rpc.call(
-                    server,
-                    RpcMethod.HELLO,
-                    HelloRequest.getDefaultInstance(),
-                    HelloReply.class,
-                    HELLO_MAX));
+            server -> rpc.call(server, RpcMethod.HELLO, whoIs, HelloReply.class, HELLO_MAX));
     RpcHandler dispatcher =
         new Dispatcher(
             hosted::find,

@@ -74,29 +74,6 @@ public record MetaServerConfig(
     }
   }
 
-  /** One of the first servers of a cluster. */
-  public MetaServerConfig(
-      ServerId id,
-      HostPort listen,
-      Path dataDirectory,
-      Map<ServerId, HostPort> peers,
-      int dataGroups,
-      long blockCacheBytes,
-      long writeBufferBytes,
-      RaftSettings raft) {
-    this(
-        id,
-        listen,
-        dataDirectory,
-        peers,
-        List.of(),
-        "",
-        dataGroups,
-        blockCacheBytes,
-        writeBufferBytes,
-        raft);
-  }
-
   private static void requireReachable(ServerId id, HostPort own, int peers) {
     if (peers > 1) {
       throw new IllegalArgumentException(
@@ -105,12 +82,8 @@ public record MetaServerConfig(
     }
     if (ANY_HOST.contains(own.host())) {
       throw new IllegalArgumentException(
-          "--listen "
-              + own
-              + " does not say where others find this metaserver: add --peers "
-              + id
-              + "=HOST:"
-              + own.port());
+          "--listen %s does not say where others find this metaserver: add --peers %s=HOST:%s"
+              .formatted(own, id, own.port()));
     }
   }
 

@@ -14,7 +14,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletionException;
-import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -22,66 +21,41 @@ import org.slf4j.LoggerFactory;
  * This server's part in moves of replicas: it begins empty ones that wait for their group's leader,
  * and removes those that are no members any more. For one thread.
  */
-final class MovingReplicas {
+record MovingReplicas(
+    ServerInfo self,
+    LeaderClient leaders,
+    ClusterMap map,
+    HostedGroups groups,
+    Rejoining rejoining) {
   private static final Logger log = LoggerFactory.getLogger(MovingReplicas.class);
-  private static final GroupId COORDINATOR = new GroupId(0);
   private static final Duration ANSWER_MAX = Duration.ofSeconds(2);
-
-  private final ServerInfo self;
-  private final LeaderClient leaders;
-  private final ClusterMap map;
-  private final HostedGroups groups;
-  private final Rejoining rejoining;
-  private final Consumer<String> fatal;
-
-  /**
-   * @param fatal ends the process: the disk does not do as it is told
-   */
-  MovingReplicas(
-      ServerInfo self,
-      LeaderClient leaders,
-      ClusterMap map,
-      HostedGroups groups,
-      Rejoining rejoining,
-      Consumer<String> fatal) {
-    this.self = self;
-    this.leaders = leaders;
-    this.map = map;
-    this.groups = groups;
-    this.rejoining = rejoining;
-    this.fatal = fatal;
-  }
 
   /**
    * Does what the cluster map says now.
    *
    * @return whether there is a new replica here
    */
-  boolean follow() {
+  boolean follow() throws IOException {
     boolean hasBegun = false;
     List<Integer> coming =
         map.moves().stream()
             .filter(move -> move.getAdd() == self.getId())
             .map(ReplicaMove::getGroup)
             .toList();
-    try {
-      for (int group : coming) {
-        GroupId id = new GroupId(group);
-        if (groups.raft(id) == null && rejoining.mayJoin(id)) {
-          groups.ensure(id, List.of());
-          hasBegun = true;
-        }
+    for (int group : coming) {
+      GroupId id = new GroupId(group);
+      if (groups.raft(id) == null && rejoining.mayJoin(id)) {
+        groups.ensure(id, List.of());
+        hasBegun = true;
       }
-      for (GroupInfo group : map.groups()) {
-        if (!coming.contains(group.getId())) {
-          leave(new GroupId(group.getId()), group.getServersList());
-        }
+    }
+    for (GroupInfo group : map.groups()) {
+      if (!coming.contains(group.getId())) {
+        leave(new GroupId(group.getId()), group.getServersList());
       }
-      if (!coming.contains(COORDINATOR.value())) {
-        leave(COORDINATOR, map.coordinators());
-      }
-    } catch (IOException e) {
-      fatal.accept(String.valueOf(e.getMessage()));
+    }
+    if (!coming.contains(GroupId.COORDINATOR.value())) {
+      leave(GroupId.COORDINATOR, map.coordinators());
     }
     return hasBegun;
   }

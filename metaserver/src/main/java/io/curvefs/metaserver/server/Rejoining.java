@@ -2,7 +2,6 @@ package io.curvefs.metaserver.server;
 
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.CloseSessionRequest;
-import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.HelloReply;
@@ -37,7 +36,6 @@ final class Rejoining {
   private static final Logger log = LoggerFactory.getLogger(Rejoining.class);
   private static final Duration HELLO_MAX = Duration.ofSeconds(1);
   private static final Duration LEADER_MAX = Duration.ofSeconds(2);
-  private static final GroupId COORDINATOR = new GroupId(0);
   private static final int NO_SESSION = Integer.MAX_VALUE;
 
   private final Supplier<ServerInfo> self;
@@ -61,41 +59,29 @@ final class Rejoining {
    * knows then where this one is.
    */
   Optional<HelloReply> greet(HostPort other) {
-    return answer(
-        rpc.call(
-            other,
-            RpcMethod.HELLO,
-            HelloRequest.newBuilder()
-                .setServer(self.get())
-                .setClusterUuid(directory.clusterUuid())
-                .build(),
-            HelloReply.class,
-            HELLO_MAX));
+    HelloRequest hello =
+        HelloRequest.newBuilder()
+            .setServer(self.get())
+            .setClusterUuid(directory.clusterUuid())
+            .build();
+    return answer(rpc.call(other, RpcMethod.HELLO, hello, HelloReply.class, HELLO_MAX));
   }
 
   /** Returns when the coordinator group, which is not new, may be started here. */
   void awaitCoordinator() {
     while (!coordinatorCommits()) {
-      sayOnce(COORDINATOR);
-      if (directory.has(COORDINATOR)) {
+      sayOnce(GroupId.COORDINATOR);
+      if (directory.has(GroupId.COORDINATOR)) {
         return;
       }
     }
   }
 
   private boolean coordinatorCommits() {
-    CoordinateRequest nothing = // ends a session that never was
+    CoordinateRequest.Builder nothing = // ends a session that never was
         CoordinateRequest.newBuilder()
-            .setCloseSession(CloseSessionRequest.newBuilder().setSession(NO_SESSION))
-            .build();
-    return answer(
-            leaders.call(
-                COORDINATOR,
-                RpcMethod.COORDINATE,
-                nothing,
-                CoordinateReply.class,
-                Deadline.in(LEADER_MAX)))
-        .isPresent();
+            .setCloseSession(CloseSessionRequest.newBuilder().setSession(NO_SESSION));
+    return answer(leaders.coordinate(nothing, LEADER_MAX)).isPresent();
   }
 
   /**
@@ -112,11 +98,7 @@ final class Rejoining {
             .map(this::greet)
             .allMatch(
                 reply -> reply.isPresent() && !reply.get().getGroupsList().contains(group.value()));
-    if (isNew || directory.has(group) || othersCommit(group)) {
-      return true;
-    }
-    sayOnce(group);
-    return false;
+    return isNew || mayJoin(group);
   }
 
   /** Whether this server may begin an empty replica of a group that it is to be added to. */
@@ -129,7 +111,7 @@ final class Rejoining {
   }
 
   private boolean othersCommit(GroupId group) {
-    if (group.equals(COORDINATOR)) {
+    if (group.equals(GroupId.COORDINATOR)) {
       return coordinatorCommits();
     }
     ParticipateRequest nothing = // ends loans of no file system: an entry without any effect
@@ -137,13 +119,9 @@ final class Rejoining {
             .setGroup(group.value())
             .setEndLoans(EndLoans.getDefaultInstance())
             .build();
+    Deadline deadline = Deadline.in(LEADER_MAX);
     return answer(
-            leaders.call(
-                group,
-                RpcMethod.PARTICIPATE,
-                nothing,
-                ParticipateReply.class,
-                Deadline.in(LEADER_MAX)))
+            leaders.call(group, RpcMethod.PARTICIPATE, nothing, ParticipateReply.class, deadline))
         .isPresent();
   }
 

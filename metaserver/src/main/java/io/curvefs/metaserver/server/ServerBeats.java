@@ -11,11 +11,9 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
 import io.curvefs.rpc.RefusalReply;
-import io.curvefs.rpc.RpcMethod;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -40,7 +38,6 @@ final class ServerBeats implements LiveSessions {
   private static final int SETTLE_MILLIS = 50;
 
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
-  private static final GroupId COORDINATOR = new GroupId(0);
 
   /** Whoever empties a data directory loses what is in it: nothing here may suggest that. */
   static final String OTHER_CLUSTER_REMEDY =
@@ -91,7 +88,7 @@ final class ServerBeats implements LiveSessions {
     this.rejoining = rejoining;
     this.nanoTime = nanoTime;
     this.started = nanoTime.getAsLong();
-    this.moving = new MovingReplicas(self, leaders, map, groups, rejoining, fatal);
+    this.moving = new MovingReplicas(self, leaders, map, groups, rejoining);
     this.copyLimit = copyLimit;
     this.fatal = fatal;
   }
@@ -116,6 +113,8 @@ final class ServerBeats implements LiveSessions {
       if (moving.follow()) {
         beatOnce().join(); // the coordinator waits to hear of it
       }
+    } catch (IOException e) { // the disk does not do as it is told
+      fatal.accept(String.valueOf(e.getMessage()));
     } catch (RuntimeException e) {
       Throwable cause = RefusalReply.unwrap(e);
       if (cause instanceof RefusedException refused && refused.refusal() == Refusal.OTHER_CLUSTER) {
@@ -144,12 +143,7 @@ final class ServerBeats implements LiveSessions {
             .setDiskFreeBytes(disk.getUsableSpace())
             .setRoutingEpoch(map.epoch());
     return leaders
-        .call(
-            COORDINATOR,
-            RpcMethod.COORDINATE,
-            CoordinateRequest.newBuilder().setServerBeat(beat).build(),
-            CoordinateReply.class,
-            Deadline.in(ANSWER_MAX))
+        .coordinate(CoordinateRequest.newBuilder().setServerBeat(beat), ANSWER_MAX)
         .thenApply(
             reply -> {
               take(reply);
@@ -183,7 +177,7 @@ final class ServerBeats implements LiveSessions {
     map.update(reply);
   }
 
-  private void hostNewGroups() {
+  private void hostNewGroups() throws IOException {
     int last = 0;
     boolean all = true;
     for (GroupInfo group : map.groups()) {
@@ -194,16 +188,12 @@ final class ServerBeats implements LiveSessions {
       }
     }
     if (all && last > 0) {
-      try {
-        directory.hosts(last);
-      } catch (IOException e) {
-        fatal.accept(String.valueOf(e.getMessage()));
-      }
+      directory.hosts(last);
     }
   }
 
   /** Until every member has registered its address, the group cannot be told its members. */
-  private boolean hostNew(GroupInfo group) {
+  private boolean hostNew(GroupInfo group) throws IOException {
     List<ServerInfo> members = map.servers(group);
     List<HostPort> others =
         members.stream()
@@ -214,17 +204,9 @@ final class ServerBeats implements LiveSessions {
         members.size() == group.getServersCount()
             && rejoining.mayStart(new GroupId(group.getId()), others);
     if (may) {
-      host(new GroupId(group.getId()), members);
+      groups.ensure(new GroupId(group.getId()), members.stream().map(RaftNames::of).toList());
     }
     return may;
-  }
-
-  private void host(GroupId id, List<ServerInfo> members) {
-    try {
-      groups.ensure(id, members.stream().map(RaftNames::of).toList());
-    } catch (IOException e) {
-      fatal.accept(String.valueOf(e.getMessage()));
-    }
   }
 
   /**

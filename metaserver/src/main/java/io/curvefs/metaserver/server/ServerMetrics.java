@@ -197,8 +197,9 @@ final class ServerMetrics implements AutoCloseable {
         gauge(name, Tags.of("group", group.toString()), () -> hosted.get(group) == ofGroup, value));
   }
 
-  private void gauge(String name, Tags tags, LongSupplier value) {
-    gauge(name, tags, () -> true, value);
+  /** Of the whole process. */
+  void gauge(String name, LongSupplier value) {
+    gauge(name, Tags.empty(), () -> true, value);
   }
 
   private Gauge gauge(String name, Tags tags, BooleanSupplier isThere, LongSupplier value) {
@@ -225,21 +226,6 @@ final class ServerMetrics implements AutoCloseable {
     } finally {
       reading.readLock().unlock();
     }
-  }
-
-  /** What all stores of the process share. */
-  void memory(LongSupplier blockCacheBytes) {
-    gauge("curvefs.store.block.cache.bytes", Tags.empty(), blockCacheBytes);
-  }
-
-  /** Room for rows and logs. */
-  void disk(LongSupplier freeBytes) {
-    gauge("curvefs.server.disk.free.bytes", Tags.empty(), freeBytes);
-  }
-
-  /** How many clients the coordinator knows, where it leads. */
-  void sessions(LongSupplier sessions) {
-    gauge("curvefs.sessions", Tags.empty(), sessions);
   }
 
   /** Everything metered, as {@code name{tag=value,...}}. */

@@ -1,13 +1,13 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.partition.Slots;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.rpc.RefusalReply;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
@@ -16,13 +16,7 @@ import org.jspecify.annotations.Nullable;
  * coordinator has ended is never let in again, so requests of it that were under way are refused
  * for ever.
  */
-final class Admission {
-  private final LiveSessions liveSessions;
-
-  Admission(LiveSessions liveSessions) {
-    this.liveSessions = liveSessions;
-  }
-
+record Admission(LiveSessions liveSessions) {
   static boolean isAdmitted(DataGroup group, SessionId session) {
     return Slots.isAdmitted(group.rows(), session.value());
   }
@@ -59,7 +53,6 @@ final class Admission {
   }
 
   private static CompletableFuture<@Nullable Void> refused(SessionId session) {
-    return CompletableFuture.failedFuture(
-        new RefusedException(Refusal.SESSION_EXPIRED, "session " + session + " has expired"));
+    return RefusalReply.refused(Refusal.SESSION_EXPIRED, "session " + session + " has expired");
   }
 }

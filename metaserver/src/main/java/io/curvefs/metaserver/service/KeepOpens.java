@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
@@ -13,6 +12,7 @@ import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RefusalReply;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -22,24 +22,14 @@ import java.util.concurrent.TimeUnit;
  * What sessions tell a group's leader of the files they hold open, and how they hear of what they
  * must not rely on any more. Thread-safe.
  */
-final class KeepOpens {
+record KeepOpens(Placement placement, Admission admission) {
   /** Clients give up an attempt after 4 s. */
   private static final int WAIT_MILLIS_MAX = 3000;
 
-  private final Placement placement;
-  private final Admission admission;
-
-  KeepOpens(Placement placement, Admission admission) {
-    this.placement = placement;
-    this.admission = admission;
-  }
-
   CompletableFuture<KeepOpenReply> handle(DataGroup group, KeepOpenRequest request) {
-    Leadership leadership;
-    try {
-      leadership = group.requireLeadership();
-    } catch (NotLeaderException e) {
-      return CompletableFuture.failedFuture(e);
+    Leadership leadership = group.leadership();
+    if (leadership == null) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     SessionId session = new SessionId(request.getTarget().getSession());
     return admission
@@ -54,8 +44,7 @@ final class KeepOpens {
                       ? opens.report(session, opened, request.getUpTo())
                       : opens.open(session, opened);
               if (!noted) {
-                return CompletableFuture.failedFuture(
-                    new RefusedException(Refusal.BUSY, "a file is shut just now"));
+                return RefusalReply.refused(Refusal.BUSY, "a file is shut just now");
               }
               for (OpenInode closed : request.getClosedList()) {
                 opens.close(file(fileSystem, closed), session, closed.getNumber());

@@ -87,8 +87,7 @@ final class Mutations {
 
   CompletableFuture<MutateReply> handle(DataGroup group, MutateRequest request, Deadline deadline) {
     if (request.getSlot() < 0 || request.getSlot() >= Slots.PER_SESSION_MAX) {
-      return CompletableFuture.failedFuture(
-          new RefusedException(Refusal.BAD_REQUEST, "no such slot: " + request.getSlot()));
+      return RefusalReply.refused(Refusal.BAD_REQUEST, "no such slot: " + request.getSlot());
     }
     return new Request(group, request, deadline).attempt();
   }
@@ -128,13 +127,11 @@ final class Mutations {
 
     CompletableFuture<MutateReply> attempt() {
       if (deadline.hasPassed()) {
-        return CompletableFuture.failedFuture(new RefusedException(Refusal.BUSY, "out of time"));
+        return RefusalReply.refused(Refusal.BUSY, "out of time");
       }
-      Leadership leadership;
-      try {
-        leadership = group.requireLeadership();
-      } catch (NotLeaderException e) {
-        return CompletableFuture.failedFuture(e);
+      Leadership leadership = group.leadership();
+      if (leadership == null) {
+        return CompletableFuture.failedFuture(new NotLeaderException(null));
       }
       Plan plan;
       try {
@@ -302,9 +299,7 @@ final class Mutations {
         case LOCKED -> later();
         case UNKNOWN_SESSION ->
             admission.admit(group, leadership, session).thenCompose(admitted -> attempt());
-        case MISORDERED ->
-            CompletableFuture.failedFuture(
-                new RefusedException(Refusal.BAD_REQUEST, "the slot has moved on"));
+        case MISORDERED -> RefusalReply.refused(Refusal.BAD_REQUEST, "the slot has moved on");
         case MORE, UNRECOGNIZED ->
             CompletableFuture.failedFuture(
                 new IllegalStateException("not an outcome of a mutation: " + outcome.getKind()));

@@ -13,6 +13,7 @@ import io.curvefs.metaserver.partition.TrashRows;
 import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
@@ -40,8 +41,13 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** Linearizable reads of the namespace at the group's leader. Thread-safe. */
-final class Reads {
+/**
+ * Linearizable reads of the namespace at the group's leader. Thread-safe.
+ *
+ * @param readers run reads of many rows
+ */
+record Reads(
+    Admission admission, SpaceReads space, Executor readers, ScheduledExecutorService timer) {
   /** Most directory entries of one reply. */
   static final int ENTRIES_MAX = 4096;
 
@@ -61,27 +67,10 @@ final class Reads {
   private static final int LOCKED_PAUSE_MICROS = 500;
   private static final int PARTITIONS_MAX = 100_000;
 
-  private final Admission admission;
-  private final SpaceReads space;
-  private final Executor readers;
-  private final ScheduledExecutorService timer;
-
-  /**
-   * @param readers run reads of many rows
-   */
-  Reads(Admission admission, SpaceReads space, Executor readers, ScheduledExecutorService timer) {
-    this.admission = admission;
-    this.space = space;
-    this.readers = readers;
-    this.timer = timer;
-  }
-
   CompletableFuture<ReadReply> handle(DataGroup group, ReadRequest request, Deadline deadline) {
-    Leadership leadership;
-    try {
-      leadership = group.requireLeadership();
-    } catch (NotLeaderException e) {
-      return CompletableFuture.failedFuture(e);
+    Leadership leadership = group.leadership();
+    if (leadership == null) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     if (request.hasOpen()) {
       return open(group, leadership, request, deadline);
@@ -126,8 +115,7 @@ final class Reads {
       return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     if (deadline.hasPassed()) {
-      return CompletableFuture.failedFuture(
-          new RefusedException(Refusal.BUSY, "a change across groups is under way"));
+      return RefusalReply.refused(Refusal.BUSY, "a change across groups is under way");
     }
     CompletableFuture<@Nullable Void> pause = new CompletableFuture<>();
     timer.schedule(() -> pause.complete(null), LOCKED_PAUSE_MICROS, TimeUnit.MICROSECONDS);
@@ -300,7 +288,7 @@ final class Reads {
   private static ReadReply usage(DataGroup group, int fileSystem) {
     ReadReply.Builder reply = ReadReply.newBuilder();
     for (Row row : group.rows().scan(Keys.partitions(fileSystem), null, PARTITIONS_MAX)) {
-      Partition partition = Namespace.parse(row.value(), Partition.parser());
+      Partition partition = View.parse(row.value(), Partition.parser());
       reply
           .setUsedBytes(reply.getUsedBytes() + partition.getBytes())
           .setUsedInodes(reply.getUsedInodes() + partition.getInodes())
@@ -350,9 +338,8 @@ final class Reads {
             passed -> {
               if (!Admission.isAdmitted(group, session)) { // its end came before the note
                 leadership.forget(session);
-                return CompletableFuture.failedFuture(
-                    new RefusedException(
-                        Refusal.SESSION_EXPIRED, "session " + session + " has expired"));
+                return RefusalReply.refused(
+                    Refusal.SESSION_EXPIRED, "session " + session + " has expired");
               }
               if (Locks.isHeld(group.rows(), Keys.inode(fileSystem, open.getInode()))) {
                 giveUp(leadership, file, session, open, heldAlready);

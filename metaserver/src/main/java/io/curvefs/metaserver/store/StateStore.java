@@ -1,15 +1,12 @@
 package io.curvefs.metaserver.store;
 
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.Checkpoint;
 import org.rocksdb.FlushOptions;
@@ -39,7 +36,7 @@ public final class StateStore implements View, AutoCloseable {
 
   private final ReadOptions readOptions = new ReadOptions();
   private final WriteOptions writeOptions = new WriteOptions().setDisableWAL(true);
-  private final FlushOptions flushOptions = new FlushOptions().setWaitForFlush(false);
+
   private final Consumer<String> onDamage;
   private Options options;
   private @Nullable RocksDB db;
@@ -69,7 +66,7 @@ public final class StateStore implements View, AutoCloseable {
       throws IOException {
     Files.createDirectories(directory);
     if (!Files.exists(directory.resolve(CURRENT))) {
-      deleteFiles(directory);
+      Disk.deleteFiles(directory);
     }
     Options options = resources.options();
     return new StateStore(directory, resources, options, openDb(directory, options), onDamage);
@@ -285,21 +282,7 @@ public final class StateStore implements View, AutoCloseable {
   private void writeThrough(WriteSet changes) {
     replacing.readLock().lock();
     try (WriteBatch batch = new WriteBatch()) {
-      changes.forEach(
-          (key, value) -> {
-            try {
-              batch.put(key, value);
-            } catch (RocksDBException e) {
-              throw new StoreFailedException(directory, e);
-            }
-          },
-          key -> {
-            try {
-              batch.delete(key);
-            } catch (RocksDBException e) {
-              throw new StoreFailedException(directory, e);
-            }
-          });
+      changes.forEach(batch::put, batch::delete);
       db().write(writeOptions, batch);
     } catch (RocksDBException e) {
       throw new StoreFailedException(directory, e);
@@ -310,21 +293,18 @@ public final class StateStore implements View, AutoCloseable {
 
   /** Has what was written so far brought to the disk in the background. */
   public void flushSoon() {
-    replacing.readLock().lock();
-    try {
-      db().flush(flushOptions);
-    } catch (RocksDBException e) {
-      throw new StoreFailedException(directory, e);
-    } finally {
-      replacing.readLock().unlock();
-    }
+    flush(false);
   }
 
   /** Returns when all that was written is on the disk. */
   public void flush() {
+    flush(true);
+  }
+
+  private void flush(boolean wait) {
     replacing.readLock().lock();
-    try (FlushOptions now = new FlushOptions().setWaitForFlush(true)) {
-      db().flush(now);
+    try (FlushOptions how = new FlushOptions().setWaitForFlush(wait)) {
+      db().flush(how);
     } catch (RocksDBException e) {
       throw new StoreFailedException(directory, e);
     } finally {
@@ -347,9 +327,7 @@ public final class StateStore implements View, AutoCloseable {
     } finally {
       replacing.readLock().unlock();
     }
-    try (Stream<Path> files = Files.list(target)) {
-      return files.map(file -> file.getFileName().toString()).sorted().toList();
-    }
+    return Disk.list(target).stream().map(file -> file.getFileName().toString()).toList();
   }
 
   /**
@@ -362,20 +340,18 @@ public final class StateStore implements View, AutoCloseable {
     try {
       closeDb();
       Files.deleteIfExists(directory.resolve(CURRENT));
-      force(directory);
-      deleteFiles(directory);
-      try (Stream<Path> files = Files.list(checkpoint)) {
-        for (Path file : files.toList()) {
-          if (!file.getFileName().toString().equals(CURRENT)) {
-            take(file, directory.resolve(file.getFileName().toString()));
-          }
+      Disk.force(directory);
+      Disk.deleteFiles(directory);
+      for (Path file : Disk.list(checkpoint)) {
+        if (!file.endsWith(CURRENT)) {
+          take(file, directory.resolve(file.getFileName()));
         }
       }
       Path current = directory.resolve(CURRENT + ".new");
       take(checkpoint.resolve(CURRENT), current);
-      force(directory);
+      Disk.force(directory);
       Files.move(current, directory.resolve(CURRENT), StandardCopyOption.ATOMIC_MOVE);
-      force(directory);
+      Disk.force(directory);
       options = resources.options();
       db = openDb(directory, options);
     } finally {
@@ -390,22 +366,7 @@ public final class StateStore implements View, AutoCloseable {
     } else {
       Files.copy(file, target);
     }
-    force(target);
-  }
-
-  /** Waits until a file's bytes, or a directory's names, are on disk. */
-  public static void force(Path path) throws IOException {
-    try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
-      channel.force(true);
-    }
-  }
-
-  private static void deleteFiles(Path directory) throws IOException {
-    try (Stream<Path> files = Files.list(directory)) {
-      for (Path file : files.toList()) {
-        Files.delete(file);
-      }
-    }
+    Disk.force(target);
   }
 
   private void closeDb() {
@@ -424,7 +385,7 @@ public final class StateStore implements View, AutoCloseable {
       closeDb();
       readOptions.close();
       writeOptions.close();
-      flushOptions.close();
+
     } finally {
       replacing.writeLock().unlock();
     }

@@ -2,7 +2,6 @@ package io.curvefs.metaserver.store;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.rocksdb.BlockBasedTableConfig;
@@ -55,12 +54,7 @@ public final class StoreResources implements AutoCloseable {
       try {
         NativeLibraryLoader.getInstance().loadLibrary(unpacked.toString());
       } finally {
-        try (DirectoryStream<Path> files = Files.newDirectoryStream(unpacked)) {
-          for (Path file : files) {
-            Files.delete(file);
-          }
-        }
-        Files.delete(unpacked);
+        Disk.deleteTree(unpacked);
       }
     } catch (IOException e) {
       throw new UncheckedIOException(

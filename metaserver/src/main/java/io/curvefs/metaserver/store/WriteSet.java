@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.store;
 
+import com.google.protobuf.MessageLite;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -7,8 +8,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
-import java.util.function.BiConsumer;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -117,6 +116,10 @@ public final class WriteSet implements View {
     undo.add(new Undo(key, changes.put(key, value)));
   }
 
+  public void put(byte[] key, MessageLite.Builder value) {
+    put(key, value.build().toByteArray());
+  }
+
   public void delete(byte[] key) {
     undo.add(new Undo(key, changes.put(key, DELETED)));
   }
@@ -140,14 +143,23 @@ public final class WriteSet implements View {
   }
 
   /** Visits every change in key order. */
-  public void forEach(BiConsumer<byte[], byte[]> put, Consumer<byte[]> delete) {
-    changes.forEach(
-        (key, value) -> {
-          if (value == DELETED) {
-            delete.accept(key);
-          } else {
-            put.accept(key, value);
-          }
-        });
+  public <E extends Exception> void forEach(Put<E> put, Delete<E> delete) throws E {
+    for (Map.Entry<byte[], byte[]> change : changes.entrySet()) {
+      if (change.getValue() == DELETED) {
+        delete.accept(change.getKey());
+      } else {
+        put.accept(change.getKey(), change.getValue());
+      }
+    }
+  }
+
+  /** Is told of a new value. */
+  public interface Put<E extends Exception> {
+    void accept(byte[] key, byte[] value) throws E;
+  }
+
+  /** Is told of a row that goes. */
+  public interface Delete<E extends Exception> {
+    void accept(byte[] key) throws E;
   }
 }

@@ -14,7 +14,6 @@ import io.curvefs.proto.ListBlockGroupsRequest;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.space.VolumeLayout;
-import io.curvefs.time.WallClock;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -96,7 +95,7 @@ public final class BlockGroupKeeper {
                           .build())
                   .thenCompose(again -> SpaceSupply.hold(group, leadership, fileSystem, again)));
         });
-    return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new)).thenApply(done -> null);
+    return Loans.allOf(all);
   }
 
   /**
@@ -126,16 +125,10 @@ public final class BlockGroupKeeper {
     if (going.isEmpty()) {
       return CompletableFuture.completedFuture(null);
     }
-    LogEntry drop =
-        LogEntry.newBuilder()
-            .setTime(WallClock.SYSTEM.now())
-            .setDropBlockGroups(
-                DropBlockGroups.newBuilder()
-                    .setFileSystem(fileSystem)
-                    .addAllAddresses(going.keySet()))
-            .build();
+    DropBlockGroups.Builder drop =
+        DropBlockGroups.newBuilder().setFileSystem(fileSystem).addAllAddresses(going.keySet());
     return group
-        .propose(leadership, drop)
+        .proposeNow(leadership, LogEntry.newBuilder().setDropBlockGroups(drop))
         .thenCompose(dropped -> release(group, fileSystem, going));
   }
 

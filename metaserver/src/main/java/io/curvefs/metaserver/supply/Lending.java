@@ -18,7 +18,6 @@ import io.curvefs.proto.RenewLoans;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeSet;
-import io.curvefs.time.WallClock;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -66,7 +65,8 @@ public final class Lending {
             .setFileSystem(ask.getFileSystem())
             .setBorrower(ask.getBorrower())
             .addAllRanges(ranges.stream().map(BlockRanges::message).toList());
-    return propose(group, leadership, lend)
+    return group
+        .proposeNow(leadership, LogEntry.newBuilder().setLendBlocks(lend))
         .thenApply(
             outcome ->
                 outcome.getKind() == Outcome.Kind.APPLIED
@@ -106,13 +106,6 @@ public final class Lending {
     return Loan.Prospect.IN_TRASH;
   }
 
-  private static CompletableFuture<Outcome> propose(
-      DataGroup group, Leadership leadership, LendBlocks.Builder lend) {
-    return group.propose(
-        leadership,
-        LogEntry.newBuilder().setTime(WallClock.SYSTEM.now()).setLendBlocks(lend).build());
-  }
-
   private static Loan loan(DataGroup group, int fileSystem, SpaceRows.Lent lent) {
     Loan.Builder loan = Loan.newBuilder().setNumber(lent.lastNumber());
     SpaceRows rows = new SpaceRows(group.rows(), fileSystem);
@@ -147,7 +140,8 @@ public final class Lending {
             .setFileSystem(fileSystem)
             .setBorrower(renew.getBorrower())
             .setRenew(true);
-    return propose(group, leadership, again)
+    return group
+        .proposeNow(leadership, LogEntry.newBuilder().setLendBlocks(again))
         .thenApply(done -> loan(group, fileSystem, rows.lentTo(renew.getBorrower())));
   }
 }

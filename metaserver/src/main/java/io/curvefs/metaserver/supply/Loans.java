@@ -2,7 +2,6 @@ package io.curvefs.metaserver.supply;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
@@ -20,8 +19,8 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RenewLoans;
 import io.curvefs.proto.ReturnBorrowed;
+import io.curvefs.rpc.RefusalReply;
 import io.curvefs.space.BlockRange;
-import io.curvefs.time.WallClock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -137,7 +136,7 @@ public final class Loans {
         all.add(borrower(group, leadership, fileSystem).giveBack(pool));
       }
     }
-    return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new)).thenApply(done -> null);
+    return allOf(all);
   }
 
   /** Returns what is lent to the raft group and not in its rows. */
@@ -157,6 +156,10 @@ public final class Loans {
 
   private static CompletableFuture<@Nullable Void> nothing() {
     return CompletableFuture.completedFuture(null);
+  }
+
+  static CompletableFuture<@Nullable Void> allOf(List<? extends CompletableFuture<?>> all) {
+    return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new)).thenApply(done -> null);
   }
 
   /** One raft group for one file system, in one term. */
@@ -190,10 +193,6 @@ public final class Loans {
           last.handle((done, failure) -> null).thenCompose(before -> step.get());
       last = next;
       return next;
-    }
-
-    private CompletableFuture<Outcome> propose(LogEntry.Builder entry) {
-      return group.propose(leadership, entry.setTime(WallClock.SYSTEM.now()).build());
     }
 
     // ---- borrowing ----
@@ -354,13 +353,13 @@ public final class Loans {
               .addAllGroups(loan.getGroupsList())
               .addAllRanges(loan.getRangesList())
               .build();
-      return propose(LogEntry.newBuilder().setBorrowBlocks(borrow))
+      return group
+          .proposeNow(leadership, LogEntry.newBuilder().setBorrowBlocks(borrow))
           .thenCompose(
               outcome ->
                   outcome.getKind() == Outcome.Kind.APPLIED
                       ? CompletableFuture.completedFuture(Answer.CAME)
-                      : CompletableFuture.failedFuture(
-                          new RefusedException(Refusal.BUSY, "a loan does not fit what is held")));
+                      : RefusalReply.refused(Refusal.BUSY, "a loan does not fit what is held"));
     }
 
     // ---- returning ----
@@ -385,7 +384,8 @@ public final class Loans {
       byLender.keySet().forEach(lender -> heardOf(lender, lastNumber(lender)));
       ReturnBorrowed.Builder back = ReturnBorrowed.newBuilder().setFileSystem(fileSystem);
       free.forEach(range -> back.addRanges(BlockRanges.message(range)));
-      return propose(LogEntry.newBuilder().setReturnBorrowed(back))
+      return group
+          .proposeNow(leadership, LogEntry.newBuilder().setReturnBorrowed(back))
           .thenCompose(
               outcome -> {
                 if (outcome.getKind() != Outcome.Kind.APPLIED) {
@@ -393,9 +393,8 @@ public final class Loans {
                 }
                 List<CompletableFuture<?>> all = new ArrayList<>();
                 byLender.forEach((lender, ranges) -> all.add(end(lender, ranges)));
-                return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new));
-              })
-          .thenApply(done -> null);
+                return allOf(all);
+              });
     }
 
     /** The highest number of a loan that is in the rows. */
@@ -430,14 +429,8 @@ public final class Loans {
      */
     CompletableFuture<@Nullable Void> reconcile() {
       return inTurn(
-          () -> {
-            List<CompletableFuture<?>> all = new ArrayList<>();
-            for (GroupId lender : lenders.others(fileSystem, group.id())) {
-              all.add(reconcile(lender));
-            }
-            return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new))
-                .thenApply(done -> null);
-          });
+          () ->
+              allOf(lenders.others(fileSystem, group.id()).stream().map(this::reconcile).toList()));
     }
 
     private CompletableFuture<@Nullable Void> reconcile(GroupId lender) {

@@ -94,7 +94,7 @@ public final class RestingSpace {
    */
   private boolean isRemovalPrepared() {
     return rows.scan(Keys.prepared(), null, PREPARED_MAX).stream()
-        .map(row -> Namespace.parse(row.value(), PreparedTransaction.parser()))
+        .map(row -> View.parse(row.value(), PreparedTransaction.parser()))
         .filter(part -> part.getFileSystem() == pool.fileSystem())
         .flatMap(part -> part.getEffectsList().stream())
         .filter(effect -> effect.getChangeLinks().getDelta() < 0)

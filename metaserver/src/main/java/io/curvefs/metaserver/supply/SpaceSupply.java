@@ -12,7 +12,6 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
 import io.curvefs.rpc.RefusalReply;
 import io.curvefs.space.VolumeLayout;
-import io.curvefs.time.WallClock;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -207,15 +206,11 @@ public final class SpaceSupply {
     if (given.isEmpty()) {
       return CompletableFuture.completedFuture(false);
     }
-    LogEntry entry =
-        LogEntry.newBuilder()
-            .setTime(WallClock.SYSTEM.now())
-            .setHoldBlockGroups(
-                HoldBlockGroups.newBuilder().setFileSystem(fileSystem).addAllGroups(given))
-            .build();
+    HoldBlockGroups.Builder hold =
+        HoldBlockGroups.newBuilder().setFileSystem(fileSystem).addAllGroups(given);
     log.debug("group {}: {} block groups more", group.id(), given.size());
     return group
-        .propose(leadership, entry)
+        .proposeNow(leadership, LogEntry.newBuilder().setHoldBlockGroups(hold))
         .thenApply(outcome -> outcome.getKind() == Outcome.Kind.APPLIED);
   }
 }

@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.transaction;
 
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
@@ -20,6 +19,7 @@ import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RefusalReply;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
@@ -34,32 +34,23 @@ public final class Participant {
    */
   public static CompletableFuture<ParticipateReply> handle(
       DataGroup group, ParticipateRequest request, Executor readers) {
-    Leadership leadership;
-    try {
-      leadership = group.requireLeadership();
-    } catch (NotLeaderException e) {
-      return CompletableFuture.failedFuture(e);
+    Leadership leadership = group.leadership();
+    if (leadership == null) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     LogEntry.Builder entry = LogEntry.newBuilder().setTime(request.getTime());
     return switch (request.getKindCase()) {
       case PREPARE ->
           answer(group.propose(leadership, request.getTime(), request.getPrepare().toBuilder()));
-      case FINISH ->
-          answer(group.propose(leadership, entry.setFinish(request.getFinish()).build()));
+      case FINISH -> propose(group, leadership, entry.setFinish(request.getFinish()));
       case CREATE_PARTITION ->
-          answer(
-              group.propose(
-                  leadership, entry.setCreatePartition(request.getCreatePartition()).build()));
+          propose(group, leadership, entry.setCreatePartition(request.getCreatePartition()));
       case DROP_FILE_SYSTEM ->
-          answer(
-              group.propose(
-                  leadership, entry.setDropFileSystem(request.getDropFileSystem()).build()));
+          propose(group, leadership, entry.setDropFileSystem(request.getDropFileSystem()));
       case EXPIRE_SESSION -> {
         SessionId session = new SessionId(request.getExpireSession().getSession());
-        yield answer(
-            group
-                .propose(leadership, entry.setExpireSession(request.getExpireSession()).build())
-                .whenComplete((outcome, failure) -> leadership.forget(session)));
+        yield propose(group, leadership, entry.setExpireSession(request.getExpireSession()))
+            .whenComplete((reply, failure) -> leadership.forget(session));
       }
       case STATUS ->
           group
@@ -69,16 +60,19 @@ public final class Participant {
           group.raft().readBarrier().thenCompose(passed -> look(group, request.getLookAt()));
       case ASK_LOAN -> loan(Lending.lend(group, leadership, request.getAskLoan(), readers));
       case RENEW_LOANS -> loan(Lending.renew(group, leadership, request.getRenewLoans()));
-      case END_LOANS ->
-          answer(group.propose(leadership, entry.setEndLoans(request.getEndLoans()).build()));
+      case END_LOANS -> propose(group, leadership, entry.setEndLoans(request.getEndLoans()));
       case KIND_NOT_SET ->
-          CompletableFuture.failedFuture(
-              new RefusedException(Refusal.BAD_REQUEST, "a request this server does not know"));
+          RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
     };
   }
 
   private static CompletableFuture<ParticipateReply> loan(CompletableFuture<Loan> loan) {
     return loan.thenApply(made -> ParticipateReply.newBuilder().setLoan(made).build());
+  }
+
+  private static CompletableFuture<ParticipateReply> propose(
+      DataGroup group, Leadership leadership, LogEntry.Builder entry) {
+    return answer(group.propose(leadership, entry.build()));
   }
 
   private static CompletableFuture<ParticipateReply> answer(CompletableFuture<Outcome> outcome) {
@@ -109,8 +103,7 @@ public final class Participant {
             ? Keys.inode(look.getFileSystem(), id.value())
             : Keys.dentry(look.getFileSystem(), id.value(), look.getName().toByteArray());
     if (Locks.isHeld(group.rows(), key)) {
-      return CompletableFuture.failedFuture(
-          new RefusedException(Refusal.BUSY, "a transaction is changing it"));
+      return RefusalReply.refused(Refusal.BUSY, "a transaction is changing it");
     }
     ParticipateReply.Builder reply = ParticipateReply.newBuilder();
     if (look.getName().isEmpty()) {

@@ -14,7 +14,6 @@ import io.curvefs.proto.Decision;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FinishTransaction;
 import io.curvefs.proto.HoldRenameLock;
-import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
@@ -34,7 +33,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.random.RandomGenerator;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -140,8 +138,8 @@ public final class TransactionDriver {
       try {
         Plan plan = plan();
         if (plan.needsRenameLock()) {
-          if (!prepare(
-              placement.groupOf(fileSystem, InodeId.ROOT.partition()), List.of(LOCK), null)) {
+          GroupId ofRoot = placement.groupOf(fileSystem, InodeId.ROOT.partition());
+          if (prepare(ofRoot, List.of(LOCK)).getKind() != Outcome.Kind.APPLIED) {
             return Optional.empty();
           }
           renameLock = true;
@@ -150,12 +148,12 @@ public final class TransactionDriver {
         Map<GroupId, List<Effect>> byGroup = byGroup(plan);
         List<Effect> ours = byGroup.remove(home.id());
         for (Map.Entry<GroupId, List<Effect>> theirs : byGroup.entrySet()) {
-          Chosen chosen = new Chosen();
-          if (!prepare(theirs.getKey(), theirs.getValue(), chosen)) {
+          Outcome ready = prepare(theirs.getKey(), theirs.getValue());
+          if (ready.getKind() != Outcome.Kind.APPLIED) {
             return Optional.empty();
           }
-          if (chosen.inode != null) {
-            plan = plan.withChosen(chosen.placeholder, chosen.inode);
+          if (ready.hasInode()) { // whose id the participant has chosen
+            plan = plan.withChosen(placeholder(theirs.getValue()), ready.getInode());
             ours = byGroup(plan).get(home.id());
           }
         }
@@ -211,8 +209,7 @@ public final class TransactionDriver {
       return byGroup;
     }
 
-    private boolean prepare(GroupId group, List<Effect> effects, @Nullable Chosen chosen)
-        throws RefusedException {
+    private Outcome prepare(GroupId group, List<Effect> effects) throws RefusedException {
       PrepareTransaction prepare =
           PrepareTransaction.newBuilder()
               .setId(id)
@@ -221,26 +218,17 @@ public final class TransactionDriver {
               .setPart(parts++)
               .build();
       prepared.add(group); // before asking: when no answer comes it may be prepared all the same
-      Outcome outcome =
-          Waiting.refusing(
-                  groups.ask(
-                      group,
-                      ParticipateRequest.newBuilder()
-                          .setTime(request.getTime())
-                          .setPrepare(prepare)
-                          .build(),
-                      deadline))
-              .getOutcome();
-      if (chosen != null && outcome.hasInode()) {
-        chosen.inode = outcome.getInode();
-        chosen.placeholder =
-            effects.stream()
-                .filter(Effect::hasInsertInode)
-                .mapToLong(effect -> effect.getInsertInode().getInode().getId())
-                .findFirst()
-                .orElseThrow();
-      }
-      return outcome.getKind() == Outcome.Kind.APPLIED;
+      ParticipateRequest ask =
+          ParticipateRequest.newBuilder().setTime(request.getTime()).setPrepare(prepare).build();
+      return Waiting.refusing(groups.ask(group, ask, deadline)).getOutcome();
+    }
+
+    private static long placeholder(List<Effect> effects) {
+      return effects.stream()
+          .filter(Effect::hasInsertInode)
+          .mapToLong(effect -> effect.getInsertInode().getInode().getId())
+          .findFirst()
+          .orElseThrow();
     }
 
     private CompletableFuture<Outcome> decide(Plan plan, List<Effect> ours) {
@@ -262,12 +250,6 @@ public final class TransactionDriver {
       finisher.finish(home, leadership, finish, List.copyOf(prepared));
       log.debug("transaction {} {}", id, commit ? "committed" : "aborted");
     }
-  }
-
-  /** The inode whose id a participant chose. */
-  private static final class Chosen {
-    long placeholder;
-    @Nullable Inode inode;
   }
 
   /** The home's entry for a plan: its effects, and how to answer. */

@@ -4,8 +4,8 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.FinishTransaction;
@@ -138,7 +138,7 @@ public final class TransactionFinisher {
   /** Goes on with decisions that were left behind. Called now and then at each group's leader. */
   public void resume(DataGroup group, Leadership leadership) {
     for (Row row : group.rows().scan(Keys.decisions(), null, ROWS_PER_ROUND)) {
-      Decision decision = Namespace.parse(row.value(), Decision.parser());
+      Decision decision = View.parse(row.value(), Decision.parser());
       finish(
           group,
           leadership,

@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.GroupInfo;
@@ -53,7 +53,7 @@ class RestoredDirectoryTest {
     try (StoreResources resources = new StoreResources(1 << 20, 1 << 20);
         StateStore store = StateStore.open(data.resolve("restored/0"), resources, damage -> {})) {
       assertThat(store.scan(Keys.servers(), null, 9))
-          .extracting(row -> Namespace.parse(row.value(), ServerInfo.parser()))
+          .extracting(row -> View.parse(row.value(), ServerInfo.parser()))
           .allMatch(server -> server.getFeatures() == ServerFeatures.OURS)
           .extracting(server -> server.getId() + "=" + server.getHost() + ":" + server.getPort())
           .containsExactly("1=one:6700", "2=two:6700", "3=three:6700");

@@ -36,7 +36,7 @@ class GroupHomesTest {
 
   private void group(List<ServerId> members, boolean isLed) {
     GroupId id = new GroupId(groups.size());
-    groups.add(new Group(id, members, isLed ? members.get(0) : null, Set.of(), Load.NONE));
+    groups.add(new Group(id, members, isLed ? members.get(0) : null, Set.of(), new Load(0, 0, 0)));
   }
 
   /** The coordinator's, and some for data. */

@@ -10,6 +10,7 @@ import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
@@ -33,6 +34,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
@@ -79,7 +81,7 @@ class BalanceJobsTest {
   void start() throws Exception {
     HostPort address = new HostPort("127.0.0.1", FreePorts.one());
     host =
-        RaftHost.start(
+        RaftHosts.start(
             address,
             "test",
             directory.resolve("logs"),
@@ -122,7 +124,9 @@ class BalanceJobsTest {
   }
 
   private void change(CoordinatorChange.Builder change) throws Exception {
-    coordinator.propose(coordinator.requireReign(), change).get(60, TimeUnit.SECONDS);
+    coordinator
+        .propose(Objects.requireNonNull(coordinator.reign()), change)
+        .get(60, TimeUnit.SECONDS);
   }
 
   private static ServerInfo.Builder server(int id) {
@@ -163,8 +167,7 @@ class BalanceJobsTest {
   private void report() throws Exception {
     for (int id = 1; id <= SERVERS; id++) {
       int reporter = id;
-      coordinator
-          .requireReign()
+      Objects.requireNonNull(coordinator.reign())
           .reports()
           .add(
               ServerBeatRequest.newBuilder()
@@ -196,14 +199,14 @@ class BalanceJobsTest {
   }
 
   private BalanceReply ask(BalanceRequest.Builder request) throws Exception {
-    return jobs.handle(coordinator.requireReign(), request.build())
+    return jobs.handle(Objects.requireNonNull(coordinator.reign()), request.build())
         .get(60, TimeUnit.SECONDS)
         .getBalance();
   }
 
   private BalanceLimits limits(BalanceLimits.Builder wanted) throws Exception {
     return new ClusterLimits(coordinator)
-        .handle(coordinator.requireReign(), wanted.build())
+        .handle(Objects.requireNonNull(coordinator.reign()), wanted.build())
         .get(60, TimeUnit.SECONDS)
         .getBalanceLimits();
   }

@@ -8,6 +8,7 @@ import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -31,6 +32,7 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
@@ -75,7 +77,7 @@ class ClusterCareTest {
   void start() throws Exception {
     HostPort address = new HostPort("127.0.0.1", FreePorts.one());
     host =
-        RaftHost.start(
+        RaftHosts.start(
             address,
             "test",
             directory.resolve("logs"),
@@ -123,7 +125,9 @@ class ClusterCareTest {
   }
 
   private void change(CoordinatorChange.Builder change) throws Exception {
-    coordinator.propose(coordinator.requireReign(), change).get(60, TimeUnit.SECONDS);
+    coordinator
+        .propose(Objects.requireNonNull(coordinator.reign()), change)
+        .get(60, TimeUnit.SECONDS);
   }
 
   private static ServerInfo server(int id) {
@@ -193,7 +197,7 @@ class ClusterCareTest {
 
   private EmptyServerReply empty(EmptyServerRequest.Builder request) throws Exception {
     return leaving
-        .handle(coordinator.requireReign(), request.build())
+        .handle(Objects.requireNonNull(coordinator.reign()), request.build())
         .get(60, TimeUnit.SECONDS)
         .getEmptied();
   }

@@ -5,6 +5,7 @@ import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.testing.FreePorts;
@@ -23,7 +24,7 @@ final class LoneGroup implements AutoCloseable {
   LoneGroup(Path directory, Coordinator coordinator) throws IOException {
     HostPort address = new HostPort("127.0.0.1", FreePorts.one());
     host =
-        RaftHost.start(
+        RaftHosts.start(
             address, "test", directory.resolve("logs"), resources, SETTINGS, message -> {});
     raft =
         host.startGroup(

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.Refusal;
 import io.curvefs.metaserver.balance.ClusterPicture;
@@ -105,16 +106,16 @@ class MembershipChangesTest {
   }
 
   @Test
-  void who_was_removed_does_not_come_back_by_a_beat() {
+  void who_was_removed_does_not_come_back_by_a_beat() throws Exception {
     join(server(4, "a"));
-    assertThat(Membership.objection(tables, server(4, "a"))).isNull();
+    Membership.requireMember(tables, server(4, "a"));
     remove(4);
     register(server(4, "a")); // its beat was read before
     assertThat(tables.server(4)).isNull();
-    assertThat(Membership.objection(tables, server(4, "a")))
+    assertThatThrownBy(() -> Membership.requireMember(tables, server(4, "a")))
         .hasMessageContaining("was removed")
         .extracting("refusal")
         .isEqualTo(Refusal.NO_MEMBER);
-    assertThat(Membership.objection(tables, server(1, ""))).isNull();
+    Membership.requireMember(tables, server(1, ""));
   }
 }

@@ -9,6 +9,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.operation.RowLockedException;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
@@ -117,7 +118,7 @@ class CutsTest {
 
   private List<Long> garbage() {
     return machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 100).stream()
-        .flatMap(row -> Namespace.parse(row.value(), Garbage.parser()).getSlicesList().stream())
+        .flatMap(row -> View.parse(row.value(), Garbage.parser()).getSlicesList().stream())
         .map(Slice::getId)
         .toList();
   }
@@ -186,7 +187,7 @@ class CutsTest {
     assertThat(freeCut()).isEqualTo(Outcome.Kind.APPLIED);
     assertThat(machine.rows.scan(Keys.cutFiles(), null, 1)).isEmpty();
     assertThat(machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 10))
-        .extracting(row -> Namespace.parse(row.value(), Garbage.parser()).getWholeInode())
+        .extracting(row -> View.parse(row.value(), Garbage.parser()).getWholeInode())
         .containsExactly(false, true);
   }
 

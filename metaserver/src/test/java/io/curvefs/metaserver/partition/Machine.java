@@ -124,7 +124,7 @@ final class Machine {
                 .isTrue();
           }
         };
-    changes.forEach((key, value) -> check.accept(key), check);
+    changes.forEach((key, value) -> check.accept(key), check::accept);
   }
 
   /** Ends orphans, as the leader does when nobody holds them open. */

@@ -8,6 +8,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.ChangeLinks;
@@ -425,7 +426,7 @@ class PartitionReplicaTest {
             .setSetAttributes(SetAttributes.newBuilder().setInode(file).setLength(50)));
 
     Garbage garbage =
-        Namespace.parse(
+        View.parse(
             machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 10).get(0).value(),
             Garbage.parser());
     assertThat(garbage.getSlicesList()).hasSize(1);

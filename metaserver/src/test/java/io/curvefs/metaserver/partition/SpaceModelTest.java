@@ -11,12 +11,10 @@ import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.AdmitSession;
-import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.BorrowBlocks;
 import io.curvefs.proto.ChangeLinks;
-import io.curvefs.proto.Chunk;
 import io.curvefs.proto.DropBlockGroups;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EndLoans;
@@ -27,19 +25,13 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LendBlocks;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReleaseQuarantine;
-import io.curvefs.proto.RequestId;
 import io.curvefs.proto.ReturnBorrowed;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import java.util.Random;
-import java.util.Set;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
@@ -47,57 +39,7 @@ import org.junit.jupiter.api.Test;
  * Random effects on the space of a volume, compared with a map that says who owns each block. After
  * each of them bits, owners and counters agree.
  */
-class SpaceModelTest {
-  private static final int STEPS = 6_000;
-  private static final long FIRST = 1L << 48;
-  private static final long GROUP_BLOCKS = 32_768;
-  private static final int GROUPS = 4;
-
-  /** Short block groups, so that they fill up; each is longer than a word of a bitmap. */
-  private static final int BLOCKS = 150;
-
-  private static final int CHUNKS = 6;
-  private static final int FILES_MAX = 4;
-
-  /** Block group {@link #GROUPS} is this raft group's; blocks of it may be borrowed. */
-  private static final int LENDER = 3;
-
-  private static final int BORROWER = 2;
-
-  /** Of the lender's block group, which grows. */
-  private int lenderBlocks = BLOCKS / 2;
-
-  private final long seed = new Random().nextLong();
-  private final Random random = new Random(seed);
-  private final Machine machine = new Machine(1);
-
-  /**
-   * What each block is: "session 7", "file 5"; "rests" from when its file has it no more. Absent:
-   * free.
-   */
-  private final Map<Long, String> owners = new HashMap<>();
-
-  /** Of each file, the block behind each of its places. */
-  private final Map<Long, TreeMap<Long, Long>> files = new TreeMap<>();
-
-  /** Those of the files that are in the trash; who has them open goes on with them. */
-  private final Set<Long> trash = new HashSet<>();
-
-  private final Map<Long, TreeMap<Long, Long>> deleted = new TreeMap<>();
-  private static final TreeMap<Long, Long> NO_FILE = new TreeMap<>();
-  private final Map<Integer, Integer> groups = new TreeMap<>();
-
-  /** The number of the last reservation of each block. */
-  private final Map<Long, Long> reservations = new HashMap<>();
-
-  /** The number of the loan of each block that is lent. */
-  private final Map<Long, Long> loans = new HashMap<>();
-
-  private final List<Integer> sessions = new ArrayList<>();
-  private int nextSession = 10;
-  private long nextInode = 2;
-  private int sequence;
-
+class SpaceModelTest extends SpaceModel {
   @Test
   void bits_owners_and_counters_agree_after_every_step() {
     for (int i = 0; i < 3; i++) {
@@ -159,35 +101,6 @@ class SpaceModelTest {
         LogEntry.newBuilder().setAdmitSession(AdmitSession.newBuilder().setSession(nextSession++)));
   }
 
-  private int session() {
-    return sessions.get(random.nextInt(sessions.size()));
-  }
-
-  /** Applies an effect as a request that now and then arrives twice. */
-  private Outcome apply(int session, Effect.Builder effect) {
-    LogEntry.Builder entry =
-        LogEntry.newBuilder()
-            .setMutation(
-                Mutation.newBuilder()
-                    .setFileSystem(Machine.FILE_SYSTEM)
-                    .setRequest(RequestId.newBuilder().setSession(session).setSequence(++sequence))
-                    .addEffects(effect));
-    Outcome outcome = machine.apply(entry.clone());
-    if (outcome.getKind() == Outcome.Kind.APPLIED && random.nextInt(4) == 0) {
-      assertThat(machine.apply(entry).getKind()).isEqualTo(Outcome.Kind.REPEATED);
-    }
-    return outcome;
-  }
-
-  private long address() {
-    return FIRST + random.nextInt(GROUPS + 1) * GROUP_BLOCKS + random.nextInt(BLOCKS);
-  }
-
-  private boolean isHeld(long block) {
-    int group = (int) ((block - FIRST) / GROUP_BLOCKS);
-    return (block - FIRST) % GROUP_BLOCKS < groups.getOrDefault(group, 0);
-  }
-
   /** Few, so that each has blocks in several chunks. */
   private void create() {
     if (files.size() == FILES_MAX) {
@@ -223,14 +136,6 @@ class SpaceModelTest {
         blocks(range).forEach(block -> reservations.put(block, outcome.getNumber()));
       }
     }
-  }
-
-  private static List<Long> blocks(BlockRange range) {
-    List<Long> blocks = new ArrayList<>();
-    for (int i = 0; i < range.getCount(); i++) {
-      blocks.add(range.getAddress() + i);
-    }
-    return blocks;
   }
 
   private void giveBack() {
@@ -455,10 +360,6 @@ class SpaceModelTest {
     }
   }
 
-  private static String awayTo(int raftGroup) {
-    return "session -" + raftGroup;
-  }
-
   private void lend() {
     if (random.nextInt(4) == 0) {
       machine.apply(
@@ -491,10 +392,6 @@ class SpaceModelTest {
         loans.put(block, outcome.getNumber());
       }
     }
-  }
-
-  private static boolean isOwn(long block) {
-    return (block - FIRST) / GROUP_BLOCKS < GROUPS;
   }
 
   private void endLoans() {
@@ -576,46 +473,5 @@ class SpaceModelTest {
         groups.remove(GROUPS);
       }
     }
-  }
-
-  private void compare() {
-    Map<Long, String> found = new HashMap<>();
-    Map<Long, Long> allocated = new HashMap<>();
-    for (Row row : machine.rows.scan(Keys.chunks(Machine.FILE_SYSTEM), null, 10_000)) {
-      long inode = Keys.inodeOf(row.key());
-      int index = Keys.chunkIndexOf(row.key());
-      boolean isSeen =
-          files.containsKey(inode)
-              && machine.namespace().chunk(machine.namespace().inode(new InodeId(inode)), index)
-                  != null;
-      for (BlockExtent extent : Namespace.parse(row.value(), Chunk.parser()).getBlocksList()) {
-        allocated.merge(inode, (long) extent.getCount(), Long::sum);
-        for (int i = 0; i < extent.getCount(); i++) {
-          long block = extent.getAddress() + i;
-          long place = (long) index * CHUNK_BLOCKS + extent.getChunkBlock() + i;
-          boolean isItsOwn =
-              isSeen || Objects.equals(deleted.getOrDefault(inode, NO_FILE).get(place), block);
-          if (isSeen) {
-            assertThat(files.get(inode).get(place)).isEqualTo(block);
-          }
-          found.put(block, isItsOwn ? "file " + inode : "rests");
-        }
-      }
-    }
-    for (Row row : machine.rows.scan(Keys.reservations(), null, 10_000)) {
-      for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {
-        found.put(block, "session " + Keys.sessionOfReservation(row.key()));
-      }
-    }
-    for (Row row : machine.rows.scan(Keys.quarantine(Machine.FILE_SYSTEM), null, 10_000)) {
-      for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {
-        found.put(block, "rests");
-      }
-    }
-    assertThat(found).isEqualTo(owners);
-    files.forEach(
-        (inode, file) ->
-            assertThat(machine.namespace().inode(new InodeId(inode)).getAllocated())
-                .isEqualTo(allocated.getOrDefault(inode, 0L) * 4096));
   }
 }

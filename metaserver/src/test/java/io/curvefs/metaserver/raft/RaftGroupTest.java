@@ -95,8 +95,7 @@ class RaftGroupTest {
       HostPort listen = moved.getOrDefault(address, address);
       Path logs = directory.resolve("logs-" + address.port());
       host =
-          RaftHost.start(
-              address, listen, addresses, "test", logs, resources, SETTINGS, stopped::add);
+          new RaftHost(address, listen, addresses, "test", logs, resources, SETTINGS, stopped::add);
       group =
           host.startGroup(
               new GroupId(1),

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.alipay.sofa.jraft.util.Utils;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.testing.FreePorts;
 import java.io.File;
@@ -34,7 +35,7 @@ class RaftHostTest {
   }
 
   private RaftHost start() throws IOException {
-    return RaftHost.start(
+    return RaftHosts.start(
         address,
         "test",
         directory,

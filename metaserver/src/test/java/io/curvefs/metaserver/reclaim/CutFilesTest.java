@@ -6,6 +6,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.partition.Cuts;
 import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.ChunkExtents;
@@ -99,7 +100,7 @@ class CutFilesTest {
     assertThat(rows(Keys.chunks(LocalGroup.FILE_SYSTEM))).isEmpty();
     assertThat(free(LocalGroup.FILE_SYSTEM)).isFalse();
     assertThat(rows(Keys.garbage(LocalGroup.FILE_SYSTEM)))
-        .extracting(row -> Namespace.parse(row.value(), Garbage.parser()).getSlicesCount())
+        .extracting(row -> View.parse(row.value(), Garbage.parser()).getSlicesCount())
         .containsExactly(4 * EXTENTS, 4 * EXTENTS, 2 * EXTENTS);
     assertThat(
             new Namespace(local.group().rows(), LocalGroup.FILE_SYSTEM).inode(FILE).getAllocated())

@@ -1,194 +1,50 @@
 package io.curvefs.metaserver.reclaim;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.group.Placement;
-import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.partition.SpaceRows;
-import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.space.FreeSpace;
 import io.curvefs.metaserver.space.Pool;
 import io.curvefs.metaserver.space.Want;
-import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.supply.BlockGroupKeeper;
-import io.curvefs.metaserver.supply.BlockGroupSource;
 import io.curvefs.metaserver.supply.Lending;
-import io.curvefs.metaserver.supply.Loans;
-import io.curvefs.metaserver.supply.SpaceSupply;
-import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
-import io.curvefs.metaserver.testing.NoLenders;
-import io.curvefs.metaserver.testing.OneGroup;
-import io.curvefs.metaserver.transaction.GroupPort;
-import io.curvefs.metaserver.transaction.TransactionDriver;
-import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.AssignBlockGroups;
-import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.CheckSpace;
-import io.curvefs.proto.ChunkBlocks;
-import io.curvefs.proto.CommitBlocks;
-import io.curvefs.proto.Create;
-import io.curvefs.proto.Effect;
-import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetSpace;
 import io.curvefs.proto.HoldBlockGroups;
-import io.curvefs.proto.Inode;
-import io.curvefs.proto.ListBlockGroupsRequest;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
-import io.curvefs.proto.Mutation;
-import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
-import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Reserve;
-import io.curvefs.proto.ReturnBlocks;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.SpaceUsage;
-import io.curvefs.proto.Target;
 import io.curvefs.proto.Unlink;
-import io.curvefs.proto.Volume;
-import io.curvefs.proto.VolumeStorage;
-import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.NotLeaderException;
 import io.curvefs.space.VolumeSet;
-import io.curvefs.time.WallClock;
-import java.nio.ByteBuffer;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Random;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Blocks from the coordinator to a file, into quarantine and back, in a group with a real log. */
 @Timeout(120)
-class SpaceLifeTest {
-  private static final String POOL_SET = "fast";
-  private static final Pool POOL = new Pool(LocalGroup.FILE_SYSTEM, POOL_SET);
-  private static final int SESSION = 5;
-  private static final int REST_SECONDS = 30;
-  private static final long FIRST = MemoryBlockGroups.FIRST;
-  private static final int GROUP_BLOCKS = MemoryBlockGroups.GROUP_BLOCKS;
-  private static final VolumeStorage VOLUMES =
-      VolumeStorage.newBuilder()
-          .setPoolSet(POOL_SET)
-          .setQuarantineSeconds(REST_SECONDS)
-          .addVolumes(Volume.newBuilder().setNumber(1).setPoolSet(POOL_SET))
-          .addVolumes(Volume.newBuilder().setNumber(2).setPoolSet("slow"))
-          .build();
-  private static final FileSystem FILE_SYSTEM =
-      FileSystem.newBuilder().setId(LocalGroup.FILE_SYSTEM).setVolumeStorage(VOLUMES).build();
-
-  @TempDir Path directory;
-  private LocalGroup local;
-  private MemoryBlockGroups coordinator = new MemoryBlockGroups(4, GROUP_BLOCKS);
-  private NamespaceService service;
-  private long nanos;
-  private final RestedBlocks rested = new RestedBlocks(() -> nanos);
-  private final ExecutorService threads = Executors.newFixedThreadPool(2);
-  private final ScheduledExecutorService timer = Executors.newScheduledThreadPool(1);
-  private long sequence;
-
-  private static final Placement PLACEMENT = new OneGroup(VOLUMES);
-
-  @BeforeEach
-  void start() throws Exception {
-    local = new LocalGroup(directory);
-    use(coordinator);
-  }
-
-  private void use(MemoryBlockGroups other) {
-    coordinator = other;
-    GroupPort nobody =
-        (group, request, deadline) ->
-            CompletableFuture.failedFuture(new RefusedException(Refusal.UNREACHABLE, "nobody"));
-    service =
-        new NamespaceService(
-            PLACEMENT,
-            session -> CompletableFuture.completedFuture(true),
-            new TransactionDriver(
-                PLACEMENT, nobody, new TransactionFinisher(nobody), new Random(1)),
-            threads,
-            threads,
-            threads,
-            new SpaceSupply(coordinator, new Loans(new NoLenders(), () -> nanos), () -> nanos),
-            timer);
-  }
-
-  @AfterEach
-  void stop() {
-    Invariants.checkSpace(LocalGroup.FILE_SYSTEM, local.group().rows());
-    local.close();
-    threads.shutdownNow();
-    timer.shutdownNow();
-  }
-
-  private MutateReply mutate(MutateRequest.Builder request) throws Exception {
-    return service
-        .mutate(
-            local.group(),
-            request
-                .setTarget(
-                    Target.newBuilder()
-                        .setFileSystem(LocalGroup.FILE_SYSTEM)
-                        .setGroup(1)
-                        .setSession(SESSION))
-                .setTime(WallClock.SYSTEM.now())
-                .setSequence(++sequence)
-                .build(),
-            Deadline.in(Duration.ofSeconds(10)))
-        .get(60, TimeUnit.SECONDS);
-  }
-
-  private ReadReply read(ReadRequest.Builder request) throws Exception {
-    return service
-        .read(
-            local.group(),
-            request
-                .setTarget(Target.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setGroup(1))
-                .build(),
-            Deadline.in(Duration.ofSeconds(10)))
-        .get(60, TimeUnit.SECONDS);
-  }
-
-  private long create(String name) throws Exception {
-    return mutate(
-            MutateRequest.newBuilder()
-                .setCreate(
-                    Create.newBuilder()
-                        .setParent(InodeId.ROOT.value())
-                        .setName(ByteString.copyFromUtf8(name))
-                        .setType(FileType.REGULAR)
-                        .setMode(0644)))
-        .getInode()
-        .getId();
-  }
-
+class SpaceLifeTest extends SpaceFixture {
   private void unlink(String name) throws Exception {
     mutate(
         MutateRequest.newBuilder()
@@ -198,44 +54,8 @@ class SpaceLifeTest {
                     .setName(ByteString.copyFromUtf8(name))));
   }
 
-  private MutateReply reserve(long inode, int blocks, int blocksMin) throws Exception {
-    return mutate(
-        MutateRequest.newBuilder()
-            .setReserve(
-                Reserve.newBuilder().setInode(inode).setBlocks(blocks).setBlocksMin(blocksMin)));
-  }
-
   private static int count(List<BlockRange> ranges) {
     return ranges.stream().mapToInt(BlockRange::getCount).sum();
-  }
-
-  /** Makes the ranges the begin of a file. */
-  private MutateReply commit(long inode, List<BlockRange> ranges) throws Exception {
-    CommitBlocks.Builder commit = CommitBlocks.newBuilder().setInode(inode);
-    long at = 0;
-    for (BlockRange range : ranges) {
-      int done = 0;
-      while (done < range.getCount()) {
-        int place = (int) (at % 16_384);
-        int part = Math.min(range.getCount() - done, 16_384 - place);
-        commit.addChunks(
-            ChunkBlocks.newBuilder()
-                .setIndex((int) (at / 16_384))
-                .addBlocks(
-                    BlockExtent.newBuilder()
-                        .setChunkBlock(place)
-                        .setCount(part)
-                        .setAddress(range.getAddress() + done)));
-        done += part;
-        at += part;
-      }
-    }
-    return mutate(MutateRequest.newBuilder().setCommitBlocks(commit.setLength(at * 4096)));
-  }
-
-  private void giveBack(List<BlockRange> ranges) throws Exception {
-    mutate(
-        MutateRequest.newBuilder().setReturnBlocks(ReturnBlocks.newBuilder().addAllRanges(ranges)));
   }
 
   private void freeDeleted() throws Exception {
@@ -243,42 +63,6 @@ class SpaceLifeTest {
     while (deleted.free(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)) {
       // more steps
     }
-  }
-
-  private void releaseRested() throws Exception {
-    rested.note(local.group(), local.leadership());
-    rested.release(local.group(), local.leadership(), FILE_SYSTEM);
-    local.discardRested();
-    while (rested.release(local.group(), local.leadership(), FILE_SYSTEM)) {
-      // more steps
-    }
-  }
-
-  private void pass(int seconds) {
-    nanos += TimeUnit.SECONDS.toNanos(seconds);
-  }
-
-  private long index() {
-    return ByteBuffer.wrap(local.group().rows().get(Keys.appliedIndex())).getLong();
-  }
-
-  private long free() {
-    return local.leadership().space().free(POOL);
-  }
-
-  private SpaceUsage usage() throws Exception {
-    return read(ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance())).getSpace(0);
-  }
-
-  private static void assertRefused(Refusal refusal, Work work) {
-    assertThatThrownBy(work::run)
-        .isInstanceOf(ExecutionException.class)
-        .hasCauseInstanceOf(RefusedException.class)
-        .satisfies(e -> assertThat(((RefusedException) e.getCause()).refusal()).isEqualTo(refusal));
-  }
-
-  private interface Work {
-    void run() throws Exception;
   }
 
   @Test
@@ -614,26 +398,6 @@ class SpaceLifeTest {
         .containsExactlyElementsOf(coordinator.given.keySet());
   }
 
-  /** A coordinator whose list comes when it is told to. */
-  private final class SlowList implements BlockGroupSource {
-    private final CompletableFuture<List<BlockGroup>> list = new CompletableFuture<>();
-
-    @Override
-    public CompletableFuture<List<BlockGroup>> assign(AssignBlockGroups assign) {
-      return coordinator.assign(assign);
-    }
-
-    @Override
-    public CompletableFuture<Void> release(ReleaseBlockGroups release) {
-      return coordinator.release(release);
-    }
-
-    @Override
-    public CompletableFuture<List<BlockGroup>> list(ListBlockGroupsRequest asked) {
-      return list;
-    }
-  }
-
   @Test
   void a_block_group_that_grows_on_its_way_back_is_held_only_if_it_is_given() throws Exception {
     use(new MemoryBlockGroups(4, 30_000));
@@ -712,166 +476,5 @@ class SpaceLifeTest {
 
     assertThat(sizes).containsExactly(1024, 1024, 52);
     assertThat(addresses).isSorted().doesNotHaveDuplicates().startsWith(FIRST);
-  }
-
-  // ---- moving ----
-
-  /** A file of two pieces, with another's blocks between them. */
-  private long fragmented() throws Exception {
-    long file = create("f");
-    List<BlockRange> blocks = reserve(file, 300, 300).getReservedList();
-    assertThat(blocks).hasSize(1);
-    long first = blocks.get(0).getAddress();
-    commit(file, List.of(range(first, 100), range(first + 200, 100)));
-    return file;
-  }
-
-  private static BlockRange range(long address, int count) {
-    return BlockRange.newBuilder().setAddress(address).setCount(count).build();
-  }
-
-  private MutateReply reserveToMove(long inode, int blocks, int rangesMax) throws Exception {
-    return mutate(
-        MutateRequest.newBuilder()
-            .setReserve(
-                Reserve.newBuilder()
-                    .setInode(inode)
-                    .setBlocks(blocks)
-                    .setBlocksMin(blocks)
-                    .setRangesMax(rangesMax)
-                    .setMoving(true)));
-  }
-
-  private static CommitBlocks.Builder move(long inode, long version, int place, BlockRange to) {
-    return CommitBlocks.newBuilder()
-        .setInode(inode)
-        .setBasedOn(version)
-        .setMoved(true)
-        .addChunks(
-            ChunkBlocks.newBuilder()
-                .addBlocks(
-                    BlockExtent.newBuilder()
-                        .setChunkBlock(place)
-                        .setCount(to.getCount())
-                        .setAddress(to.getAddress())));
-  }
-
-  private MutateReply commit(CommitBlocks.Builder commit) throws Exception {
-    return mutate(MutateRequest.newBuilder().setCommitBlocks(commit));
-  }
-
-  private Inode inode(long id) {
-    return new Namespace(local.group().rows(), LocalGroup.FILE_SYSTEM).inode(new InodeId(id));
-  }
-
-  @Test
-  void a_move_is_two_entries_changes_no_time_and_the_old_blocks_rest() throws Exception {
-    long file = fragmented();
-    Inode before = inode(file);
-    long index = index();
-    BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    commit(move(file, before.getDataVersion(), 0, to));
-
-    assertThat(index()).isEqualTo(index + 2);
-    assertThat(inode(file))
-        .isEqualTo(
-            before.toBuilder()
-                .setVersion(before.getVersion() + 1)
-                .setDataVersion(before.getDataVersion() + 1)
-                .build());
-    assertThat(usage().getQuarantined()).isEqualTo(200);
-    assertThat(
-            new Namespace(local.group().rows(), LocalGroup.FILE_SYSTEM)
-                .chunk(inode(file), 0)
-                .getBlocksList())
-        .containsExactly(
-            BlockExtent.newBuilder().setCount(200).setAddress(to.getAddress()).build());
-    long free = free();
-    releaseRested();
-    pass(REST_SECONDS + 6);
-    releaseRested();
-    assertThat(free()).isEqualTo(free + 200);
-  }
-
-  @Test
-  void a_file_that_may_be_open_is_not_moved() throws Exception {
-    long file = fragmented();
-    long version = inode(file).getDataVersion();
-    BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    OpenTable.File opened = new OpenTable.File(LocalGroup.FILE_SYSTEM, new InodeId(file));
-    local.leadership().opens().open(opened, new SessionId(SESSION), 1);
-    long index = index();
-    assertRefused(Refusal.EBUSY, () -> reserveToMove(file, 200, 1));
-    assertRefused(Refusal.EBUSY, () -> commit(move(file, version, 0, to)));
-    assertThat(index()).isEqualTo(index);
-
-    local.leadership().opens().close(opened, new SessionId(SESSION), 1);
-    commit(move(file, version, 0, to));
-    assertThat(local.leadership().opens().open(opened, new SessionId(SESSION), 2))
-        .as("once it is moved")
-        .isTrue();
-  }
-
-  @Test
-  void who_opens_a_file_between_plan_and_entry_keeps_it_where_it_is() throws Exception {
-    long file = fragmented();
-    BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    OpenTable.File opened = new OpenTable.File(LocalGroup.FILE_SYSTEM, new InodeId(file));
-    local.leadership().opens().open(opened, new SessionId(SESSION), 1);
-    Mutation.Builder planned =
-        Mutation.newBuilder()
-            .setFileSystem(LocalGroup.FILE_SYSTEM)
-            .addEffects(
-                Effect.newBuilder()
-                    .setCommitBlocks(move(file, inode(file).getDataVersion(), 0, to)));
-    long index = index();
-    assertThat(
-            local
-                .group()
-                .decide(local.leadership(), WallClock.SYSTEM.now(), planned)
-                .get(60, TimeUnit.SECONDS)
-                .getKind())
-        .isEqualTo(Outcome.Kind.CONFLICT);
-    assertThat(index()).isEqualTo(index);
-  }
-
-  @Test
-  void a_move_is_of_one_version_and_of_blocks_that_are_there() throws Exception {
-    long file = fragmented();
-    long version = inode(file).getDataVersion();
-    BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    assertRefused(Refusal.CHANGED, () -> commit(move(file, version - 1, 0, to)));
-    assertRefused(Refusal.BAD_REQUEST, () -> commit(move(file, version, 1, to)));
-    assertRefused(Refusal.BAD_REQUEST, () -> commit(move(file, version, 0, to).clearBasedOn()));
-    assertRefused(Refusal.BAD_REQUEST, () -> commit(move(file, version, 0, to).setLength(1)));
-    assertThat(inode(file).getDataVersion()).isEqualTo(version);
-  }
-
-  @Test
-  void blocks_to_move_to_come_in_few_ranges_or_not_at_all() throws Exception {
-    use(new MemoryBlockGroups(1, 1000));
-    long file = create("f");
-    List<BlockRange> all = reserve(file, 1000, 1000).getReservedList();
-    assertThat(all).hasSize(1);
-    long first = all.get(0).getAddress();
-    for (int i = 0; i < 5; i++) {
-      giveBack(List.of(range(first + i * 200, 100))); // free: five pieces of 100
-    }
-    long index = index();
-    assertRefused(Refusal.SPACE_RESTS, () -> reserveToMove(file, 150, 1));
-    assertRefused(Refusal.SPACE_RESTS, () -> reserveToMove(file, 250, 2));
-    assertThat(index()).isEqualTo(index);
-    assertThat(free()).isEqualTo(500);
-    assertThat(reserveToMove(file, 150, 2).getReservedList()).hasSize(2);
-    assertThat(free()).isEqualTo(350);
-  }
-
-  @Test
-  void block_groups_are_got_once_for_a_long_range_and_not_all_of_them() throws Exception {
-    use(new MemoryBlockGroups(1000, 100));
-    long file = create("f");
-    assertRefused(Refusal.ENOSPC, () -> reserveToMove(file, 101, 1));
-    assertThat(coordinator.questions).isEqualTo(1);
-    assertThat(reserveToMove(file, 100, 1).getReservedList()).hasSize(1);
   }
 }

@@ -8,6 +8,7 @@ import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.HelloReply;
@@ -42,7 +43,7 @@ class HandOverTest {
   }
 
   private RaftHost start(ServerInfo server, StoreResources resources) throws Exception {
-    return RaftHost.start(
+    return RaftHosts.start(
         RaftNames.of(server),
         "test",
         directory.resolve("logs-" + server.getId()),

@@ -33,6 +33,8 @@ class KnownServersTest {
                 first,
                 directory,
                 Map.of(new ServerId(1), first, new ServerId(2), second),
+                List.of(),
+                "",
                 1,
                 8 << 20,
                 8 << 20,

@@ -42,7 +42,16 @@ class MetaServerTest {
   private MetaServerConfig config(int id, Map<ServerId, HostPort> peers) {
     ServerId server = new ServerId(id);
     return new MetaServerConfig(
-        server, peers.get(server), directory, peers, 1, 8 << 20, 8 << 20, RaftSettings.DEFAULT);
+        server,
+        peers.get(server),
+        directory,
+        peers,
+        List.of(),
+        "",
+        1,
+        8 << 20,
+        8 << 20,
+        RaftSettings.DEFAULT);
   }
 
   private MetaServerConfig alone(int id) {

@@ -50,7 +50,7 @@ public final class Invariants {
       assertThat(view.scan(Keys.lock(new byte[0]), null, ALL)).as("locks").isEmpty();
       byte[] anyInode = Arrays.copyOf(Keys.inode(fileSystem, 0), 5);
       for (View.Row row : view.scan(anyInode, null, ALL)) {
-        Inode inode = Namespace.parse(row.value(), Inode.parser());
+        Inode inode = View.parse(row.value(), Inode.parser());
         assertThat(inodes.put(inode.getId(), inode)).as("inode in two groups").isNull();
       }
       for (View.Row row : view.scan(Keys.orphans(), null, ALL)) {
@@ -60,7 +60,7 @@ public final class Invariants {
       }
       byte[] anyDentry = Arrays.copyOf(Keys.dentries(fileSystem, 0), 5);
       for (View.Row row : view.scan(anyDentry, null, ALL)) {
-        Dentry dentry = Namespace.parse(row.value(), Dentry.parser());
+        Dentry dentry = View.parse(row.value(), Dentry.parser());
         long parent = Keys.inodeOf(row.key());
         names.merge(dentry.getChild(), 1, Integer::sum);
         entries.merge(parent, 1, Integer::sum);
@@ -111,7 +111,7 @@ public final class Invariants {
     Map<Long, Integer> quarantined = new HashMap<>();
     for (View.Row row : view.scan(Keys.chunks(fileSystem), null, ALL)) {
       int end = 0;
-      for (BlockExtent extent : Namespace.parse(row.value(), Chunk.parser()).getBlocksList()) {
+      for (BlockExtent extent : View.parse(row.value(), Chunk.parser()).getBlocksList()) {
         assertThat(extent.getChunkBlock()).as("order in a chunk").isGreaterThanOrEqualTo(end);
         assertThat(extent.getCount()).as("length of an extent").isPositive();
         end = extent.getChunkBlock() + extent.getCount();
@@ -145,7 +145,7 @@ public final class Invariants {
     assertThat(set).as("bits set, and blocks with an owner").isEqualTo(owners.keySet());
     for (View.Row row : view.scan(Keys.heldBlockGroups(fileSystem), null, ALL)) {
       long address = Keys.addressOf(row.key());
-      HeldBlockGroup group = Namespace.parse(row.value(), HeldBlockGroup.parser());
+      HeldBlockGroup group = View.parse(row.value(), HeldBlockGroup.parser());
       int used = 0;
       for (long block = address; block < address + group.getBlocks(); block++) {
         used += set.remove(block) ? 1 : 0;
@@ -175,7 +175,7 @@ public final class Invariants {
     Map<Integer, Long> inodes = new HashMap<>();
     Map<Integer, Map<String, Long>> bytes = new HashMap<>();
     for (View.Row row : view.scan(Keys.inodes(fileSystem), null, ALL)) {
-      Inode inode = Namespace.parse(row.value(), Inode.parser());
+      Inode inode = View.parse(row.value(), Inode.parser());
       if (!inode.hasTrashed()) {
         continue;
       }
@@ -201,7 +201,7 @@ public final class Invariants {
     assertThat(found).as("rows of the trash without an inode").isEmpty();
     for (View.Row row : view.scan(Keys.partitions(fileSystem), null, ALL)) {
       int index = ByteBuffer.wrap(row.key()).getInt(5);
-      Partition partition = Namespace.parse(row.value(), Partition.parser());
+      Partition partition = View.parse(row.value(), Partition.parser());
       assertThat(partition.getTrashedInodes())
           .as("inodes in the trash of partition %d", index)
           .isEqualTo(inodes.getOrDefault(index, 0L));
@@ -224,7 +224,7 @@ public final class Invariants {
     for (View view : views) {
       byte[] anyDentry = Arrays.copyOf(Keys.dentries(fileSystem, 0), 5);
       for (View.Row row : view.scan(anyDentry, null, ALL)) {
-        Dentry dentry = Namespace.parse(row.value(), Dentry.parser());
+        Dentry dentry = View.parse(row.value(), Dentry.parser());
         if (dentry.getType() == FileType.DIRECTORY) {
           assertThat(inodes.get(dentry.getChild()).getParent())
               .as("parent of %d", dentry.getChild())
@@ -260,7 +260,7 @@ public final class Invariants {
     for (View view : views) {
       for (View.Row row : view.scan(Keys.partitions(fileSystem), null, ALL)) {
         int index = ByteBuffer.wrap(row.key()).getInt(5);
-        Partition partition = Namespace.parse(row.value(), Partition.parser());
+        Partition partition = View.parse(row.value(), Partition.parser());
         assertThat(partition.getInodes())
             .as("inodes of partition %d", index)
             .isEqualTo(count.getOrDefault(index, 0L));
@@ -274,7 +274,7 @@ public final class Invariants {
             if (inode.getType() == FileType.REGULAR && namespace.inode(new InodeId(id)) != null) {
               long allocated = 0;
               for (View.Row found : view.scan(Keys.chunks(fileSystem, id), null, ALL)) {
-                Chunk row = Namespace.parse(found.value(), Chunk.parser());
+                Chunk row = View.parse(found.value(), Chunk.parser());
                 allocated += Overlay.of(row.getExtentsList()).allocated();
                 allocated +=
                     row.getBlocksList().stream().mapToLong(e -> 4096L * e.getCount()).sum();

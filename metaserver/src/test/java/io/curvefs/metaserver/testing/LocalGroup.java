@@ -52,7 +52,7 @@ public final class LocalGroup implements AutoCloseable {
     this.directory = directory;
     this.address = new HostPort("127.0.0.1", FreePorts.one());
     host =
-        RaftHost.start(
+        RaftHosts.start(
             address, "test", directory.resolve("logs"), resources, SETTINGS, message -> {});
     start();
     apply(

@@ -1,0 +1,280 @@
+package io.curvefs.metaserver.coordinator;
+
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.GroupId;
+import io.curvefs.proto.CacheCluster;
+import io.curvefs.proto.CloseSessionRequest;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.DeleteFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetRouting;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.OpenSessionRequest;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.RemoveCacheClusterRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.Volume;
+import io.curvefs.proto.VolumeStorage;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.time.WallClock;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A coordinator alone, whose groups and buckets do what a test wants. */
+abstract class CoordinatorFixture {
+  @TempDir Path directory;
+
+  LoneGroup group;
+  Coordinator coordinator;
+  FileSystemJobs fileSystems;
+  private SessionJobs sessions;
+  private CoordinatorService service;
+
+  /** Groups without a quorum. */
+  final Set<Integer> brokenGroups = ConcurrentHashMap.newKeySet();
+
+  /** Sessions of whose end group 2 has heard. */
+  final Set<Integer> heard = ConcurrentHashMap.newKeySet();
+
+  /** Names of file systems whose buckets refuse everything. */
+  final Set<String> brokenBuckets = ConcurrentHashMap.newKeySet();
+
+  /** Names of file systems that have an object. */
+  final Set<String> objects = ConcurrentHashMap.newKeySet();
+
+  /** Buckets answer once it is open. */
+  volatile CountDownLatch bucketsAnswer = new CountDownLatch(0);
+
+  final AtomicInteger claims = new AtomicInteger();
+
+  /** What happens when rows are dropped. */
+  volatile Runnable whenDropped = () -> {};
+
+  private final BucketAccess buckets =
+      new BucketAccess() {
+        @Override
+        public ObjectStoreConfig claim(FileSystem fileSystem) throws IOException {
+          claims.incrementAndGet();
+          awaitAnswer();
+          if (fileSystem.getObjectStore().getSecretKey().equals("wrong")) {
+            throw new IOException("access denied");
+          }
+          objects.add(fileSystem.getName());
+          return fileSystem.getObjectStore();
+        }
+
+        @Override
+        public ObjectStoreConfig recognise(FileSystem fileSystem, ObjectStoreConfig next)
+            throws IOException {
+          if (next.getEndpoint().equals("http://other")) {
+            throw new IOException("nothing of it there");
+          }
+          return next.toBuilder().setVirtualHost(true).build();
+        }
+
+        private void awaitAnswer() throws IOException {
+          try {
+            bucketsAnswer.await();
+          } catch (InterruptedException e) {
+            throw new IOException(e);
+          }
+        }
+
+        @Override
+        public boolean deleteSome(FileSystem fileSystem) throws IOException {
+          awaitAnswer();
+          if (brokenBuckets.contains(fileSystem.getName())) {
+            throw new IOException("no such bucket");
+          }
+          objects.remove(fileSystem.getName());
+          return true;
+        }
+      };
+
+  CompletableFuture<ParticipateReply> ask(
+      GroupId group, ParticipateRequest request, Deadline deadline) {
+    if (brokenGroups.contains(group.value())) {
+      return CompletableFuture.failedFuture(
+          new RefusedException(Refusal.UNREACHABLE, "group " + group + " has no leader"));
+    }
+    if (request.hasExpireSession() && group.value() == 2) {
+      heard.add(request.getExpireSession().getSession());
+    }
+    if (request.hasDropFileSystem()) {
+      whenDropped.run();
+    }
+    return CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
+  }
+
+  @BeforeEach
+  void start() throws Exception {
+    coordinator = new Coordinator(WallClock.SYSTEM);
+    group = new LoneGroup(directory, coordinator);
+    List<GroupInfo> groups =
+        List.of(GroupInfo.newBuilder().setId(1).build(), GroupInfo.newBuilder().setId(2).build());
+    fileSystems =
+        new FileSystemJobs(
+            coordinator,
+            this::ask,
+            buckets,
+            groups,
+            WallClock.SYSTEM,
+            Executors.newSingleThreadScheduledExecutor());
+    sessions =
+        new SessionJobs(
+            coordinator, this::ask, WallClock.SYSTEM, Executors.newSingleThreadScheduledExecutor());
+    Steering steering =
+        (group, request, deadline) ->
+            CompletableFuture.failedFuture(new AssertionError("nothing is to be moved"));
+    ReplicaMoves moves =
+        new ReplicaMoves(
+            coordinator,
+            steering,
+            server -> null,
+            System::nanoTime,
+            Executors.newSingleThreadScheduledExecutor());
+    LeavingServers leaving = new LeavingServers(coordinator);
+    BalanceJobs balance =
+        new BalanceJobs(
+            coordinator,
+            steering,
+            moves,
+            leaving,
+            WallClock.SYSTEM,
+            Executors.newSingleThreadScheduledExecutor());
+    service = new CoordinatorService(coordinator, fileSystems, sessions, balance, moves, leaving);
+    fileSystems.start();
+    sessions.start();
+    until(() -> coordinator.reign() != null && coordinator.tables().isFormed());
+  }
+
+  @AfterEach
+  void stop() {
+    bucketsAnswer.countDown();
+    sessions.close();
+    fileSystems.close();
+    group.close();
+  }
+
+  static void until(BooleanSupplier condition) {
+    while (!condition.getAsBoolean()) {
+      if (Thread.interrupted()) {
+        throw new AssertionError("it has not come to that in time");
+      }
+      LockSupport.parkNanos(100_000);
+    }
+  }
+
+  CoordinateReply ask(CoordinateRequest.Builder request) throws Exception {
+    return service.handle(request.build()).get(60, TimeUnit.SECONDS);
+  }
+
+  void create(String name) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setCreateFs(CreateFsRequest.newBuilder().setName(name).setUuid(name)));
+  }
+
+  void create(String name, String cacheCluster) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setCreateFs(
+                CreateFsRequest.newBuilder()
+                    .setName(name)
+                    .setUuid(name)
+                    .setCacheCluster(cacheCluster)));
+  }
+
+  void delete(String name) throws Exception {
+    ask(CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name)));
+  }
+
+  int open(String fileSystem) throws Exception {
+    GetRouting routing = GetRouting.newBuilder().setFileSystem(fileSystem).build();
+    String uuid =
+        ask(CoordinateRequest.newBuilder().setGetRouting(routing))
+            .getRouting()
+            .getFileSystem()
+            .getUuid();
+    return ask(CoordinateRequest.newBuilder()
+            .setOpenSession(
+                OpenSessionRequest.newBuilder().setFileSystem(fileSystem).setUuid(uuid)))
+        .getSession();
+  }
+
+  void close(int session) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setCloseSession(CloseSessionRequest.newBuilder().setSession(session)));
+  }
+
+  void remove(CacheCluster cluster) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setRemoveCacheCluster(
+                RemoveCacheClusterRequest.newBuilder()
+                    .setName(cluster.getName())
+                    .setVersion(cluster.getVersion())));
+  }
+
+  Routing routing(String fileSystem) throws Exception {
+    return ask(CoordinateRequest.newBuilder()
+            .setGetRouting(GetRouting.newBuilder().setFileSystem(fileSystem)))
+        .getRouting();
+  }
+
+  long epochOfBeat(int session) throws Exception {
+    return ask(CoordinateRequest.newBuilder()
+            .setHeartbeat(HeartbeatRequest.newBuilder().setSession(session)))
+        .getRoutingEpoch();
+  }
+
+  void setBucket(SetBucketRequest.Builder request) throws Exception {
+    ask(CoordinateRequest.newBuilder().setSetBucket(request));
+  }
+
+  static Volume volume(int number, long blocks) {
+    return Volume.newBuilder()
+        .setNumber(number)
+        .setUri("iscsi://user%secret@host/target/" + number)
+        .setUuid("u" + number)
+        .setBlocks(blocks)
+        .setPoolSet("default")
+        .build();
+  }
+
+  static CreateFsRequest.Builder onVolumes(String name, Volume... volumes) {
+    return CreateFsRequest.newBuilder()
+        .setName(name)
+        .setUuid(name)
+        .setVolumeStorage(
+            VolumeStorage.newBuilder()
+                .setPoolSet("default")
+                .setQuarantineSeconds(60)
+                .addAllVolumes(List.of(volumes)));
+  }
+
+  void create(CreateFsRequest.Builder request) throws Exception {
+    ask(CoordinateRequest.newBuilder().setCreateFs(request));
+  }
+}

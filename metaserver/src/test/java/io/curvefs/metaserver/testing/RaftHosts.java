@@ -1,0 +1,27 @@
+package io.curvefs.metaserver.testing;
+
+import io.curvefs.metaserver.raft.RaftAddresses;
+import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.rpc.HostPort;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.function.Consumer;
+
+/** Hosts of raft groups that listen where their names say, as all others do. */
+public final class RaftHosts {
+  private RaftHosts() {}
+
+  public static RaftHost start(
+      HostPort address,
+      String cluster,
+      Path logs,
+      StoreResources resources,
+      RaftSettings settings,
+      Consumer<String> fatal)
+      throws IOException {
+    return new RaftHost(
+        address, address, new RaftAddresses(), cluster, logs, resources, settings, fatal);
+  }
+}
