@@ -194,6 +194,17 @@ class ArchitectureTest {
   }
 
   @ArchTest
+  static void aNameIsOfOneClass(JavaClasses ours) {
+    assertThat(
+            ours.stream()
+                .filter(JavaClass::isTopLevelClass)
+                .filter(one -> !one.getPackageName().equals("io.curvefs.proto"))
+                .map(JavaClass::getSimpleName)
+                .filter(name -> !name.equals("package-info")))
+        .doesNotHaveDuplicates();
+  }
+
+  @ArchTest
   static final ArchRule whoMeasuresAMountSeesItFromOutside =
       noClasses()
           .that()

@@ -25,7 +25,7 @@ final class DirectoryRoom {
   private final CacheDirectory directory;
   private final DiskIndex index;
   private final HangWatch hangs;
-  private final FreeSpace freeSpace;
+  private final SpareRoom freeSpace;
   private final long ownBytesMax;
   private final int ownFilesMax;
 
@@ -47,7 +47,7 @@ final class DirectoryRoom {
       CacheDirectory directory,
       DiskIndex index,
       HangWatch hangs,
-      FreeSpace freeSpace) {
+      SpareRoom freeSpace) {
     this.directory = directory;
     this.index = index;
     this.hangs = hangs;

@@ -72,7 +72,7 @@ final class DiskStore implements AutoCloseable {
       PagePool pool,
       InstantSource clock,
       LongSupplier nanoTime,
-      FreeSpace freeSpace,
+      SpareRoom freeSpace,
       TierCounters counters) {
     this.counters = counters;
     this.directory = directory;

@@ -46,7 +46,7 @@ final class DiskStores implements AutoCloseable {
   @GuardedBy("this")
   private final Map<Path, Missing> missing = new LinkedHashMap<>();
 
-  private volatile Opened opened = new Opened(new Placement(List.of()), List.of(), List.of());
+  private volatile Opened opened = new Opened(new Rendezvous(List.of()), List.of(), List.of());
 
   @GuardedBy("this")
   private boolean started;
@@ -74,11 +74,11 @@ final class DiskStores implements AutoCloseable {
     DiskStore open(Path directory) throws IOException;
   }
 
-  private record Opened(Placement placement, List<Path> directories, List<DiskStore> stores) {
+  private record Opened(Rendezvous placement, List<Path> directories, List<DiskStore> stores) {
     Opened with(Path directory, DiskStore store) {
       List<Path> more = Stream.concat(directories.stream(), Stream.of(directory)).toList();
       return new Opened(
-          new Placement(more), more, Stream.concat(stores.stream(), Stream.of(store)).toList());
+          new Rendezvous(more), more, Stream.concat(stores.stream(), Stream.of(store)).toList());
     }
   }
 
@@ -269,7 +269,7 @@ final class DiskStores implements AutoCloseable {
     return opened.stores;
   }
 
-  /** The same, that first where {@link Placement} has the block. */
+  /** The same, that first where {@link Rendezvous} has the block. */
   List<DiskStore> ranked(BlockId id) {
     Opened now = opened;
     return now.stores.size() < 2

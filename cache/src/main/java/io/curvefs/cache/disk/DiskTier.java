@@ -55,7 +55,7 @@ public final class DiskTier implements AutoCloseable {
   /** The spare room of the disk that a directory is on. */
   @FunctionalInterface
   interface FreeSpaces {
-    FreeSpace of(Path directory) throws IOException;
+    SpareRoom of(Path directory) throws IOException;
   }
 
   private DiskTier(DiskStores stores, TierCounters counters, InstantSource clock) {
@@ -82,7 +82,7 @@ public final class DiskTier implements AutoCloseable {
         clock,
         System::nanoTime,
         directory ->
-            FreeSpace.of(
+            SpareRoom.of(
                 Files.getFileStore(directory), options.freeRatioMin(), options.freeBytesMin()));
   }
 
@@ -105,7 +105,7 @@ public final class DiskTier implements AutoCloseable {
             counters.errors::increment,
             path -> {
               CacheDirectory directory = CacheDirectory.open(path, options.namespace());
-              FreeSpace freeSpace = freeSpaces.of(directory.root());
+              SpareRoom freeSpace = freeSpaces.of(directory.root());
               return new DiskStore(options, directory, pool, clock, nanoTime, freeSpace, counters);
             });
     return new DiskTier(stores, counters, clock);
@@ -126,7 +126,7 @@ public final class DiskTier implements AutoCloseable {
 
   /**
    * The directories, the block's first choice first: the one that keeps its file whole, or else
-   * that of {@link Placement}.
+   * that of {@link Rendezvous}.
    */
   private List<DiskStore> ranked(BlockId id) {
     List<DiskStore> ranked = stores.ranked(id);

@@ -325,7 +325,8 @@ class HangingDiskTest {
   void what_belongs_into_a_directory_that_hangs_goes_to_the_next_one() throws Exception {
     DiskTier tier = open("cache", "other");
     BlockId first = small(1);
-    Placement placement = new Placement(List.of(parent.resolve("cache"), parent.resolve("other")));
+    Rendezvous placement =
+        new Rendezvous(List.of(parent.resolve("cache"), parent.resolve("other")));
     while (placement.ranked(first).get(0) != 0) {
       first = small((int) first.slice() + 1);
     }

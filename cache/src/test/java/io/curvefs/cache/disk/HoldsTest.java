@@ -290,7 +290,7 @@ class HoldsTest {
   void what_a_cancelled_job_was_about_to_store_is_not_held_for_ever() throws Exception {
     CountDownLatch storing = new CountDownLatch(1);
     CountDownLatch goOn = new CountDownLatch(1);
-    FreeSpace slow =
+    SpareRoom slow =
         () -> {
           if (Thread.currentThread().getName().equals("curvefs-cache-writer")) {
             storing.countDown();

@@ -40,7 +40,7 @@ class SlowStoreTest {
     CountDownLatch goOn = new CountDownLatch(1);
     PagePool pool = new PagePool(16L << 20);
     FakeSource source = new FakeSource();
-    FreeSpace slow =
+    SpareRoom slow =
         () -> {
           if (source.loads(BLOCK) > 0) { // others look at the disk before
             storing.countDown();

@@ -9,8 +9,8 @@ import io.curvefs.client.text.Printable;
 import io.curvefs.client.text.RawText;
 import io.curvefs.client.trash.Emptier;
 import io.curvefs.client.trash.Removed;
+import io.curvefs.client.trash.RemovedTotals;
 import io.curvefs.client.trash.Restorer;
-import io.curvefs.client.trash.Totals;
 import io.curvefs.client.trash.TrashTree;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
@@ -58,7 +58,7 @@ final class TrashCommand {
     return new TrashTree(new NamespaceClient(meta, MetaOptions.DEFAULTS));
   }
 
-  private static String said(Totals totals) {
+  private static String said(RemovedTotals totals) {
     return "%d files (%s) and %d directories"
         .formatted(totals.files(), ByteSize.text((double) totals.bytes()), totals.directories());
   }
@@ -109,7 +109,7 @@ final class TrashCommand {
     }
 
     private void show(TrashTree tree, Removed removed, long kept) throws IOException {
-      Totals totals = tree.totals(removed);
+      RemovedTotals totals = tree.totals(removed);
       Instant time = Instant.ofEpochMilli(removed.inode().getTrashed().getTime());
       Instant until = time.plusMillis(kept);
       if (!json) {

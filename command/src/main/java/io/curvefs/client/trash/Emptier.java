@@ -14,7 +14,7 @@ public final class Emptier {
   private final TrashClient trash;
   private final long until;
   private final Map<GroupId, List<Inode>> waiting = new HashMap<>();
-  private Totals gone = Totals.NONE;
+  private RemovedTotals gone = RemovedTotals.NONE;
 
   /**
    * @param until what was removed later stays; milliseconds since 1970
@@ -38,7 +38,7 @@ public final class Emptier {
   }
 
   /** Lets go of what is still waiting; returns all that has gone. */
-  public Totals end() throws RefusedException {
+  public RemovedTotals end() throws RefusedException {
     for (List<Inode> some : waiting.values()) {
       if (!some.isEmpty()) {
         trash.empty(some);

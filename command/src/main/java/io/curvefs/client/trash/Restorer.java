@@ -20,7 +20,7 @@ import java.util.function.BiConsumer;
 public final class Restorer {
   private final TrashClient trash;
   private final BiConsumer<Removed, RefusedException> left;
-  private Totals restored = Totals.NONE;
+  private RemovedTotals restored = RemovedTotals.NONE;
 
   /**
    * @param left hears of what could not be restored, and why: EEXIST, the name is taken; ENOENT, it
@@ -32,7 +32,7 @@ public final class Restorer {
   }
 
   /** What has come back. */
-  public Totals restored() {
+  public RemovedTotals restored() {
     return restored;
   }
 

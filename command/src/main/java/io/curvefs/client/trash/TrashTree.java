@@ -171,8 +171,8 @@ public final class TrashTree {
   }
 
   /** Adds up something removed, with all that was removed in it. */
-  public Totals totals(Removed top) throws IOException {
-    Totals[] totals = {Totals.NONE};
+  public RemovedTotals totals(Removed top) throws IOException {
+    RemovedTotals[] totals = {RemovedTotals.NONE};
     whole(top, removed -> totals[0] = totals[0].plus(removed.inode()));
     return totals[0];
   }

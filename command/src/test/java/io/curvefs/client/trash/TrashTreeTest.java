@@ -202,12 +202,13 @@ class TrashTreeTest {
 
     assertThat(listed("/")).containsExactly("/tree");
     Removed top = tree.at(name("/tree/")).get(0);
-    assertThat(tree.totals(top)).isEqualTo(new Totals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
+    assertThat(tree.totals(top)).isEqualTo(new RemovedTotals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
     Restorer restorer = restorer();
     restorer.restore(top, top.parent());
 
     assertThat(whole(root, "")).isEqualTo(before);
-    assertThat(restorer.restored()).isEqualTo(new Totals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
+    assertThat(restorer.restored())
+        .isEqualTo(new RemovedTotals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
     assertThat(left).isEmpty();
     assertThat(listed("/")).isEmpty();
   }
@@ -305,12 +306,12 @@ class TrashTreeTest {
     long until = first.inode().getTrashed().getTime();
     Emptier early = new Emptier(meta.trash(), until - 1);
     early.add(first);
-    assertThat(early.end()).isEqualTo(Totals.NONE);
+    assertThat(early.end()).isEqualTo(RemovedTotals.NONE);
     assertThat(listed("/")).hasSize(1);
 
     Emptier emptier = new Emptier(meta.trash(), until);
     emptier.add(first);
-    assertThat(emptier.end()).isEqualTo(new Totals(1, 0, 7));
+    assertThat(emptier.end()).isEqualTo(new RemovedTotals(1, 0, 7));
     assertThat(listed("/")).isEmpty();
     restorer().restore(first, root);
     assertThat(left).containsExactly("/f ENOENT");

@@ -41,8 +41,12 @@ public final class PendingBlock {
   /** Was part of a commit that was sent, perhaps by an earlier mount. */
   public boolean sent;
 
-  /** Only what stands in front of the bucket looks at this. */
-  public final BlockInJournal journal = new BlockInJournal();
+  /** What a place in front of the bucket notes of a block. */
+  public interface Custody {
+    boolean holdsBlock();
+  }
+
+  public Custody custody = () -> false;
 
   public PendingBlock(
       BlockId id,
@@ -65,7 +69,7 @@ public final class PendingBlock {
    * by what stands in front of the bucket.
    */
   public boolean goesThrough() {
-    return journal.sequence == 0;
+    return !custody.holdsBlock();
   }
 
   /** What its extents take in a commit, with what is around each of them. */

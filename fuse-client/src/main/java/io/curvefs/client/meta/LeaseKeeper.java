@@ -50,7 +50,7 @@ final class LeaseKeeper implements AutoCloseable {
   private final HeldLeases leases;
   private final LeaderClient leaders;
   private final OpenReporter reporter;
-  private final OpenFiles files;
+  private final HeldOpens files;
   private final SessionKeeper sessions;
   private final ScheduledExecutorService timer;
   private final Set<GroupId> groups = ConcurrentHashMap.newKeySet();
@@ -63,7 +63,7 @@ final class LeaseKeeper implements AutoCloseable {
       HeldLeases leases,
       LeaderClient leaders,
       OpenReporter reporter,
-      OpenFiles files,
+      HeldOpens files,
       SessionKeeper sessions,
       ScheduledExecutorService timer) {
     this.leases = leases;

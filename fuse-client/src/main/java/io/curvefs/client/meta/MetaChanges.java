@@ -157,8 +157,8 @@ final class MetaChanges {
       MutateRequest.Builder request,
       Deadline deadline)
       throws RefusedException {
-    Slots slots = session.slots(group);
-    Slots.Slot slot;
+    SessionSlots slots = session.slots(group);
+    SessionSlots.Slot slot;
     try {
       slot = slots.take();
     } catch (InterruptedException e) {

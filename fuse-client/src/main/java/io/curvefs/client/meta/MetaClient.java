@@ -64,7 +64,7 @@ public final class MetaClient implements AutoCloseable {
   private final CacheServers cacheServers = new CacheServers();
   private final MetaRequests requests;
   private final SessionKeeper sessions;
-  private final OpenFiles openFiles = new OpenFiles();
+  private final HeldOpens openFiles = new HeldOpens();
   private final OpenReporter reporter;
   private final HeldLeases leases = new HeldLeases(LeaseClock::nanos);
 

@@ -39,7 +39,7 @@ final class OpenReporter {
 
   private final LeaderClient leaders;
   private final Routes routes;
-  private final OpenFiles files;
+  private final HeldOpens files;
   private final MetaRequests requests;
   private final HeldLeases leases;
 
@@ -57,7 +57,7 @@ final class OpenReporter {
   OpenReporter(
       LeaderClient leaders,
       Routes routes,
-      OpenFiles files,
+      HeldOpens files,
       MetaRequests requests,
       HeldLeases leases) {
     this.leaders = leaders;
@@ -202,7 +202,7 @@ final class OpenReporter {
   }
 
   private KeepOpenRequest.Builder whole(SessionKeeper.ClientSession session, GroupId group) {
-    OpenFiles.Whole whole = files.whole();
+    HeldOpens.Whole whole = files.whole();
     return request(session, group)
         .addAllOpened(byGroup(whole.opened()).getOrDefault(group, List.of()))
         .setWhole(true)

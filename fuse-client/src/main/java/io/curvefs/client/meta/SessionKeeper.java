@@ -73,7 +73,7 @@ final class SessionKeeper implements AutoCloseable {
   static final class ClientSession {
     final SessionId id;
     private final Duration lease;
-    private final Map<GroupId, Slots> slots = new ConcurrentHashMap<>();
+    private final Map<GroupId, SessionSlots> slots = new ConcurrentHashMap<>();
     private volatile long leaseEnd;
 
     ClientSession(SessionId id, Duration lease, long askedAt) {
@@ -96,8 +96,8 @@ final class SessionKeeper implements AutoCloseable {
       return leaseEnd;
     }
 
-    Slots slots(GroupId group) {
-      return slots.computeIfAbsent(group, g -> new Slots());
+    SessionSlots slots(GroupId group) {
+      return slots.computeIfAbsent(group, g -> new SessionSlots());
     }
   }
 

@@ -32,14 +32,14 @@ public final class SpaceClient {
 
   private final MetaClient meta;
   private final Routes routes;
-  private final OpenFiles openFiles;
+  private final HeldOpens openFiles;
   private final SessionKeeper sessions;
   private final MetaChanges changes;
 
   /** When a full volume was last a reason to tell of closed files; null: never. */
   private volatile @Nullable Long closesTold;
 
-  SpaceClient(MetaClient meta, Routes routes, OpenFiles openFiles, SessionKeeper sessions) {
+  SpaceClient(MetaClient meta, Routes routes, HeldOpens openFiles, SessionKeeper sessions) {
     this.meta = meta;
     this.routes = routes;
     this.openFiles = openFiles;

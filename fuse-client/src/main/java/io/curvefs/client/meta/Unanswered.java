@@ -24,7 +24,10 @@ final class Unanswered {
 
   /** A request, and the slot that it keeps. */
   record Request(
-      GroupId group, SessionKeeper.ClientSession session, Slots.Slot slot, MutateRequest message) {
+      GroupId group,
+      SessionKeeper.ClientSession session,
+      SessionSlots.Slot slot,
+      MutateRequest message) {
     void giveSlot() {
       session.slots(group).give(slot);
     }

@@ -52,7 +52,7 @@ public record DiskCacheOptions(
    * @throws IllegalArgumentException naming the option that is wrong
    */
   static DiskCacheOptions from(Map<String, String> given, Path directoryDefault) {
-    FreeSpace free = OptionList.CACHE_FREE.in(given);
+    KeptFree free = OptionList.CACHE_FREE.in(given);
     return new DiskCacheOptions(
         OptionList.CACHE_DIR.in(given, RawText.of(directoryDefault)),
         OptionList.CACHE_SIZE.in(given),

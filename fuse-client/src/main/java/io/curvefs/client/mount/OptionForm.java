@@ -48,8 +48,8 @@ record OptionForm<T>(String sign, String meaning, BiFunction<String, String, T> 
   static final OptionForm<List<Path>> DIRECTORIES =
       new OptionForm<>("DIR[:DIR...]", "", OptionForm::directories);
 
-  static final OptionForm<FreeSpace> FREE_SPACE =
-      new OptionForm<>("N%|SIZE", "", (name, text) -> FreeSpace.parse(name, present(name, text)));
+  static final OptionForm<KeptFree> FREE_SPACE =
+      new OptionForm<>("N%|SIZE", "", (name, text) -> KeptFree.parse(name, present(name, text)));
 
   static final OptionForm<HostPort> ADDRESS =
       new OptionForm<>("HOST:PORT", "", OptionForm::address);

@@ -51,7 +51,7 @@ final class OptionList {
           "1000000",
           "most blocks in the disk cache, of up to 4 MiB each, all directories together",
           "1");
-  static final MountOption<FreeSpace> CACHE_FREE =
+  static final MountOption<KeptFree> CACHE_FREE =
       CACHES.add(
           "cache_free", OptionForm.FREE_SPACE, "10%", "part of each cache disk that stays free");
   static final MountOption<Boolean> CACHE_POPULATE =

@@ -1,7 +1,6 @@
 package io.curvefs.client.writeback;
 
 import io.curvefs.cache.BlockId;
-import io.curvefs.client.data.BlockInJournal;
 import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.data.PendingBlocks;
 import io.curvefs.client.staging.StagedBlock;
@@ -43,7 +42,7 @@ final class BlocksInJournal {
         PendingBlock other = replacements.get(block);
         if (other != null) {
           other.turn = block.turn;
-          other.journal.closes = block.journal.closes;
+          BlockInJournal.of(other).closes = BlockInJournal.of(block).closes;
           next.add(other);
         }
       }
@@ -65,30 +64,31 @@ final class BlocksInJournal {
   /** Whether some of those up to a turn are. */
   boolean hasUnsafe(long turn) {
     return queue.stream()
-        .anyMatch(block -> !block.goesThrough() && !block.journal.safe && block.turn <= turn);
+        .anyMatch(
+            block -> !block.goesThrough() && !BlockInJournal.of(block).safe && block.turn <= turn);
   }
 
   boolean hasNoneBefore(long sequence) {
     return queue.stream()
-        .noneMatch(block -> !block.goesThrough() && block.journal.sequence < sequence);
+        .noneMatch(block -> !block.goesThrough() && BlockInJournal.of(block).sequence < sequence);
   }
 
   /** Sequence number of the last one in the journal; 0: none is. */
   long last() {
-    return queue.stream().mapToLong(block -> block.journal.sequence).max().orElse(0);
+    return queue.stream().mapToLong(block -> BlockInJournal.of(block).sequence).max().orElse(0);
   }
 
   /** Notes that somebody closes the file as it is with all of these. */
   void close() {
     PendingBlock last = queue.peekLast();
     if (last != null) {
-      last.journal.closes = true;
+      BlockInJournal.of(last).closes = true;
     }
   }
 
   /** Whether the file was closed behind one of these. */
   boolean hasClosed() {
-    return queue.stream().anyMatch(block -> block.journal.closes);
+    return queue.stream().anyMatch(block -> BlockInJournal.of(block).closes);
   }
 
   /** How many at the head are uploaded and make a file that was closed so; 0: none yet. */
@@ -100,7 +100,7 @@ final class BlocksInJournal {
         break;
       }
       count++;
-      closed = block.journal.closes ? count : closed;
+      closed = BlockInJournal.of(block).closes ? count : closed;
     }
     return closed;
   }
@@ -108,7 +108,10 @@ final class BlocksInJournal {
   /** Whether the oldest waits for its turn to be uploaded from the journal. */
   boolean waitsForItsTurn() {
     PendingBlock first = queue.peekFirst();
-    return first != null && !first.goesThrough() && !first.uploaded && !first.journal.uploadFailed;
+    return first != null
+        && !first.goesThrough()
+        && !first.uploaded
+        && !BlockInJournal.of(first).uploadFailed;
   }
 
   /** Whether something in the journal is waiting at the head, and nothing behind it will come. */
@@ -128,7 +131,7 @@ final class BlocksInJournal {
         new PendingBlock(
             safe.id(), safe.chunk(), safe.extents(), safe.fileEnd(), safe.staged(), null);
     block.mtime = safe.mtime();
-    block.journal.isSafe(safe.writer(), safe.sequence());
+    BlockInJournal.of(block).isSafe(safe.writer(), safe.sequence());
     return block;
   }
 
@@ -152,7 +155,8 @@ final class BlocksInJournal {
     PendingBlock renamed =
         new PendingBlock(newId, block.chunk, newExtents, block.fileEnd, block.changed, null);
     renamed.mtime = block.mtime;
-    renamed.journal.isSafe(block.journal.writer, block.journal.sequence);
+    BlockInJournal.of(renamed)
+        .isSafe(BlockInJournal.of(block).writer, BlockInJournal.of(block).sequence);
     return renamed;
   }
 
@@ -160,7 +164,7 @@ final class BlocksInJournal {
   static List<StagedBlocks> marks(List<PendingBlock> blocks) {
     Map<Long, StagedBlocks.Builder> byWriter = new LinkedHashMap<>();
     for (PendingBlock block : blocks) {
-      BlockInJournal journal = block.journal;
+      BlockInJournal journal = BlockInJournal.of(block);
       if (journal.writer != 0 && journal.mark != 0) {
         byWriter
             .computeIfAbsent(

@@ -77,7 +77,8 @@ final class Settlement {
       }
       boolean told = isTold(block, marks, unmarked);
       if (told
-          ? block.journal.sequence <= marks.getOrDefault(block.journal.writer, 0L)
+          ? BlockInJournal.of(block).sequence
+              <= marks.getOrDefault(BlockInJournal.of(block).writer, 0L)
           : isReferredTo(block, shown.getOrDefault(block.chunk, List.of()))) {
         committed = i + 1;
       } else if (!told && block.sent) {
@@ -109,7 +110,8 @@ final class Settlement {
 
   /** Whether the marks say of the block whether it is committed. */
   private static boolean isTold(PendingBlock block, Map<Long, Long> marks, boolean unmarked) {
-    return marks.containsKey(block.journal.writer) || (unmarked && block.journal.writer != 0);
+    return marks.containsKey(BlockInJournal.of(block).writer)
+        || (unmarked && BlockInJournal.of(block).writer != 0);
   }
 
   /** Whether some of the extents refer to the block's bytes. */

@@ -105,7 +105,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   /** Has the block put into the journal, if that takes it. */
   @GuardedBy("state")
   private void stage(PendingBlock block, Window window) {
-    block.journal.writer = journal.writer();
+    BlockInJournal.of(block).writer = journal.writer();
     OptionalLong sequence =
         staged.mayGoOn()
             ? journal.append(
@@ -120,9 +120,9 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
                 window.content(),
                 failure -> journaled(block, failure))
             : OptionalLong.empty();
-    block.journal.mark = sequence.orElse(journal.lastTaken());
+    BlockInJournal.of(block).mark = sequence.orElse(journal.lastTaken());
     if (sequence.isPresent()) {
-      block.journal.sequence = sequence.getAsLong();
+      BlockInJournal.of(block).sequence = sequence.getAsLong();
       store.buffer().sending(window.pages().size());
     }
   }
@@ -136,16 +136,16 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     synchronized (state) {
       window = block.requireWindow();
       wanted = state.pending.contains(block);
-      first = staged.hasNoneBefore(block.journal.sequence);
-      fromMemory = failure != null && wanted && !block.journal.dispatched;
+      first = staged.hasNoneBefore(BlockInJournal.of(block).sequence);
+      fromMemory = failure != null && wanted && !BlockInJournal.of(block).dispatched;
       if (failure == null || !wanted) {
         block.window = null;
       }
       if (failure == null) {
-        block.journal.safe = true;
+        BlockInJournal.of(block).safe = true;
       } else {
-        block.journal.sequence = 0; // from memory, then
-        block.journal.dispatched |= fromMemory;
+        BlockInJournal.of(block).sequence = 0; // from memory, then
+        BlockInJournal.of(block).dispatched |= fromMemory;
       }
       state.generation++;
       state.notifyAll();
@@ -157,7 +157,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     if (failure == null && wanted) {
       uploads.add(this, block);
     } else if (failure == null && first) {
-      uploads.done(inode, block.journal.sequence);
+      uploads.done(inode, BlockInJournal.of(block).sequence);
     } else if (fromMemory) {
       super.send(block);
     }
@@ -168,8 +168,8 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   public void send(PendingBlock block) {
     boolean fromMemory;
     synchronized (state) {
-      fromMemory = block.goesThrough() && !block.journal.dispatched;
-      block.journal.dispatched |= fromMemory;
+      fromMemory = block.goesThrough() && !BlockInJournal.of(block).dispatched;
+      BlockInJournal.of(block).dispatched |= fromMemory;
     }
     if (fromMemory) {
       super.send(block);
@@ -215,9 +215,9 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     synchronized (state) {
       boolean wanted = state.pending.contains(block);
       block.uploaded |= good;
-      unwanted = good && !wanted && block.journal.unwanted;
+      unwanted = good && !wanted && BlockInJournal.of(block).unwanted;
       // What is behind a block that fails is waiting for it; what is before is not.
-      block.journal.uploadFailed = !good;
+      BlockInJournal.of(block).uploadFailed = !good;
       commitDue = good ? isCommitDue() : isCommitDue(1);
       state.notifyAll();
     }
@@ -315,12 +315,12 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   @GuardedBy("state")
   protected void committedUpTo(PendingBlock last) {
     seenTurn = Math.max(seenTurn, last.turn);
-    lengthened &= !last.journal.closes;
+    lengthened &= !BlockInJournal.of(last).closes;
   }
 
   @Override
   protected void done(List<PendingBlock> blocks) {
-    told(blocks.get(blocks.size() - 1).journal.sequence);
+    told(BlockInJournal.of(blocks.get(blocks.size() - 1)).sequence);
   }
 
   /**
@@ -415,7 +415,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   /** The metaserver has emptied the file, and these are not part of it any more. */
   @GuardedBy("state")
   void emptiedOf(List<PendingBlock> dropped) {
-    dropped.forEach(block -> block.journal.unwanted = true);
+    dropped.forEach(block -> BlockInJournal.of(block).unwanted = true);
     state.pending.removeAll(dropped);
     state.openSlice = null;
     lengthened = false;
@@ -429,7 +429,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     List<PendingBlock> dropped;
     synchronized (state) {
       dropped = state.pending.all();
-      dropped.forEach(block -> block.journal.unwanted = true);
+      dropped.forEach(block -> BlockInJournal.of(block).unwanted = true);
       state.pending.removeAll(dropped);
       unsure = false;
       recovering = false;
@@ -444,7 +444,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     long upTo;
     synchronized (state) {
       uploaded = dropped.stream().filter(block -> block.uploaded).map(block -> block.id).toList();
-      upTo = dropped.stream().mapToLong(block -> block.journal.sequence).max().orElse(0);
+      upTo = dropped.stream().mapToLong(block -> BlockInJournal.of(block).sequence).max().orElse(0);
     }
     delete(uploaded);
     told(upTo);
@@ -527,7 +527,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
       if (!unsure) {
         return;
       }
-      blocks = state.pending.all().stream().filter(block -> block.journal.safe).toList();
+      blocks = state.pending.all().stream().filter(block -> BlockInJournal.of(block).safe).toList();
       recovered = recovering;
     }
     boolean known = false;
@@ -536,7 +536,8 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
       int committed = outcome.committed();
       Map<PendingBlock, @Nullable PendingBlock> replacements =
           Settlement.replacements(blocks, outcome, store.sliceIds());
-      settled(replacements, committed == 0 ? 0 : blocks.get(committed - 1).journal.sequence);
+      settled(
+          replacements, committed == 0 ? 0 : BlockInJournal.of(blocks.get(committed - 1)).sequence);
       known = true;
       for (PendingBlock block : recovered ? blocks : List.<PendingBlock>of()) {
         if (!replacements.containsKey(block)) {
@@ -562,7 +563,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
       Set<PendingBlock> still = new HashSet<>(state.pending.all());
       for (PendingBlock block : replacements.values()) {
         if (block != null && still.contains(block)) {
-          journal.rename(block.journal.sequence, block.id, block.extents);
+          journal.rename(BlockInJournal.of(block).sequence, block.id, block.extents);
         }
       }
       if (done != 0) {

@@ -88,7 +88,7 @@ final class StagedUploads implements AutoCloseable {
   private final PriorityQueue<Item> waiting =
       new PriorityQueue<>(
           Comparator.comparing((Item item) -> !item.first)
-              .thenComparingLong(item -> item.block.journal.sequence));
+              .thenComparingLong(item -> BlockInJournal.of(item.block).sequence));
 
   /** Files that somebody waits for, and how many do. */
   @GuardedBy("this")
@@ -215,7 +215,7 @@ final class StagedUploads implements AutoCloseable {
   /** The block is safe in the journal. */
   void add(Owner owner, PendingBlock block) {
     synchronized (this) {
-      notUploaded.put(block.journal.sequence, block);
+      notUploaded.put(BlockInJournal.of(block).sequence, block);
     }
     add(new Item(owner, block, 0, 0, false));
   }
@@ -360,7 +360,7 @@ final class StagedUploads implements AutoCloseable {
 
   /** What has its name by now may be another one, and is still to come. */
   private synchronized void settled(PendingBlock block) {
-    notUploaded.remove(block.journal.sequence, block);
+    notUploaded.remove(BlockInJournal.of(block).sequence, block);
     notifyAll();
   }
 

@@ -116,7 +116,7 @@ class UnansweredTest {
     changes.inSession(
         session -> {
           GroupId group = space.groupOf(file);
-          Slots.Slot slot = take(session.slots(group));
+          SessionSlots.Slot slot = take(session.slots(group));
           MutateRequest message =
               MutateRequest.newBuilder()
                   .setReserve(reserve)
@@ -141,7 +141,7 @@ class UnansweredTest {
     assertThat(reserved()).isZero();
   }
 
-  private static Slots.Slot take(Slots slots) throws RefusedException {
+  private static SessionSlots.Slot take(SessionSlots slots) throws RefusedException {
     try {
       return slots.take();
     } catch (InterruptedException e) {

@@ -35,7 +35,7 @@ class PendingBlocksTest {
     PendingBlock block =
         new PendingBlock(
             new BlockId(1L << 40, 0, extents), 0, all, 1, Timestamp.getDefaultInstance(), null);
-    block.journal.sequence = sequence;
+    BlockInJournal.of(block).sequence = sequence;
     block.uploaded = true;
     return block;
   }

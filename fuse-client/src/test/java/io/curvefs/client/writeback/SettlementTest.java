@@ -131,7 +131,8 @@ class SettlementTest {
   @Test
   void a_commit_says_of_each_journal_what_is_done_with_it() {
     PendingBlock past = block(4, 9);
-    past.journal.sequence = 0; // the journal's disk failed, and it went through from memory
+    BlockInJournal.of(past).sequence =
+        0; // the journal's disk failed, and it went through from memory
     assertThat(BlocksInJournal.marks(List.of(block(0, 1), block(3, 2), block(3, 6), block(4, 7))))
         .containsExactly(staged(3, 2, 6), staged(4, 7, 7));
     assertThat(BlocksInJournal.marks(List.of(past))).containsExactly(staged(4, 0, 9));

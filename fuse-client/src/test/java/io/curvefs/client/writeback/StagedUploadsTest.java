@@ -217,7 +217,7 @@ class StagedUploadsTest {
     synchronized (commits.state) {
       commits.staged.replace(Map.of(old, renamed));
     }
-    journal.rename(renamed.journal.sequence, renamed.id, renamed.extents);
+    journal.rename(BlockInJournal.of(renamed).sequence, renamed.id, renamed.extents);
     uploads.add(commits, renamed);
     again.run();
     underWay.values().forEach(put -> put.end().complete(null));
@@ -399,9 +399,9 @@ class StagedUploadsTest {
     long longAgo = System.nanoTime() - TimeUnit.HOURS.toNanos(1);
     synchronized (commits.state) {
       assertThat(commits.stuckAt(longAgo) - System.nanoTime()).isPositive();
-      block.journal.uploadFailed = true;
+      BlockInJournal.of(block).uploadFailed = true;
       assertThat(commits.stuckAt(longAgo)).as("has had its turn").isEqualTo(longAgo);
-      block.journal.uploadFailed = false;
+      BlockInJournal.of(block).uploadFailed = false;
       block.uploaded = true;
       assertThat(commits.stuckAt(longAgo)).as("uploaded").isEqualTo(longAgo);
       block.uploaded = false;

@@ -170,11 +170,11 @@ final class ServerMetrics implements AutoCloseable {
     gauge(
         "curvefs.space." + what + ".bytes",
         group.id(),
-        new Remembered(bytes, ROWS_COUNTED_EVERY, System::nanoTime));
+        new CostlyNumber(bytes, ROWS_COUNTED_EVERY, System::nanoTime));
   }
 
   private static LongSupplier rows(DataGroup group, byte[] prefix) {
-    return new Remembered(
+    return new CostlyNumber(
         () ->
             group.leadership() == null
                 ? 0

@@ -10,8 +10,8 @@ import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.group.Placement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
 import io.curvefs.metaserver.operation.LooksElsewhereException;
-import io.curvefs.metaserver.operation.Operations;
 import io.curvefs.metaserver.operation.Plan;
+import io.curvefs.metaserver.operation.Planner;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
 import io.curvefs.metaserver.partition.Slots;
 import io.curvefs.metaserver.session.LeaseTable;
@@ -140,7 +140,7 @@ final class Mutations {
           return conclude(leadership, answered);
         }
         plan =
-            Operations.plan(
+            Planner.plan(
                 request,
                 new GroupSurroundings(
                     group, leadership, placement, fileSystem, session.value(), request.getTime()));

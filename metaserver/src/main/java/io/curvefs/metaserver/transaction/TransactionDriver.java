@@ -8,8 +8,8 @@ import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.group.Placement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
-import io.curvefs.metaserver.operation.Operations;
 import io.curvefs.metaserver.operation.Plan;
+import io.curvefs.metaserver.operation.Planner;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FinishTransaction;
@@ -184,7 +184,7 @@ public final class TransactionDriver {
     }
 
     private Plan plan() throws RefusedException, CannotPlanYetException {
-      return Operations.plan(
+      return Planner.plan(
           request,
           new ClusterSurroundings(
               home,

@@ -6,8 +6,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
-import io.curvefs.metaserver.operation.Operations;
 import io.curvefs.metaserver.operation.Plan;
+import io.curvefs.metaserver.operation.Planner;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
 import io.curvefs.metaserver.operation.Surroundings;
 import io.curvefs.metaserver.space.FreeSpace;
@@ -153,7 +153,7 @@ final class Machine {
   LogEntry.Builder plan(MutateRequest.Builder request, long number) throws RefusedException {
     Plan plan;
     try {
-      plan = Operations.plan(request.setTime(time()).build(), new All());
+      plan = Planner.plan(request.setTime(time()).build(), new All());
     } catch (CannotPlanYetException e) {
       throw new AssertionError(e);
     }

@@ -24,7 +24,7 @@ final class Answer {
   private static final int PIECE_BYTES = 8 << 10;
 
   private final ClassicHttpResponse head;
-  private final Wire wire;
+  private final TcpWire wire;
 
   /** Holds the body's first bytes. */
   private final SessionInputBufferImpl buffer;
@@ -35,7 +35,8 @@ final class Answer {
   /** Bytes of the body that have not been read; of an open one at least 1, until its end. */
   private long left;
 
-  Answer(ClassicHttpResponse head, Wire wire, SessionInputBufferImpl buffer) throws HttpException {
+  Answer(ClassicHttpResponse head, TcpWire wire, SessionInputBufferImpl buffer)
+      throws HttpException {
     this.head = head;
     this.wire = wire;
     this.buffer = buffer;

@@ -17,7 +17,7 @@ import org.apache.hc.core5.http.impl.io.DefaultHttpResponseParser;
 import org.apache.hc.core5.http.impl.io.SessionInputBufferImpl;
 import org.jspecify.annotations.Nullable;
 
-/** HTTP/1.1 over one {@link Wire}: one request after the other. Used by one thread at a time. */
+/** HTTP/1.1 over one {@link TcpWire}: one request after the other. Used by one thread at a time. */
 final class HttpConnection {
   private static final int LINE_BYTES_MAX = 8 << 10;
   private static final Http1Config BOUNDS =
@@ -29,7 +29,7 @@ final class HttpConnection {
   /** Some servers never give leave to send. */
   private static final Duration LEAVE_MAX = Duration.ofSeconds(1);
 
-  private final Wire wire;
+  private final TcpWire wire;
   private final SessionInputBufferImpl buffer =
       new SessionInputBufferImpl(LINE_BYTES_MAX, LINE_BYTES_MAX);
   private final DefaultHttpResponseParser parser = new DefaultHttpResponseParser(BOUNDS);
@@ -37,11 +37,11 @@ final class HttpConnection {
   /** The server has answered before it had all of a body, so nothing else can be asked. */
   private boolean cutShort;
 
-  HttpConnection(Wire wire) {
+  HttpConnection(TcpWire wire) {
     this.wire = wire;
   }
 
-  Wire wire() {
+  TcpWire wire() {
     return wire;
   }
 

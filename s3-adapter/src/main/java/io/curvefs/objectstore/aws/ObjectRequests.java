@@ -36,7 +36,7 @@ final class ObjectRequests {
   private static final Duration CLOCKS_APART = Duration.ofMinutes(4);
 
   private final BucketUrl bucket;
-  private final Connections connections;
+  private final HttpConnections connections;
   private final Supplier<AwsCredentials> credentials;
   private final Signer signer;
   private final ObjectStoreMetrics metrics;
@@ -52,7 +52,7 @@ final class ObjectRequests {
   ObjectRequests(
       BucketUrl bucket,
       String region,
-      Connections connections,
+      HttpConnections connections,
       int readsMax,
       Supplier<AwsCredentials> credentials,
       ObjectStoreMetrics metrics) {
@@ -169,7 +169,7 @@ final class ObjectRequests {
       if (answer.status() == HttpStatus.SC_FORBIDDEN) {
         compareClocks(answer.header("date"));
       }
-      AwsServiceException refusal = Refusal.of(answer);
+      AwsServiceException refusal = ErrorAnswer.of(answer);
       free = connection.isFreeAfter(answer);
       throw refusal;
     } catch (IOException e) {

@@ -29,7 +29,7 @@ final class S3Clients {
   record Clients(
       S3Location location,
       @Nullable HttpProxy proxy,
-      Connections connections,
+      HttpConnections connections,
       ObjectRequests objects,
       SdkClient sdk) {
 
@@ -95,7 +95,7 @@ final class S3Clients {
         location.endpoint().isEmpty()
             ? BucketUrl.around(sdk.urlOfObject())
             : BucketUrl.of(location);
-    Connections connections = new Connections(url, proxy, limits);
+    HttpConnections connections = new HttpConnections(url, proxy, limits);
     ObjectRequests objects =
         new ObjectRequests(
             url,

@@ -87,7 +87,7 @@ final class SdkClient {
                     .proxyConfiguration(through.build())
                     .connectionAcquisitionTimeout(limits.totalBound())
                     .connectionTimeout(limits.connectTimeout())
-                    .connectionMaxIdleTime(Connections.IDLE_MAX)
+                    .connectionMaxIdleTime(HttpConnections.IDLE_MAX)
                     .socketTimeout(limits.stallTimeout()));
     if (!location.endpoint().isEmpty()) {
       builder.endpointOverride(URI.create(location.endpoint()));

@@ -7,10 +7,10 @@ import io.curvefs.proto.OpenInode;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-class OpenFilesTest {
+class HeldOpensTest {
   private static final InodeId FILE = new InodeId(7);
 
-  private final OpenFiles files = new OpenFiles();
+  private final HeldOpens files = new HeldOpens();
 
   private void open() {
     long number = files.next();

@@ -5,7 +5,7 @@ import java.time.Duration;
 import java.util.function.LongSupplier;
 
 /** A number that is costly to find out: found out at most so often, and remembered in between. */
-final class Remembered implements LongSupplier {
+final class CostlyNumber implements LongSupplier {
   private final LongSupplier source;
   private final Duration validity;
   private final LongSupplier nanoTime;
@@ -22,7 +22,7 @@ final class Remembered implements LongSupplier {
   /**
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    */
-  Remembered(LongSupplier source, Duration validity, LongSupplier nanoTime) {
+  CostlyNumber(LongSupplier source, Duration validity, LongSupplier nanoTime) {
     this.source = source;
     this.validity = validity;
     this.nanoTime = nanoTime;

@@ -9,13 +9,13 @@ import io.curvefs.proto.Inode;
  * @param files whatever is no directory
  * @param bytes lengths of regular files
  */
-public record Totals(long files, long directories, long bytes) {
-  public static final Totals NONE = new Totals(0, 0, 0);
+public record RemovedTotals(long files, long directories, long bytes) {
+  public static final RemovedTotals NONE = new RemovedTotals(0, 0, 0);
 
-  Totals plus(Inode inode) {
+  RemovedTotals plus(Inode inode) {
     return inode.getType() == FileType.DIRECTORY
-        ? new Totals(files, directories + 1, bytes)
-        : new Totals(
+        ? new RemovedTotals(files, directories + 1, bytes)
+        : new RemovedTotals(
             files + 1,
             directories,
             bytes + (inode.getType() == FileType.REGULAR ? inode.getLength() : 0));

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * it, because opens are numbered. What is only held, without having asked, is told with the next
  * beat, if it is still open then. Thread-safe.
  */
-final class OpenFiles {
+final class HeldOpens {
   private static final class State {
     int handles;
     long lastNumber;

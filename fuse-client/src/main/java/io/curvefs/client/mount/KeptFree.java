@@ -8,16 +8,16 @@ import io.curvefs.client.text.ByteSize;
  * @param ratio at least 0 and below 1; 0 where it is a size
  * @param bytes 0 or more; 0 where it is a share
  */
-record FreeSpace(double ratio, long bytes) {
+record KeptFree(double ratio, long bytes) {
   /** Takes {@code 10%} or {@code 50G}. */
-  static FreeSpace parse(String option, String text) {
+  static KeptFree parse(String option, String text) {
     try {
       if (!text.endsWith("%")) {
-        return new FreeSpace(0, ByteSize.parse(option, text));
+        return new KeptFree(0, ByteSize.parse(option, text));
       }
       double percent = Double.parseDouble(text.substring(0, text.length() - 1));
       if (percent >= 0 && percent < 100) {
-        return new FreeSpace(percent / 100, 0);
+        return new KeptFree(percent / 100, 0);
       }
     } catch (IllegalArgumentException e) {
       // said below

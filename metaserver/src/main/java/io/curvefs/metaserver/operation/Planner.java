@@ -5,8 +5,8 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.proto.MutateRequest;
 
 /** The way from a request to its operation. */
-public final class Operations {
-  private Operations() {}
+public final class Planner {
+  private Planner() {}
 
   /**
    * Plans a request.

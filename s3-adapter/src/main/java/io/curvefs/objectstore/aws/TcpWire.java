@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * One thread uses it at a time; another may end it, which is how time-outs reach a write that
  * blocks.
  */
-final class Wire {
+final class TcpWire {
   /** What one call gives to the kernel: small enough that its end shows whether bytes move. */
   private static final int PIECE_BYTES = 64 << 10;
 
@@ -55,7 +55,7 @@ final class Wire {
   /** Why another thread has ended it. */
   private volatile @Nullable IOException end;
 
-  Wire() throws IOException {}
+  TcpWire() throws IOException {}
 
   /** A new use begins. */
   void begin(Duration timeLeft) {

@@ -7,10 +7,10 @@ import software.amazon.awssdk.awscore.exception.AwsServiceException;
 import software.amazon.awssdk.services.s3.model.S3Exception;
 
 /** Turns an answer that is a refusal into the exception that the SDK would throw for it. */
-final class Refusal {
+final class ErrorAnswer {
   private static final int XML_BYTES_MAX = 64 << 10;
 
-  private Refusal() {}
+  private ErrorAnswer() {}
 
   /** Reads the body to its end, if it is not absurdly long. */
   static AwsServiceException of(Answer answer) throws IOException {

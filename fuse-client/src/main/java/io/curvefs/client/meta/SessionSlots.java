@@ -8,14 +8,14 @@ import java.util.Deque;
  * The numbered slots of one session in one group: each carries one request at a time, and its
  * sequence number lets the server know a request that it has answered before. Thread-safe.
  */
-final class Slots {
+final class SessionSlots {
   /** More than a mount has threads; servers allow 1024. */
   private static final int COUNT = 256;
 
   @GuardedBy("this")
   private final Deque<Slot> free = new ArrayDeque<>();
 
-  /** One request at a time, from {@link Slots#take} to {@link Slots#give}. */
+  /** One request at a time, from {@link SessionSlots#take} to {@link SessionSlots#give}. */
   static final class Slot {
     final int number;
     private long sequence;
@@ -29,7 +29,7 @@ final class Slots {
     }
   }
 
-  Slots() {
+  SessionSlots() {
     for (int i = 0; i < COUNT; i++) {
       free.add(new Slot(i));
     }

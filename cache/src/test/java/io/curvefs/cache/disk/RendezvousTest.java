@@ -9,12 +9,12 @@ import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-class PlacementTest {
+class RendezvousTest {
   private static final int BLOCKS = 10_000;
   private static final List<Path> THREE = List.of(Path.of("/a"), Path.of("/b"), Path.of("/c"));
 
   private static List<Path> choices(List<Path> directories) {
-    Placement placement = new Placement(directories);
+    Rendezvous placement = new Rendezvous(directories);
     return IntStream.range(0, BLOCKS)
         .mapToObj(i -> new BlockId(i / 3, i % 3, 4096))
         .map(id -> directories.get(placement.ranked(id).get(0)))
@@ -48,8 +48,8 @@ class PlacementTest {
 
   @Test
   void without_its_first_choice_a_block_goes_to_its_second() {
-    Placement three = new Placement(THREE);
-    Placement two = new Placement(THREE.subList(0, 2));
+    Rendezvous three = new Rendezvous(THREE);
+    Rendezvous two = new Rendezvous(THREE.subList(0, 2));
     for (int i = 0; i < BLOCKS; i++) {
       BlockId id = new BlockId(i, 0, 4096);
       List<Integer> withoutLast = three.ranked(id).stream().filter(place -> place != 2).toList();

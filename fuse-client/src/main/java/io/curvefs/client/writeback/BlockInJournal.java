@@ -1,42 +1,57 @@
-package io.curvefs.client.data;
+package io.curvefs.client.writeback;
 
+import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.staging.StagedBlock;
 
 /** What one block has to do with the write-back journal. Its file's lock guards it. */
-public final class BlockInJournal {
+final class BlockInJournal implements PendingBlock.Custody {
   /** In the journal, safe or not yet; 0: the block goes from memory to the object store. */
-  public long sequence;
+  long sequence;
 
   /** Of the journal, see {@link StagedBlock#writer}; 0: there is none. */
-  public long writer;
+  long writer;
 
   /**
    * When this block is committed, what the journal has of the file up to this number is too, or is
    * not wanted. Also of one that goes through from memory: a disk that failed may show the next
    * mount what was never safe in it.
    */
-  public long mark;
+  long mark;
 
   /** Somebody closed the file when this was the last: others may see it with all up to this. */
-  public boolean closes;
+  boolean closes;
 
   /** Safe in the journal. */
-  public boolean safe;
+  boolean safe;
 
   /** The last attempt to upload it from the journal failed. */
-  public boolean uploadFailed;
+  boolean uploadFailed;
 
   /** Is sent from memory, because the journal has not taken it. */
-  public boolean dispatched;
+  boolean dispatched;
 
   /** Nothing will ever refer to its object: who uploads it just now deletes it then. */
-  public boolean unwanted;
+  boolean unwanted;
 
   /** It is there, safe, by this number. */
-  public void isSafe(long itsWriter, long itsSequence) {
+  void isSafe(long itsWriter, long itsSequence) {
     writer = itsWriter;
     sequence = itsSequence;
     mark = itsSequence;
     safe = true;
+  }
+
+  static BlockInJournal of(PendingBlock block) {
+    if (block.custody instanceof BlockInJournal known) {
+      return known;
+    }
+    BlockInJournal begun = new BlockInJournal();
+    block.custody = begun;
+    return begun;
+  }
+
+  @Override
+  public boolean holdsBlock() {
+    return sequence != 0;
   }
 }

@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * The connections to one service, perhaps through a proxy. How many there are at once is up to
  * those who ask. Thread-safe.
  */
-final class Connections {
+final class HttpConnections {
   /**
    * A connection that nobody used for so long is not used again: the server behind the address may
    * be gone without a word, and each attempt would take the next dead one.
@@ -40,10 +40,10 @@ final class Connections {
   /** The last used first. */
   private final Deque<Idle> idle = new ConcurrentLinkedDeque<>();
 
-  private final Set<Wire> busy = ConcurrentHashMap.newKeySet();
+  private final Set<TcpWire> busy = ConcurrentHashMap.newKeySet();
   private volatile boolean closed;
 
-  Connections(BucketUrl to, @Nullable HttpProxy proxy, S3Limits limits) {
+  HttpConnections(BucketUrl to, @Nullable HttpProxy proxy, S3Limits limits) {
     this.to = to;
     this.proxy = proxy;
     this.limits = limits;
@@ -56,14 +56,14 @@ final class Connections {
    */
   HttpConnection take(Duration timeLeft) throws IOException {
     for (Idle next = idle.pollFirst(); next != null; next = idle.pollFirst()) {
-      Wire wire = next.connection.wire();
+      TcpWire wire = next.connection.wire();
       begin(wire, timeLeft);
       if (!next.isLongerThan(IDLE_MAX) && !(next.isLongerThan(TRUSTED) && wire.isStale())) {
         return next.connection;
       }
       giveUp(wire);
     }
-    Wire wire = new Wire();
+    TcpWire wire = new TcpWire();
     begin(wire, timeLeft);
     boolean open = false;
     try {
@@ -79,12 +79,12 @@ final class Connections {
     }
   }
 
-  private void begin(Wire wire, Duration timeLeft) {
+  private void begin(TcpWire wire, Duration timeLeft) {
     wire.begin(timeLeft);
     busy.add(wire);
   }
 
-  private void giveUp(Wire wire) {
+  private void giveUp(TcpWire wire) {
     busy.remove(wire);
     wire.close();
   }
@@ -106,7 +106,7 @@ final class Connections {
     }
   }
 
-  private HttpConnection open(Wire wire) throws IOException {
+  private HttpConnection open(TcpWire wire) throws IOException {
     if (closed) {
       throw new IOException("the store is closed");
     }
@@ -129,13 +129,13 @@ final class Connections {
     return new HttpConnection(wire);
   }
 
-  private void openTunnel(Wire wire) throws IOException {
+  private void openTunnel(TcpWire wire) throws IOException {
     String there = to.host() + ":" + to.port();
     Map<String, String> headers = new TreeMap<>(login());
     headers.put("host", there);
     Answer answer = new HttpConnection(wire).ask("CONNECT", there, headers, List.of());
     if (answer.status() / 100 != 2) {
-      throw Refusal.of(answer);
+      throw ErrorAnswer.of(answer);
     }
   }
 
@@ -162,7 +162,7 @@ final class Connections {
   /** Ends what is silent, takes too long, or has rested too long. To be called often. */
   void look() {
     long now = System.nanoTime();
-    for (Wire wire : busy) {
+    for (TcpWire wire : busy) {
       wire.check(now, limits.stallTimeout());
     }
     for (Idle last = idle.peekLast();
@@ -176,7 +176,7 @@ final class Connections {
   void close() {
     closed = true;
     closeIdle();
-    for (Wire wire : busy) {
+    for (TcpWire wire : busy) {
       wire.end(new IOException("the store is closed"));
     }
   }

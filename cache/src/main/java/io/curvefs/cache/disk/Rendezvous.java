@@ -12,11 +12,11 @@ import java.util.List;
  * share of the blocks moves, and every process that names the same directories, in any order,
  * chooses alike. Pure.
  */
-final class Placement {
+final class Rendezvous {
   private final long[] seeds;
 
-  Placement(List<Path> directories) {
-    this.seeds = directories.stream().mapToLong(Placement::seed).toArray();
+  Rendezvous(List<Path> directories) {
+    this.seeds = directories.stream().mapToLong(Rendezvous::seed).toArray();
   }
 
   /** FNV-1a of the path: the same in every process and version. */
