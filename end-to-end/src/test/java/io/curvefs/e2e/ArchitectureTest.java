@@ -52,6 +52,7 @@ class ArchitectureTest {
     "io.curvefs.id..",
     "io.curvefs.error..",
     "io.curvefs.slice..",
+    "io.curvefs.posix..",
     "io.curvefs.fault..",
     "io.curvefs.time..",
     "io.curvefs.metrics..",
@@ -366,6 +367,7 @@ class ArchitectureTest {
           .that()
           .resideInAnyPackage(
               "io.curvefs.slice..",
+              "io.curvefs.posix..",
               "io.curvefs.id..",
               "io.curvefs.space",
               "io.curvefs.space.bitmap..",

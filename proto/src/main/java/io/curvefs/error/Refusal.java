@@ -32,13 +32,16 @@ public enum Refusal {
   EROFS(30, "read-only file system"),
   EMLINK(31, "too many links"),
   ERANGE(34, "result too large"),
+  EDEADLK(35, "resource deadlock avoided"),
   ENAMETOOLONG(36, "file name too long"),
+  ENOLCK(37, "no locks available"),
   ENOSYS(38, "function not implemented"),
   ENOTEMPTY(39, "directory not empty"),
   ELOOP(40, "too many levels of symbolic links"),
   ENODATA(61, "no data available"),
   EOPNOTSUPP(95, "operation not supported"),
   ESTALE(116, "stale file handle"),
+  EDQUOT(122, "disk quota exceeded"),
 
   /** The group's leader is another server, named in the reply where it is known. */
   NOT_LEADER(1000, "not the leader"),

@@ -209,6 +209,7 @@ final class CoordinatorTables {
         .addAllGroups(groups())
         .addAllCoordinators(cluster.getCoordinatorsList())
         .addAllMoves(runningMoves())
+        .setOneHost(without(ServerFeatures.ONE_HOST).isEmpty())
         .setAttributesWithCommits(without(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());
   }
 

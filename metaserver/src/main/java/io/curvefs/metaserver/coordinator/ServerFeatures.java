@@ -23,8 +23,11 @@ public final class ServerFeatures {
   /** Leaders take leases back before they change what they are for. */
   public static final int LEASES = 5;
 
+  /** Replicas keep locks, ACLs, quotas, promised space and shared objects. */
+  public static final int ONE_HOST = 6;
+
   /** Those of this version. */
-  public static final int OURS = LEASES;
+  public static final int OURS = ONE_HOST;
 
   private ServerFeatures() {}
 }

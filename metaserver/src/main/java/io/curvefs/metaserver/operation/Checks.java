@@ -71,6 +71,17 @@ final class Checks {
     }
   }
 
+  /** A file whose bytes are objects. */
+  static void fileInBucket(Surroundings surroundings, InodeId id)
+      throws RefusedException, CannotPlanYetException {
+    if (surroundings.volumes() != null) {
+      throw new RefusedException(Refusal.EOPNOTSUPP);
+    }
+    if (inode(surroundings, id).getType() != FileType.REGULAR) {
+      throw new RefusedException(Refusal.EINVAL);
+    }
+  }
+
   /** A file whose blocks are on volumes. */
   static Inode fileOnVolumes(Surroundings surroundings, InodeId id)
       throws RefusedException, CannotPlanYetException {

@@ -56,10 +56,7 @@ final class CommitBlocksOperation {
     if (commit.getMoved()) {
       requireMovable(commit, id, surroundings);
     }
-    return Plan.builder()
-        .step(id, Effect.newBuilder().setCommitBlocks(commit))
-        .reply(id, null)
-        .build();
+    return Plan.of(id, Effect.newBuilder().setCommitBlocks(commit));
   }
 
   private static void requireMovable(CommitBlocks commit, InodeId id, Surroundings surroundings)

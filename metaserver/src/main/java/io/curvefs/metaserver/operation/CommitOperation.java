@@ -47,10 +47,7 @@ final class CommitOperation {
         check(extent);
       }
     }
-    return Plan.builder()
-        .step(id, Effect.newBuilder().setCommitExtents(commit))
-        .reply(id, null)
-        .build();
+    return Plan.of(id, Effect.newBuilder().setCommitExtents(commit));
   }
 
   private static void check(Extent extent) throws RefusedException {

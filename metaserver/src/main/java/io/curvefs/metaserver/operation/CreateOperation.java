@@ -4,10 +4,12 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.partition.Versions;
+import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.InsertInode;
 
@@ -20,6 +22,7 @@ import io.curvefs.proto.InsertInode;
 final class CreateOperation {
   private static final int SET_GROUP_ID = 02000;
   private static final int PERMISSION_BITS = 07777;
+  private static final int ACCESS_BITS = 0777;
 
   /** PATH_MAX of Linux, without its NUL. */
   private static final int TARGET_BYTES_MAX = 4095;
@@ -50,7 +53,8 @@ final class CreateOperation {
                         .setParent(create.getParent())
                         .setName(create.getName())
                         .setChild(id)
-                        .setType(create.getType())))
+                        .setType(create.getType())
+                        .addAllTrees(parent.getExtras().getTreesList())))
         .replyValue(inode)
         .parent(parentId)
         .build();
@@ -102,6 +106,29 @@ final class CreateOperation {
     if (create.getType() == FileType.REGULAR) {
       inode.setDataVersion(Versions.before(surroundings.era()));
     }
+    inherit(inode, parent.getExtras(), create.getMasked());
     return inode.build();
+  }
+
+  /**
+   * Quotas, and the default ACL, which takes the place of the umask: acl(5).
+   *
+   * @param masked what the umask has taken from the mode
+   */
+  private static void inherit(Inode.Builder inode, InodeExtras parent, int masked) {
+    if (parent.getTreesCount() > 0) {
+      inode.getExtrasBuilder().addAllTrees(parent.getTreesList());
+    }
+    if (parent.getDefaultAcl().isEmpty() || inode.getType() == FileType.SYMLINK) {
+      return;
+    }
+    Acl acl = new Acl(parent.getDefaultAcl());
+    inode.setMode((inode.getMode() | (masked & ACCESS_BITS)) & (acl.permissions() | ~ACCESS_BITS));
+    if (!acl.isPlain()) {
+      inode.getExtrasBuilder().setAcl(acl.bytes());
+    }
+    if (inode.getType() == FileType.DIRECTORY) {
+      inode.getExtrasBuilder().setDefaultAcl(acl.bytes());
+    }
   }
 }

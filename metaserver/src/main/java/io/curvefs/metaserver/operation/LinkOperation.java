@@ -10,7 +10,9 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.Link;
 
-/** link(2). A directory is refused with EPERM. */
+/**
+ * link(2). A directory is refused with EPERM. The file goes on counting for the quotas that it did.
+ */
 final class LinkOperation {
   /** Larger than any ext4 or xfs allows; nlink_t and our row hold more. */
   private static final int LINKS_MAX = 1_000_000;
@@ -22,7 +24,7 @@ final class LinkOperation {
     Checks.name(link.getName());
     InodeId parent = Checks.id(link.getParent());
     InodeId id = Checks.id(link.getInode());
-    Checks.directory(surroundings, parent);
+    Inode directory = Checks.directory(surroundings, parent);
     Inode inode = Checks.inode(surroundings, id);
     if (inode.getType() == FileType.DIRECTORY) {
       throw new RefusedException(Refusal.EPERM);
@@ -49,7 +51,8 @@ final class LinkOperation {
                         .setParent(parent.value())
                         .setName(link.getName())
                         .setChild(id.value())
-                        .setType(inode.getType())))
+                        .setType(inode.getType())
+                        .addAllTrees(directory.getExtras().getTreesList())))
         .reply(
             id,
             inode.toBuilder()

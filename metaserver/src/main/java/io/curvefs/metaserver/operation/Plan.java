@@ -34,6 +34,11 @@ public record Plan(
     return new Builder();
   }
 
+  /** One effect on an inode, whose row answers the request. */
+  static Plan of(InodeId inode, Effect.Builder effect) {
+    return builder().step(inode, effect).reply(inode, null).build();
+  }
+
   /** Nothing is to be changed; the request is answered with an inode. */
   static Plan nothing(InodeId replyInode, InodeId replyParent) {
     return builder().reply(replyInode, null).parent(replyParent).build();

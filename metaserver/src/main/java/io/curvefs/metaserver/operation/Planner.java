@@ -22,6 +22,14 @@ public final class Planner {
       case LINK -> LinkOperation.plan(request.getLink(), surroundings);
       case RENAME -> RenameOperation.plan(request.getRename(), true, surroundings);
       case RENAME_TO_NEW -> RenameOperation.plan(request.getRenameToNew(), false, surroundings);
+      case EXCHANGE -> RenameOperation.exchange(request.getExchange(), surroundings);
+      case SET_LOCK ->
+          LockOperation.plan(request.getSetLock(), request.getTarget().getSession(), surroundings);
+      case SET_RIGHTS -> RightsOperation.plan(request.getSetRights(), surroundings);
+      case PROMISE -> PromiseOperation.plan(request.getPromise(), surroundings);
+      case SHARE_CHUNKS -> ShareOperation.plan(request.getShareChunks(), surroundings);
+      case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), surroundings);
+      case RECOUNT -> QuotaOperation.plan(request.getRecount(), surroundings);
       case SET_ATTRIBUTES -> SetAttributesOperation.plan(request.getSetAttributes(), surroundings);
       case COMMIT ->
           SetAttributesOperation.with(

@@ -31,9 +31,6 @@ final class PunchHoleOperation {
       throw new RefusedException(Refusal.EINVAL);
     }
     PunchHole.Builder bounded = punch.toBuilder().setExtentsMax(Cuts.EXTENTS_PER_STEP);
-    return Plan.builder()
-        .step(id, Effect.newBuilder().setPunchHole(bounded))
-        .reply(id, null)
-        .build();
+    return Plan.of(id, Effect.newBuilder().setPunchHole(bounded));
   }
 }

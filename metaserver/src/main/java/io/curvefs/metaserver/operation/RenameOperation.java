@@ -1,17 +1,16 @@
 package io.curvefs.metaserver.operation;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.InsertDentry;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Rename;
-import io.curvefs.proto.Reparent;
-import io.curvefs.proto.ReplaceDentry;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,10 +32,10 @@ final class RenameOperation {
     Checks.name(rename.getNewName());
     InodeId from = Checks.id(rename.getParent());
     InodeId to = Checks.id(rename.getNewParent());
-    Checks.directory(surroundings, from);
+    Inode left = Checks.directory(surroundings, from);
     Dentry moved = Checks.dentry(surroundings, from, rename.getName());
     InodeId child = Checks.id(moved.getChild());
-    Checks.directory(surroundings, to);
+    Inode entered = Checks.directory(surroundings, to);
     Dentry target = surroundings.dentry(to, rename.getNewName());
     if (target != null && !mayReplace) {
       throw new RefusedException(Refusal.EEXIST);
@@ -44,17 +43,12 @@ final class RenameOperation {
     if (target != null && target.getChild() == moved.getChild()) {
       return Plan.nothing(child, from); // two names of one file: both stay
     }
-    boolean directory = moved.getType() == FileType.DIRECTORY;
-    if (directory && !from.equals(to)) {
-      if (!surroundings.holdsRenameLock()) {
-        return Plan.onceLocked();
-      }
-      checkNotBelow(surroundings, child, to);
+    if (!mayMove(surroundings, moved, from, to)) {
+      return Plan.onceLocked();
     }
     if (target != null) {
-      checkReplaceable(surroundings, directory, target);
+      checkReplaceable(surroundings, moved.getType() == FileType.DIRECTORY, target);
     }
-
     Plan.Builder plan = Plan.builder().reply(child, null).parent(from);
     plan.step(
         from,
@@ -65,62 +59,102 @@ final class RenameOperation {
                     .setName(rename.getName())
                     .setChild(child.value())
                     .setType(moved.getType())));
-    put(plan, rename, to, moved, target, surroundings);
-    if (directory && !from.equals(to)) {
+    put(plan, entered, rename.getNewName(), moved, target);
+    if (target != null) {
+      InodeId replaced = Checks.id(target.getChild());
+      Removal removal = new Removal(replaced, to, rename.getNewName());
       plan.step(
-          child,
-          Effect.newBuilder()
-              .setReparent(
-                  Reparent.newBuilder()
-                      .setInode(child.value())
-                      .setOldParent(from.value())
-                      .setParent(to.value())));
-    } else {
-      plan.step( // only its ctime changes
-          child,
-          Effect.newBuilder().setChangeLinks(ChangeLinks.newBuilder().setInode(child.value())));
+          replaced,
+          target.getType() == FileType.DIRECTORY
+              ? removal.ofDirectory(surroundings)
+              : removal.ofFile(surroundings));
     }
+    move(plan, moved, left, entered);
     return plan.build();
   }
 
-  private static void put(
-      Plan.Builder plan,
-      Rename rename,
-      InodeId to,
-      Dentry moved,
-      @Nullable Dentry target,
-      Surroundings surroundings)
-      throws RefusedException {
-    if (target == null) {
-      plan.step(
-          to,
-          Effect.newBuilder()
-              .setInsertDentry(
-                  InsertDentry.newBuilder()
-                      .setParent(to.value())
-                      .setName(rename.getNewName())
-                      .setChild(moved.getChild())
-                      .setType(moved.getType())));
-      return;
+  /**
+   * renameat2(2) with RENAME_EXCHANGE: at no moment is one of the names free, or both one inode's.
+   */
+  static Plan exchange(Rename rename, Surroundings surroundings)
+      throws RefusedException, CannotPlanYetException {
+    InodeId from = Checks.id(rename.getParent());
+    InodeId to = Checks.id(rename.getNewParent());
+    Inode here = Checks.directory(surroundings, from);
+    Dentry one = Checks.dentry(surroundings, from, rename.getName());
+    Inode there = Checks.directory(surroundings, to);
+    Dentry other = Checks.dentry(surroundings, to, rename.getNewName());
+    if (one.getChild() == other.getChild()) {
+      return Plan.nothing(Checks.id(one.getChild()), from);
     }
-    plan.step(
-        to,
-        Effect.newBuilder()
-            .setReplaceDentry(
-                ReplaceDentry.newBuilder()
-                    .setParent(to.value())
-                    .setName(rename.getNewName())
-                    .setOldChild(target.getChild())
-                    .setOldType(target.getType())
-                    .setChild(moved.getChild())
-                    .setType(moved.getType())));
-    InodeId replaced = Checks.id(target.getChild());
-    Removal removal = new Removal(replaced, to, rename.getNewName());
-    plan.step(
-        replaced,
-        target.getType() == FileType.DIRECTORY
-            ? removal.ofDirectory(surroundings)
-            : removal.ofFile(surroundings));
+    if (!mayMove(surroundings, one, from, to) || !mayMove(surroundings, other, to, from)) {
+      return Plan.onceLocked();
+    }
+    Plan.Builder plan = Plan.builder().parent(from);
+    put(plan, there, rename.getNewName(), one, other);
+    put(plan, here, rename.getName(), other, one);
+    move(plan, one, here, there);
+    move(plan, other, there, here);
+    return plan.build();
+  }
+
+  /** False: only who holds the rename lock can tell. */
+  private static boolean mayMove(Surroundings surroundings, Dentry moved, InodeId from, InodeId to)
+      throws RefusedException, CannotPlanYetException {
+    if (moved.getType() != FileType.DIRECTORY || from.equals(to)) {
+      return true;
+    }
+    if (!surroundings.holdsRenameLock()) {
+      return false;
+    }
+    checkNotBelow(surroundings, Checks.id(moved.getChild()), to);
+    return true;
+  }
+
+  /**
+   * @param target what has the name now; null: nothing
+   */
+  private static void put(
+      Plan.Builder plan, Inode directory, ByteString name, Dentry moved, @Nullable Dentry target) {
+    Effect.Builder effect = Effect.newBuilder();
+    List<Long> trees = directory.getExtras().getTreesList();
+    if (target == null) {
+      effect
+          .getInsertDentryBuilder()
+          .setParent(directory.getId())
+          .setName(name)
+          .setChild(moved.getChild())
+          .setType(moved.getType())
+          .addAllTrees(trees);
+    } else {
+      effect
+          .getReplaceDentryBuilder()
+          .setParent(directory.getId())
+          .setName(name)
+          .setOldChild(target.getChild())
+          .setOldType(target.getType())
+          .setChild(moved.getChild())
+          .setType(moved.getType())
+          .addAllTrees(trees);
+    }
+    plan.step(new InodeId(directory.getId()), effect);
+  }
+
+  /** What changes in the inode itself. */
+  private static void move(Plan.Builder plan, Dentry moved, Inode from, Inode to) {
+    InodeId child = new InodeId(moved.getChild());
+    Effect.Builder effect = Effect.newBuilder();
+    if (moved.getType() == FileType.DIRECTORY && from.getId() != to.getId()) {
+      effect
+          .getReparentBuilder()
+          .setInode(child.value())
+          .setOldParent(from.getId())
+          .setParent(to.getId());
+    } else {
+      effect.getChangeLinksBuilder().setInode(child.value()); // only its ctime changes
+    }
+    plan.step(child, effect);
+    QuotaOperation.enter(plan, child, from, to);
   }
 
   private static void checkReplaceable(Surroundings surroundings, boolean directory, Dentry target)

@@ -28,7 +28,7 @@ final class RestoreOperation {
       throw new RefusedException(Refusal.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
     }
     InodeId parent = Checks.id(restore.getParent());
-    Checks.directory(surroundings, parent);
+    Inode directory = Checks.directory(surroundings, parent);
     Plan.Builder plan = Plan.builder().parent(parent);
     Set<ByteString> names = new HashSet<>();
     for (long id : restore.getInodesList()) {
@@ -53,7 +53,9 @@ final class RestoreOperation {
                           .setParent(parent.value())
                           .setName(name)
                           .setChild(id)
-                          .setType(inode.getType())));
+                          .setType(inode.getType())
+                          .addAllTrees(directory.getExtras().getTreesList())));
+      QuotaOperation.enter(plan, new InodeId(id), inode, directory);
     }
     return plan.build();
   }

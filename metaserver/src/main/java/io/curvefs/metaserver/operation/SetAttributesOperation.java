@@ -50,10 +50,7 @@ final class SetAttributesOperation {
     if (set.hasPoolSet()) {
       checkPoolSet(set.getPoolSet(), inode, surroundings);
     }
-    return Plan.builder()
-        .step(id, Effect.newBuilder().setSetAttributes(bounded))
-        .reply(id, null)
-        .build();
+    return Plan.of(id, Effect.newBuilder().setSetAttributes(bounded));
   }
 
   /** The plan of a commit, and what goes with it: its own times count. */

@@ -8,6 +8,7 @@ import io.curvefs.metaserver.space.Want;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FileLock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
@@ -59,6 +60,9 @@ public interface Surroundings {
    * @throws RefusedException BUSY when that is not known here (yet)
    */
   @Nullable VolumeStorage volumes() throws RefusedException;
+
+  /** The locks of a file, which must be of the asked group. */
+  List<FileLock> locks(InodeId id);
 
   /** Whether all blocks are reserved by who asks. */
   boolean isReserved(BlockRange range);

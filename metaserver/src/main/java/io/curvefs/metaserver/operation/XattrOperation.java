@@ -40,7 +40,7 @@ final class XattrOperation {
     if (!exists && !fits(set.getName(), surroundings.xattrNames(id))) {
       throw new RefusedException(Refusal.ENOSPC); // listxattr could not return them all
     }
-    return Plan.builder().step(id, Effect.newBuilder().setSetXattr(set)).reply(id, null).build();
+    return Plan.of(id, Effect.newBuilder().setSetXattr(set));
   }
 
   static Plan plan(RemoveXattr remove, Surroundings surroundings)
@@ -51,10 +51,7 @@ final class XattrOperation {
     if (!surroundings.hasXattr(id, remove.getName())) {
       throw new RefusedException(Refusal.ENODATA);
     }
-    return Plan.builder()
-        .step(id, Effect.newBuilder().setRemoveXattr(remove))
-        .reply(id, null)
-        .build();
+    return Plan.of(id, Effect.newBuilder().setRemoveXattr(remove));
   }
 
   /** Names that are added at the same moment may exceed the number; listings then lack them. */

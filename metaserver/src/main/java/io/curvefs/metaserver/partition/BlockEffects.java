@@ -76,6 +76,7 @@ final class BlockEffects {
       return;
     }
     inode.setLength(Math.max(lengthBefore, commit.getLength()));
+    InodeTable.endCapability(inode);
     inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
     Timestamp ctime =
         commit.hasChanged() ? InodeTable.later(inode.getCtime(), commit.getChanged()) : time;
@@ -93,6 +94,7 @@ final class BlockEffects {
     }
     drop(inode, punch);
     chunks.collect(inode.getId());
+    InodeTable.endCapability(inode);
     inode.setMtime(time);
     inodes.changedBytes(inode);
     inodes.changedLength(inode, inode.getLength());

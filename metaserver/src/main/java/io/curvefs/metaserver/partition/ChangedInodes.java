@@ -57,7 +57,18 @@ public final class ChangedInodes {
       case PUNCH_HOLE -> Stream.of(effect.getPunchHole().getInode());
       case RESTORE_INODE -> Stream.of(effect.getRestoreInode().getInode());
       case EMPTY_TRASH -> effect.getEmptyTrash().getInodesList().stream();
-      case INSERT_INODE, HOLD_RENAME_LOCK, RESERVE_BLOCKS, RETURN_BLOCKS, KIND_NOT_SET ->
+      case SET_RIGHTS -> Stream.of(effect.getSetRights().getInode());
+      case PROMISE -> Stream.of(effect.getPromise().getInode());
+      case SET_QUOTA -> Stream.of(effect.getSetQuota().getDirectory());
+      case SET_TREES -> Stream.of(effect.getSetTrees().getInode());
+      case INSERT_INODE,
+          SET_LOCK,
+          SHARE_CHUNKS,
+          RECOUNT,
+          HOLD_RENAME_LOCK,
+          RESERVE_BLOCKS,
+          RETURN_BLOCKS,
+          KIND_NOT_SET ->
           Stream.of();
     };
   }

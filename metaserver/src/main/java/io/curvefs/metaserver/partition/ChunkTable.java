@@ -7,6 +7,7 @@ import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Cut;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
 import io.curvefs.slice.BlockSet;
@@ -39,6 +40,9 @@ final class ChunkTable {
   /** What has left the rows, and is not collected yet. */
   private BlockSet objects = new BlockSet();
 
+  /** Whether other files may refer to some of the objects. */
+  private boolean areShared;
+
   private final List<BlockRange> blocks = new ArrayList<>();
 
   ChunkTable(WriteSet rows, int fileSystem, InodeTable inodes, SpaceTable space, long logIndex) {
@@ -66,9 +70,25 @@ final class ChunkTable {
   /** Gives a chunk other extents. */
   void putExtents(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
       throws ConditionFailedException {
+    putExtents(
+        inode,
+        index,
+        before,
+        Chunk.newBuilder().addAllExtents(extents).setShared(before.getShared()));
+  }
+
+  /** The same when some are another file's too. */
+  void putShared(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
+      throws ConditionFailedException {
+    SharedSlices.taken(rows, fileSystem, logIndex);
+    putExtents(inode, index, before, Chunk.newBuilder().addAllExtents(extents).setShared(true));
+  }
+
+  private void putExtents(Inode.Builder inode, int index, Chunk before, Chunk.Builder after)
+      throws ConditionFailedException {
     objects.addAll(BlockSet.of(before.getExtentsList()));
-    objects.removeAll(BlockSet.of(extents));
-    put(inode, index, before, Chunk.newBuilder().addAllExtents(extents));
+    objects.removeAll(BlockSet.of(after.getExtentsList()));
+    put(inode, index, before, after);
   }
 
   /**
@@ -103,6 +123,17 @@ final class ChunkTable {
       // A cut that is not freed yet must not take it for one of its own.
       after.setNumber(inode.getCutsCount() == 0 ? 0 : logIndex);
       rows.put(key, after);
+    }
+    if (before.getShared() || after.getShared()) {
+      areShared = true;
+      SharedSlices.follow(rows, fileSystem, inode.getId(), before, after);
+    }
+    List<FileSpan> promised = inode.getExtras().getPromisedList();
+    if (!promised.isEmpty()) {
+      long written =
+          Promises.backed(promised, index, after.build())
+              - Promises.backed(promised, index, before);
+      inode.getExtrasBuilder().setUnwritten(inode.getExtras().getUnwritten() - written);
     }
     inodes.setAllocated(inode, inode.getAllocated() - allocated(before) + allocated(after.build()));
   }
@@ -182,7 +213,8 @@ final class ChunkTable {
   /** What has left a file's rows since the last call becomes garbage, or rests. */
   void collect(long inode) throws ConditionFailedException {
     if (!objects.isEmpty()) {
-      Garbage garbage = Garbage.newBuilder().addAllSlices(objects.toSlices()).build();
+      Garbage garbage =
+          Garbage.newBuilder().addAllSlices(objects.toSlices()).setShared(areShared).build();
       rows.put(Keys.garbage(fileSystem, inode, logIndex), garbage.toByteArray());
       objects = new BlockSet();
     }

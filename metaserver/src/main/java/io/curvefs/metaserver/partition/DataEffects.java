@@ -6,11 +6,14 @@ import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.Promise;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.Layout;
 import io.curvefs.space.VolumeLayout;
@@ -57,6 +60,10 @@ final class DataEffects {
     if (set.hasGid()) {
       inode.setGid(set.getGid());
     }
+    if (set.hasLength()
+        || ((set.hasUid() || set.hasGid()) && inode.getType() != FileType.DIRECTORY)) {
+      InodeTable.endCapability(inode);
+    }
     if (set.hasPoolSet()) {
       inode.setPoolSet(set.getPoolSet());
     }
@@ -85,7 +92,40 @@ final class DataEffects {
     if (length < inode.getLength()) {
       cut(inode, length, extentsMax);
     }
+    if (length <= inode.getLength() && inode.getExtras().getPromisedCount() > 0) {
+      Promises.set(new Namespace(rows, fileSystem), inode, length, Long.MAX_VALUE, false);
+    }
     inode.setLength(length);
+  }
+
+  void promise(Promise promise) throws ConditionFailedException {
+    Inode.Builder inode = inodes.existing(promise.getInode());
+    FileSpan span = promise.getSpan();
+    long lengthBefore = inode.getLength();
+    Promises.set(
+        new Namespace(rows, fileSystem),
+        inode,
+        span.getBegin(),
+        span.getEnd(),
+        promise.getKind() != Promise.Kind.TAKE_BACK);
+    if (promise.getKind() == Promise.Kind.LENGTHEN && span.getEnd() > lengthBefore) {
+      inodes.changedBytes(inode.setLength(span.getEnd()));
+    }
+    InodeTable.endCapability(inode);
+    inodes.changedLength(inode.setMtime(time), lengthBefore);
+  }
+
+  /** Nothing that a mount may know of the file changes. */
+  void share(ShareChunks share) throws ConditionFailedException {
+    Inode inode = inodes.existing(share.getInode()).build();
+    for (int index : share.getIndexesList()) {
+      Chunk chunk = new Namespace(rows, fileSystem).chunk(inode, index);
+      if (chunk != null) {
+        Chunk.Builder shared = chunk.toBuilder().setShared(true);
+        rows.put(Keys.chunk(fileSystem, inode.getId(), index), shared);
+        SharedSlices.follow(rows, fileSystem, inode.getId(), chunk, shared);
+      }
+    }
   }
 
   /** Drops what lies behind the new end, so that a file that grows again reads zeros there. */
@@ -137,11 +177,16 @@ final class DataEffects {
         boolean isNew = !slices.contains(extent.getSlice()) || !Namespace.isThere(before, extent);
         append(extents, extent, isNew);
       }
-      chunks.putExtents(inode, added.getIndex(), chunk, extents);
+      if (commit.getShared()) {
+        chunks.putShared(inode, added.getIndex(), chunk, extents);
+      } else {
+        chunks.putExtents(inode, added.getIndex(), chunk, extents);
+      }
     }
     chunks.collect(inode.getId());
     long lengthBefore = inode.getLength();
     inode.setLength(Math.max(lengthBefore, commit.getLength()));
+    InodeTable.endCapability(inode);
     inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
     inodes.changedBytes(inode);
     Timestamp ctime =

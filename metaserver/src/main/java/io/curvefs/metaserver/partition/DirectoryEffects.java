@@ -19,11 +19,18 @@ final class DirectoryEffects {
   private final int fileSystem;
   private final InodeTable inodes;
   private final TrashTable trash;
+  private final QuotaEffects quotas;
   private final Locks.Respect locks;
   private final Namespace namespace;
 
   DirectoryEffects(
-      WriteSet rows, int fileSystem, InodeTable inodes, TrashTable trash, Locks.Respect locks) {
+      WriteSet rows,
+      int fileSystem,
+      InodeTable inodes,
+      TrashTable trash,
+      QuotaEffects quotas,
+      Locks.Respect locks) {
+    this.quotas = quotas;
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.inodes = inodes;
@@ -38,6 +45,7 @@ final class DirectoryEffects {
       throw ConditionFailedException.conflict("the name is taken");
     }
     put(insert.getParent(), insert.getName(), insert.getChild(), insert.getType());
+    quotas.entered(parent, insert.getTreesList());
     touch(parent, 1, links(insert.getType()));
   }
 
@@ -52,6 +60,7 @@ final class DirectoryEffects {
     Inode.Builder parent = openDirectory(replace.getParent());
     require(replace.getParent(), replace.getName(), replace.getOldChild());
     put(replace.getParent(), replace.getName(), replace.getChild(), replace.getType());
+    quotas.entered(parent, replace.getTreesList());
     touch(parent, 0, links(replace.getType()) - links(replace.getOldType()));
   }
 
@@ -101,7 +110,8 @@ final class DirectoryEffects {
         Dentry.newBuilder().setChild(child).setType(type));
   }
 
-  private void touch(Inode.Builder directory, int entries, int links) {
+  private void touch(Inode.Builder directory, int entries, int links)
+      throws ConditionFailedException {
     inodes.changed(
         directory
             .setEntries(directory.getEntries() + entries)

@@ -24,6 +24,8 @@ final class EffectApplier {
   private final DataEffects data;
   private final BlockEffects blocks;
   private final SpaceTable space;
+  private final QuotaEffects quotas;
+  private final int session;
 
   /**
    * @param session whose request it is; 0: nobody's
@@ -43,7 +45,9 @@ final class EffectApplier {
     this.locks = locks;
     InodeTable table = new InodeTable(rows, fileSystem, time, logIndex, era);
     this.trash = new TrashTable(rows, fileSystem, table);
-    this.directories = new DirectoryEffects(rows, fileSystem, table, trash, locks);
+    this.session = session;
+    this.quotas = new QuotaEffects(rows, fileSystem, table, logIndex);
+    this.directories = new DirectoryEffects(rows, fileSystem, table, trash, quotas, locks);
     this.inodes = new InodeEffects(rows, fileSystem, table, trash);
     this.space = new SpaceTable(rows, fileSystem, logIndex);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, table, space, logIndex);
@@ -81,6 +85,13 @@ final class EffectApplier {
       case PUNCH_HOLE -> blocks.punchHole(effect.getPunchHole());
       case RESTORE_INODE -> trash.restore(effect.getRestoreInode());
       case EMPTY_TRASH -> trash.empty(effect.getEmptyTrash());
+      case SET_LOCK -> FileLockRows.set(rows, fileSystem, session, effect.getSetLock());
+      case SET_RIGHTS -> inodes.setRights(effect.getSetRights());
+      case PROMISE -> data.promise(effect.getPromise());
+      case SHARE_CHUNKS -> data.share(effect.getShareChunks());
+      case SET_QUOTA -> quotas.setQuota(effect.getSetQuota());
+      case SET_TREES -> quotas.setTrees(effect.getSetTrees());
+      case RECOUNT -> quotas.recount(effect.getRecount());
       case HOLD_RENAME_LOCK -> {
         // Holding the lock is all there is to it.
       }

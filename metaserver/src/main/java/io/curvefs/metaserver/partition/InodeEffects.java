@@ -2,14 +2,19 @@ package io.curvefs.metaserver.partition;
 
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.posix.Acl;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.RemoveXattr;
+import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
 
 /** Effects on an inode's existence, links and extended attributes. */
 final class InodeEffects {
+  private static final int PERMISSIONS = 0777;
+  private static final int SETGID = 02000;
   private static final byte[] NOTHING = new byte[0];
 
   private final WriteSet rows;
@@ -65,6 +70,31 @@ final class InodeEffects {
       throw ConditionFailedException.conflict("no such xattr");
     }
     rows.delete(key);
+    inodes.changed(inode);
+  }
+
+  void setRights(SetRights set) throws ConditionFailedException {
+    Inode.Builder inode = inodes.existing(set.getInode());
+    InodeExtras.Builder extras = inode.getExtrasBuilder();
+    if (set.hasAcl()) {
+      extras.clearAcl();
+    }
+    if (!set.getAcl().isEmpty()) {
+      Acl acl = new Acl(set.getAcl());
+      inode.setMode((inode.getMode() & ~PERMISSIONS) | acl.permissions());
+      if (!acl.isPlain()) {
+        extras.setAcl(acl.bytes());
+      }
+    }
+    if (set.getDropsSetgid()) {
+      inode.setMode(inode.getMode() & ~SETGID);
+    }
+    if (set.hasDefaultAcl()) {
+      extras.setDefaultAcl(set.getDefaultAcl());
+    }
+    if (set.hasCapability()) {
+      extras.setCapability(set.getCapability());
+    }
     inodes.changed(inode);
   }
 

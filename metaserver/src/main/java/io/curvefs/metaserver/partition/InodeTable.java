@@ -4,9 +4,11 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.posix.Charges;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TrashedBytes;
@@ -77,13 +79,53 @@ final class InodeTable {
   }
 
   /** Writes a changed row; its ctime and version move on. */
-  void changed(Inode.Builder inode) {
+  void changed(Inode.Builder inode) throws ConditionFailedException {
     changed(inode, time);
   }
 
-  private void changed(Inode.Builder inode, Timestamp ctime) {
+  /** The same for a change that programs do not see: its ctime stays. */
+  void changedQuietly(Inode.Builder inode) throws ConditionFailedException {
+    changed(inode, inode.getCtime());
+  }
+
+  private void changed(Inode.Builder inode, Timestamp ctime) throws ConditionFailedException {
     inode.setCtime(ctime).setVersion(Versions.next(inode.getVersion(), era));
+    if (inode.hasExtras()) {
+      countExtras(inode.getId(), inode);
+    }
     rows.put(Keys.inode(fileSystem, inode.getId()), inode);
+  }
+
+  /**
+   * Quotas follow a row, and so do the partition's bytes for what is promised behind its end.
+   *
+   * @param after null: it goes
+   */
+  private void countExtras(long id, @Nullable InodeOrBuilder after)
+      throws ConditionFailedException {
+    Inode before = namespace.inode(new InodeId(id));
+    long more = behindEnd(after) - behindEnd(before);
+    if (before != null) {
+      QuotaRows.count(rows, fileSystem, before, -1);
+    }
+    if (after != null) {
+      QuotaRows.count(rows, fileSystem, after, 1);
+    }
+    if (more != 0) {
+      Partition.Builder partition = partition(id);
+      put(id, partition.setBytes(partition.getBytes() + more));
+    }
+  }
+
+  private static long behindEnd(@Nullable InodeOrBuilder inode) {
+    return inode == null ? 0 : bytesOf(inode) - lengthOf(inode);
+  }
+
+  /** A program that somebody has changed, or given away, has its capabilities no more. */
+  static void endCapability(Inode.Builder inode) {
+    if (!inode.getExtras().getCapability().isEmpty()) {
+      inode.getExtrasBuilder().clearCapability();
+    }
   }
 
   /** Writes a row whose length changed; the partition's bytes follow. */
@@ -130,17 +172,21 @@ final class InodeTable {
       throw ConditionFailedException.conflict("inode " + inode.getId() + " is there");
     }
     rows.put(key, inode.toByteArray());
+    QuotaRows.count(rows, fileSystem, inode, 1);
     Partition.Builder partition = partition(inode.getId());
     partition
         .setInodes(partition.getInodes() + 1)
         .setNextInode(Math.max(partition.getNextInode(), inode.getId() + 1))
-        .setBytes(partition.getBytes() + bytesOf(inode));
+        .setBytes(partition.getBytes() + lengthOf(inode));
     put(inode.getId(), partition);
   }
 
   /** Removes the row and what hangs on it; the bytes of a file become garbage. */
   void remove(Inode inode) throws ConditionFailedException {
     long id = inode.getId();
+    if (inode.hasExtras()) {
+      countExtras(id, null);
+    }
     rows.delete(Keys.inode(fileSystem, id));
     removeXattrs(id);
     if (inode.getCutsCount() > 0) {
@@ -150,7 +196,7 @@ final class InodeTable {
       rows.put(Keys.garbage(fileSystem, id, logIndex), Garbage.newBuilder().setWholeInode(true));
     }
     Partition.Builder partition = partition(id);
-    partition.setInodes(partition.getInodes() - 1).setBytes(partition.getBytes() - bytesOf(inode));
+    partition.setInodes(partition.getInodes() - 1).setBytes(partition.getBytes() - lengthOf(inode));
     put(id, partition);
   }
 
@@ -175,7 +221,11 @@ final class InodeTable {
     } while (some.size() == Namespace.XATTRS_MAX);
   }
 
-  private static long bytesOf(Inode inode) {
+  static long bytesOf(InodeOrBuilder inode) {
+    return Charges.bytes(inode.getType(), inode.getLength(), inode.getExtras());
+  }
+
+  private static long lengthOf(InodeOrBuilder inode) {
     return inode.getType() == FileType.REGULAR ? inode.getLength() : 0;
   }
 

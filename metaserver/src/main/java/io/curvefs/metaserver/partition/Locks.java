@@ -48,6 +48,7 @@ public final class Locks {
           effect.getEmptyTrash().getInodesList().stream()
               .map(inode -> Keys.inode(fileSystem, inode))
               .toList();
+      case SET_TREES -> List.of(); // it has no condition
       case HOLD_RENAME_LOCK -> List.of(Keys.renameLock(fileSystem));
       case SET_ATTRIBUTES,
           COMMIT_EXTENTS,
@@ -58,6 +59,12 @@ public final class Locks {
           COMMIT_BLOCKS,
           RETURN_BLOCKS,
           PUNCH_HOLE,
+          SET_LOCK,
+          SET_RIGHTS,
+          PROMISE,
+          SHARE_CHUNKS,
+          SET_QUOTA,
+          RECOUNT,
           KIND_NOT_SET ->
           List.of(); // change one inode's own row only and never take part in a transaction
     };

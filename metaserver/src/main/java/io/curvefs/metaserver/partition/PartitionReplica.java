@@ -66,6 +66,7 @@ public final class PartitionReplica implements Replica<Outcome> {
         }
         case EXPIRE_SESSION -> {
           Slots.expire(rows, entry.getExpireSession().getSession());
+          FileLockRows.expire(rows, entry.getExpireSession().getSession());
           new SpaceEntries(rows, index).expire(entry.getExpireSession().getSession());
           yield applied();
         }

@@ -1,9 +1,11 @@
 package io.curvefs.metaserver.reclaim;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.partition.SharedSlices;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.View.Row;
@@ -39,24 +41,27 @@ final class GarbageCollector {
   private static final int REFUSED_MAX = 10;
 
   private final ObjectStores stores;
+  private final SharedObjects shared;
 
   private record Line(GroupId group, int fileSystem) {}
 
   /** The last row of those that were looked at, where the store keeps some objects. */
   private final Map<Line, byte[]> passedOver = new HashMap<>();
 
-  GarbageCollector(ObjectStores stores) {
+  GarbageCollector(ObjectStores stores, SharedObjects shared) {
+    this.shared = shared;
     this.stores = stores;
   }
 
   /**
    * What one row of garbage leads to.
    *
-   * @param keys of objects
+   * @param areShared whether other files may refer to some of the objects
    * @param forget the rows that go when these are gone
    * @param last whether nothing of it is left then
    */
-  private record Step(Row row, List<String> keys, ForgetGarbage forget, boolean last) {}
+  private record Step(
+      Row row, BlockSet objects, boolean areShared, ForgetGarbage forget, boolean last) {}
 
   /**
    * Deletes some garbage of one file system in one group.
@@ -75,9 +80,16 @@ final class GarbageCollector {
     List<Step> steps = new ArrayList<>();
     for (Row row : garbage) {
       if (!leadership.isUnsettled(Keys.garbageNumberOf(row.key()))) {
-        Step step = step(group, fileSystem, row);
+        Step step = step(group, row);
         more |= !step.last;
         steps.add(step);
+      }
+    }
+    if (!spareUsed(fileSystem, steps)) {
+      steps.removeIf(Step::areShared);
+      more = garbage.size() == GARBAGE_PER_ROUND;
+      if (more) {
+        passedOver.put(line, garbage.get(garbage.size() - 1).key());
       }
     }
     if (group.leadership() != leadership) {
@@ -106,6 +118,23 @@ final class GarbageCollector {
   }
 
   /**
+   * Takes from the steps what other files refer to: the last of them deletes it.
+   *
+   * @return false when that cannot be told just now
+   */
+  private boolean spareUsed(FileSystem fileSystem, List<Step> steps) {
+    BlockSet doubtful = new BlockSet();
+    steps.stream().filter(Step::areShared).forEach(step -> doubtful.addAll(step.objects));
+    try {
+      BlockSet used = shared.used(fileSystem, doubtful);
+      steps.forEach(step -> step.objects.removeAll(used));
+      return true;
+    } catch (RefusedException e) {
+      return false;
+    }
+  }
+
+  /**
    * How far a deletion came.
    *
    * @param done steps whose objects are gone
@@ -119,7 +148,11 @@ final class GarbageCollector {
     ObjectStore store = stores.of(fileSystem);
     ObjectStoreException refusal;
     try {
-      store.delete(steps.stream().flatMap(step -> step.keys.stream()).toList());
+      store.delete(
+          steps.stream()
+              .flatMap(step -> keys(fileSystem, step.objects).stream())
+              .distinct()
+              .toList());
       return new Deletion(steps, steps.size(), null);
     } catch (ObjectStoreException e) {
       refusal = requireRefusal(e);
@@ -129,7 +162,7 @@ final class GarbageCollector {
     while (tried < steps.size() && (tried < REFUSED_MAX || !done.isEmpty())) {
       Step step = steps.get(tried++);
       try {
-        store.delete(step.keys);
+        store.delete(keys(fileSystem, step.objects));
         done.add(step);
       } catch (ObjectStoreException e) {
         refusal = requireRefusal(e);
@@ -153,32 +186,31 @@ final class GarbageCollector {
   }
 
   /** Of a file that is gone, some chunks at a time. */
-  private static Step step(DataGroup group, FileSystem fileSystem, Row row) {
+  private static Step step(DataGroup group, Row row) {
     Garbage left = View.parse(row.value(), Garbage.parser());
-    BlockSet blocks = new BlockSet();
-    left.getSlicesList().forEach(blocks::add);
+    int fileSystem = Keys.fileSystemOf(row.key());
+    long inode = Keys.inodeOf(row.key());
+    BlockSet objects = new BlockSet();
+    left.getSlicesList().forEach(objects::add);
+    boolean areShared = left.getShared();
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
-    boolean last = !left.getWholeInode() || takeChunks(group, row, blocks, forget);
+    List<Row> chunks =
+        left.getWholeInode()
+            ? group.rows().scan(Keys.chunks(fileSystem, inode), null, CHUNKS_PER_STEP)
+            : List.of();
+    for (Row chunkRow : chunks) {
+      Chunk chunk = View.parse(chunkRow.value(), Chunk.parser());
+      chunk.getExtentsList().forEach(objects::add);
+      areShared |= chunk.getShared();
+      forget.addChunkKeys(ByteString.copyFrom(chunkRow.key()));
+      SharedSlices.keysOf(fileSystem, inode, chunk)
+          .forEach(key -> forget.addChunkKeys(ByteString.copyFrom(key)));
+    }
+    boolean last = chunks.size() < CHUNKS_PER_STEP;
     if (last) {
       forget.addKeys(ByteString.copyFrom(row.key()));
     }
-    return new Step(row, keys(fileSystem, blocks), forget.build(), last);
-  }
-
-  /**
-   * Takes a step through the chunks of a file that is gone.
-   *
-   * @return whether it was the last
-   */
-  private static boolean takeChunks(
-      DataGroup group, Row garbage, BlockSet blocks, ForgetGarbage.Builder forget) {
-    byte[] prefix = Keys.chunks(Keys.fileSystemOf(garbage.key()), Keys.inodeOf(garbage.key()));
-    List<Row> chunks = group.rows().scan(prefix, null, CHUNKS_PER_STEP);
-    for (Row row : chunks) {
-      View.parse(row.value(), Chunk.parser()).getExtentsList().forEach(blocks::add);
-      forget.addChunkKeys(ByteString.copyFrom(row.key()));
-    }
-    return chunks.size() < CHUNKS_PER_STEP;
+    return new Step(row, objects, areShared, forget.build(), last);
   }
 
   private static List<String> keys(FileSystem fileSystem, BlockSet blocks) {

@@ -7,6 +7,7 @@ import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.supply.BlockGroupKeeper;
 import io.curvefs.metaserver.supply.Loans;
+import io.curvefs.metaserver.transaction.GroupPort;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.FileSystem;
@@ -32,6 +33,9 @@ public final class GroupCaretaker implements AutoCloseable {
 
   /** Others wait for rows that a transaction has locked whose driver is gone. */
   private static final int TRANSACTIONS_ROUND_MILLIS = 200;
+
+  /** Each level of a tree that lies in another group waits for a round. */
+  private static final int RECOUNTS_ROUND_MILLIS = 250;
 
   /** Between two looks for sessions that ended behind a group's back, which is rare. */
   private static final int SESSIONS_ROUND_MILLIS = 10_000;
@@ -59,6 +63,7 @@ public final class GroupCaretaker implements AutoCloseable {
   private final OrphanReclaim orphans = new OrphanReclaim();
   private final GarbageCollector garbage;
   private final Compactor compactor;
+  private final Recounts recounts;
   private final DeletedBlocks deletedBlocks = new DeletedBlocks();
   private final RestedBlocks restedBlocks;
   private final BlockGroupKeeper blockGroups;
@@ -78,7 +83,7 @@ public final class GroupCaretaker implements AutoCloseable {
    * @param isLive the coordinator's word on a session. No may only be said by one who asked it
    *     after the call
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
-   * @param threads five, so that neither a bucket nor a coordinator nor a mount that hangs holds up
+   * @param threads six, so that neither a bucket nor a coordinator nor a mount that hangs holds up
    *     transactions; closed with this
    */
   public GroupCaretaker(
@@ -87,6 +92,7 @@ public final class GroupCaretaker implements AutoCloseable {
       IntPredicate isInUse,
       TransactionFinisher transactions,
       ObjectStores stores,
+      GroupPort others,
       Function<SessionId, CompletableFuture<Boolean>> isLive,
       BlockGroupKeeper blockGroups,
       Loans loans,
@@ -96,7 +102,8 @@ public final class GroupCaretaker implements AutoCloseable {
     this.fileSystems = fileSystems;
     this.isInUse = isInUse;
     this.transactions = transactions;
-    this.garbage = new GarbageCollector(stores);
+    this.garbage = new GarbageCollector(stores, new SharedObjects(others));
+    this.recounts = new Recounts(others);
     this.compactor = new Compactor(stores);
     this.endedSessions = new EndedSessions(isLive);
     this.blockGroups = blockGroups;
@@ -111,6 +118,7 @@ public final class GroupCaretaker implements AutoCloseable {
     every(TRANSACTIONS_ROUND_MILLIS, transactions::resolve);
     every(ROUND_MILLIS, transactions::resume);
     every(ROUND_MILLIS, this::tidyNamespace);
+    every(RECOUNTS_ROUND_MILLIS, this::recount);
     every(ROUND_MILLIS, this::tidyObjects);
     every(ROUND_MILLIS, this::tidyVolumes);
     every(SESSIONS_ROUND_MILLIS, endedSessions::expire);
@@ -138,6 +146,12 @@ public final class GroupCaretaker implements AutoCloseable {
       attempt(group, () -> repeat(() -> CutFiles.free(group, leadership, fileSystem.getId())));
     }
     repeat(() -> orphans.reclaim(group, leadership));
+  }
+
+  private void recount(DataGroup group, Leadership leadership) {
+    for (FileSystem fileSystem : fileSystems.get().values()) {
+      attempt(group, () -> repeat(() -> recounts.step(group, leadership, fileSystem)));
+    }
   }
 
   private void tidyObjects(DataGroup group, Leadership leadership) {

@@ -2,10 +2,19 @@ package io.curvefs.metaserver.reclaim;
 
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.transaction.GroupPort;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.rpc.Deadline;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -13,16 +22,34 @@ import java.util.concurrent.TimeoutException;
 /** Proposes entries of background work and waits for them. */
 final class Proposals {
   private static final int SECONDS_MAX = 30;
+  private static final Duration OTHERS_MAX = Duration.ofSeconds(5);
 
   private Proposals() {}
 
   static Outcome propose(DataGroup group, Leadership leadership, LogEntry.Builder entry)
       throws RefusedException {
+    return await(group.id(), group.proposeNow(leadership, entry));
+  }
+
+  /** Asks the leaders of groups, all at once, and waits for their answers. */
+  static Map<GroupId, ParticipateReply> ask(
+      GroupPort groups, Map<GroupId, ParticipateRequest> requests) throws RefusedException {
+    Map<GroupId, CompletableFuture<ParticipateReply>> asked = new HashMap<>();
+    requests.forEach(
+        (group, request) -> asked.put(group, groups.ask(group, request, Deadline.in(OTHERS_MAX))));
+    Map<GroupId, ParticipateReply> answers = new HashMap<>();
+    for (Map.Entry<GroupId, CompletableFuture<ParticipateReply>> each : asked.entrySet()) {
+      answers.put(each.getKey(), await(each.getKey(), each.getValue()));
+    }
+    return answers;
+  }
+
+  private static <T> T await(GroupId group, CompletableFuture<T> answer) throws RefusedException {
     try {
-      return group.proposeNow(leadership, entry).get(SECONDS_MAX, TimeUnit.SECONDS);
+      return answer.get(SECONDS_MAX, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
       throw new RefusedException(
-          Refusal.BUSY, "group " + group.id() + " did not take the entry: " + e.getMessage());
+          Refusal.BUSY, "group " + group + " does not answer: " + e.getMessage());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new RefusedException(Refusal.BUSY, "the metaserver is stopping");

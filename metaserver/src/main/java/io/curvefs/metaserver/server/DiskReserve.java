@@ -56,7 +56,8 @@ final class DiskReserve {
    *     left
    */
   void require(MutateRequest change) throws RefusedException {
-    boolean adds = change.hasCreate() || change.hasLink() || change.hasSetXattr();
+    boolean adds =
+        change.hasCreate() || change.hasLink() || change.hasSetXattr() || change.hasShareChunks();
     if (adds && free < BYTES) {
       throw new RefusedException(
           Refusal.ENOSPC, "the disk of the metaserver is full: enlarge it, or remove files");

@@ -243,11 +243,12 @@ public final class MetaServer implements AutoCloseable {
                 map::isInUse,
                 finisher,
                 buckets,
+                groupPort,
                 beats::isLive,
                 new BlockGroupKeeper(blockGroups),
                 loans,
                 caretakerTime,
-                scheduler("caretaker", 5)));
+                scheduler("caretaker", 6)));
 
     DiskReserve reserve =
         new DiskReserve(() -> Files.getFileStore(config.dataDirectory()).getUsableSpace());

@@ -7,8 +7,10 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.partition.FileLockRows;
 import io.curvefs.metaserver.partition.Locks;
 import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.partition.QuotaRows;
 import io.curvefs.metaserver.partition.TrashRows;
 import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.store.Keys;
@@ -88,7 +90,8 @@ record Reads(
     return request.hasListDirectory()
         || request.hasGetInodes()
         || request.hasGetFiles()
-        || request.hasListTrash();
+        || request.hasListTrash()
+        || request.hasGetQuotas();
   }
 
   /** Reads, and again in a moment while a transaction is about to change what is read. */
@@ -163,6 +166,12 @@ record Reads(
         InodeId id = existing(namespace, request.getListXattrs().getInode());
         yield ReadReply.newBuilder().addAllNames(namespace.xattrNames(id)).build();
       }
+      case GET_LOCKS ->
+          ReadReply.newBuilder()
+              .addAllLocks(
+                  FileLockRows.of(group.rows(), fileSystem, request.getGetLocks().getInode()))
+              .build();
+      case GET_QUOTAS -> QuotaRows.read(group.rows(), fileSystem, request.getGetQuotas());
       case GET_USAGE -> usage(group, fileSystem);
       case LIST_TRASH -> {
         try (StateStore.FrozenRows rows = group.raft().freezeRows()) {
@@ -189,7 +198,15 @@ record Reads(
       case GET_FILES -> request.getGetFiles().getIdsList();
       case GET_XATTR -> List.of(request.getGetXattr().getInode());
       case LIST_XATTRS -> List.of(request.getListXattrs().getInode());
-      case OPEN, GET_USAGE, GET_SPACE, CHECK_SPACE, GET_DISCARDS, LIST_TRASH, KIND_NOT_SET ->
+      case OPEN,
+          GET_USAGE,
+          GET_LOCKS,
+          GET_QUOTAS,
+          GET_SPACE,
+          CHECK_SPACE,
+          GET_DISCARDS,
+          LIST_TRASH,
+          KIND_NOT_SET ->
           List.of();
     };
   }

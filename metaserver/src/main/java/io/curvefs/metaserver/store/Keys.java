@@ -15,9 +15,14 @@ public final class Keys {
   private static final byte INODE = 0x10;
   private static final byte DENTRY = 0x20;
   private static final byte CHUNK = 0x30;
+  private static final byte SHARED_SLICE = 0x31;
+  private static final byte LAST_SHARING = 0x32;
   private static final byte XATTR = 0x40;
+  private static final byte FILE_LOCKS = 0x41;
   private static final byte PARTITION = 0x50;
   private static final byte RENAME_LOCK = 0x51;
+  private static final byte QUOTA_USE = 0x52;
+  private static final byte RECOUNT = 0x53;
   private static final byte GARBAGE = 0x60;
   private static final byte BITMAP = 0x61;
   private static final byte HELD_BLOCK_GROUP = 0x62;
@@ -135,7 +140,59 @@ public final class Keys {
         table(CUT_FILE, fileSystem),
         table(BITMAP, fileSystem),
         table(HELD_BLOCK_GROUP, fileSystem),
-        table(INODE, fileSystem));
+        table(INODE, fileSystem),
+        table(SHARED_SLICE, fileSystem),
+        table(LAST_SHARING, fileSystem),
+        table(FILE_LOCKS, fileSystem),
+        table(QUOTA_USE, fileSystem),
+        table(RECOUNT, fileSystem));
+  }
+
+  /** The objects of a slice that a shared chunk of a file refers to. */
+  public static byte[] sharedSlice(int fileSystem, long slice, long inode) {
+    return key(SHARED_SLICE, fileSystem, slice, 8).putLong(inode).array();
+  }
+
+  /** Prefix of the files that refer to a slice. */
+  public static byte[] sharedSlice(int fileSystem, long slice) {
+    return key(SHARED_SLICE, fileSystem, slice, 0).array();
+  }
+
+  public static long inodeOfSharedSlice(byte[] key) {
+    return ByteBuffer.wrap(key).getLong(1 + 4 + 8);
+  }
+
+  /** The log index of the last entry by which a file took objects of another. */
+  public static byte[] lastSharing(int fileSystem) {
+    return table(LAST_SHARING, fileSystem);
+  }
+
+  public static byte[] fileLocks(int fileSystem, long inode) {
+    return key(FILE_LOCKS, fileSystem, inode, 0).array();
+  }
+
+  /** Prefix of all files of a group that have locks. */
+  public static byte[] fileLocks() {
+    return new byte[] {FILE_LOCKS};
+  }
+
+  public static byte[] quotaUse(int fileSystem, long directory) {
+    return key(QUOTA_USE, fileSystem, directory, 0).array();
+  }
+
+  /** Prefix of the quotas of a file system that a group counts for. */
+  public static byte[] quotaUses(int fileSystem) {
+    return table(QUOTA_USE, fileSystem);
+  }
+
+  /** Says that what a directory has may count for other quotas than it should. */
+  public static byte[] recount(int fileSystem, long directory) {
+    return key(RECOUNT, fileSystem, directory, 0).array();
+  }
+
+  /** Prefix of those of a file system. */
+  public static byte[] recounts(int fileSystem) {
+    return table(RECOUNT, fileSystem);
   }
 
   /** Stands for no row: what a move of a directory locks, one for each file system. */

@@ -11,6 +11,7 @@ import io.curvefs.metaserver.operation.LooksElsewhereException;
 import io.curvefs.metaserver.operation.RowLockedException;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
 import io.curvefs.metaserver.operation.Surroundings;
+import io.curvefs.metaserver.partition.FileLockRows;
 import io.curvefs.metaserver.partition.Locks;
 import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.partition.SpaceRows;
@@ -21,6 +22,7 @@ import io.curvefs.metaserver.store.Keys;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FileLock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
@@ -128,6 +130,11 @@ public class GroupSurroundings implements Surroundings {
   @Override
   public @Nullable VolumeStorage volumes() throws RefusedException {
     return placement.volumes(fileSystem);
+  }
+
+  @Override
+  public List<FileLock> locks(InodeId id) {
+    return FileLockRows.of(group.rows(), fileSystem, id.value());
   }
 
   @Override

@@ -7,6 +7,7 @@ import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.partition.Locks;
 import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.partition.SharedSlices;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.supply.Lending;
 import io.curvefs.proto.Dentry;
@@ -14,6 +15,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.Loan;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.LookAt;
+import io.curvefs.proto.MoveIntoTrees;
+import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
@@ -58,12 +61,26 @@ public final class Participant {
               .thenApply(passed -> status(group, leadership, request.getStatus()));
       case LOOK_AT ->
           group.raft().readBarrier().thenCompose(passed -> look(group, request.getLookAt()));
+      case MOVE_INTO_TREES ->
+          propose(group, leadership, entry.setMutation(mutation(request.getMoveIntoTrees())));
+      case ASK_SHARED ->
+          group
+              .raft()
+              .readBarrier()
+              .thenApplyAsync(
+                  passed -> SharedSlices.answer(group.rows(), request.getAskShared()), readers);
       case ASK_LOAN -> loan(Lending.lend(group, leadership, request.getAskLoan(), readers));
       case RENEW_LOANS -> loan(Lending.renew(group, leadership, request.getRenewLoans()));
       case END_LOANS -> propose(group, leadership, entry.setEndLoans(request.getEndLoans()));
       case KIND_NOT_SET ->
           RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
     };
+  }
+
+  private static Mutation.Builder mutation(MoveIntoTrees move) {
+    Mutation.Builder mutation = Mutation.newBuilder().setFileSystem(move.getFileSystem());
+    move.getInodesList().forEach(set -> mutation.addEffectsBuilder().setSetTrees(set));
+    return mutation;
   }
 
   private static CompletableFuture<ParticipateReply> loan(CompletableFuture<Loan> loan) {

@@ -22,6 +22,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileLock;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateRequest;
@@ -204,6 +205,11 @@ final class Machine {
     @Override
     public List<ByteString> xattrNames(InodeId id) {
       return namespace().xattrNames(id);
+    }
+
+    @Override
+    public List<FileLock> locks(InodeId id) {
+      return FileLockRows.of(rows, FILE_SYSTEM, id.value());
     }
 
     @Override

@@ -171,7 +171,7 @@ class CompactorTest {
   }
 
   private void collect() throws IOException {
-    new GarbageCollector(fileSystem -> interrupted)
+    new GarbageCollector(fileSystem -> interrupted, new SharedObjects(null))
         .collect(local.group(), local.leadership(), FILE_SYSTEM);
   }
 

@@ -1,0 +1,43 @@
+package io.curvefs.metaserver.operation;
+
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.SetLock;
+import java.util.List;
+
+/**
+ * flock(2), and F_SETLK of fcntl(2). Whoever wants to wait asks again. The answer has the inode:
+ * who gets a lock is to see what its last holder has written.
+ */
+final class LockOperation {
+  /** Of one file: they are one row. */
+  private static final int LOCKS_MAX = 4096;
+
+  private LockOperation() {}
+
+  static Plan plan(SetLock set, int session, Surroundings surroundings)
+      throws RefusedException, CannotPlanYetException {
+    InodeId id = Checks.id(set.getInode());
+    FileLock wanted = set.getLock().toBuilder().setSession(session).build();
+    if (wanted.getFirst() < 0
+        || wanted.getLast() < wanted.getFirst()
+        || wanted.getType() == FileLock.Type.UNRECOGNIZED) {
+      throw new RefusedException(Refusal.EINVAL);
+    }
+    if (wanted.getType() != FileLock.Type.NONE) {
+      Checks.inode(surroundings, id);
+    }
+    List<FileLock> held = surroundings.locks(id);
+    if (LockList.conflict(held, wanted) != null) {
+      throw new RefusedException(Refusal.EAGAIN);
+    }
+    if (held.size() >= LOCKS_MAX && LockList.with(held, wanted).size() > held.size()) {
+      throw new RefusedException(Refusal.ENOLCK);
+    }
+    return Plan.of(id, Effect.newBuilder().setSetLock(set));
+  }
+}

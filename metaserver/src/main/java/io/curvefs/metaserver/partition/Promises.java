@@ -1,0 +1,106 @@
+package io.curvefs.metaserver.partition;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
+import io.curvefs.slice.Layout;
+import io.curvefs.slice.Overlay;
+import java.util.Comparator;
+import java.util.List;
+import java.util.stream.IntStream;
+
+/**
+ * The parts of a file in a bucket that fallocate(2) has promised. A bucket has room for all, so
+ * they are only counted. Invariant: {@code unwritten} is what no chunk row backs of them.
+ */
+final class Promises {
+  /** Beyond that, the shortest gap between two is promised too. */
+  private static final int SPANS_MAX = 32;
+
+  private static final int ROWS_PER_SCAN = 128;
+
+  private Promises() {}
+
+  /** Bytes of a chunk that are promised and backed. */
+  static long backed(List<FileSpan> spans, int index, Chunk chunk) {
+    long base = (long) index * Layout.CHUNK_BYTES;
+    Overlay visible = Overlay.of(chunk.getExtentsList());
+    long bytes = 0;
+    for (FileSpan span : within(spans, base, base + Layout.CHUNK_BYTES)) {
+      for (Extent piece :
+          visible.pieces((int) (span.getBegin() - base), (int) (span.getEnd() - base))) {
+        bytes += piece.getLength();
+      }
+    }
+    return bytes;
+  }
+
+  /** Promises a part of the file, or takes back what is promised of it. */
+  static void set(
+      Namespace namespace, Inode.Builder inode, long begin, long end, boolean isPromised) {
+    InodeExtras.Builder extras = inode.getExtrasBuilder();
+    List<FileSpan> before = List.copyOf(extras.getPromisedList());
+    List<FileSpan> inside = isPromised ? List.of(span(begin, end)) : List.of();
+    long more =
+        unwritten(namespace, inode, inside)
+            - unwritten(namespace, inode, within(before, begin, end));
+    extras.setUnwritten(extras.getUnwritten() + more).clearPromised();
+    for (List<FileSpan> part :
+        List.of(within(before, 0, begin), inside, within(before, end, Long.MAX_VALUE))) {
+      part.forEach(span -> append(extras, span));
+    }
+    if (extras.getPromisedCount() > SPANS_MAX) {
+      FileSpan gap = shortestGap(extras.getPromisedList());
+      set(namespace, inode, gap.getBegin(), gap.getEnd(), true);
+    }
+  }
+
+  private static void append(InodeExtras.Builder extras, FileSpan span) {
+    int last = extras.getPromisedCount() - 1;
+    if (last >= 0 && extras.getPromised(last).getEnd() == span.getBegin()) {
+      extras.setPromised(last, span(extras.getPromised(last).getBegin(), span.getEnd()));
+    } else {
+      extras.addPromised(span);
+    }
+  }
+
+  private static FileSpan shortestGap(List<FileSpan> spans) {
+    return IntStream.range(1, spans.size())
+        .mapToObj(
+            i -> span(/* begin= */ spans.get(i - 1).getEnd(), /* end= */ spans.get(i).getBegin()))
+        .min(Comparator.comparingLong(gap -> gap.getEnd() - gap.getBegin()))
+        .orElseThrow();
+  }
+
+  private static long unwritten(Namespace namespace, Inode.Builder inode, List<FileSpan> spans) {
+    long bytes = 0;
+    for (FileSpan span : spans) {
+      bytes += span.getEnd() - span.getBegin();
+      int last = Layout.chunkIndex(span.getEnd() - 1);
+      for (int next = Layout.chunkIndex(span.getBegin()); next <= last; ) {
+        int count = Math.min(ROWS_PER_SCAN, last - next + 1);
+        List<Namespace.IndexedChunk> some =
+            namespace.chunkRows(new InodeId(inode.getId()), next, count);
+        for (Namespace.IndexedChunk row : some) {
+          bytes -= backed(List.of(span), row.index(), row.chunk());
+        }
+        next = (some.size() < count ? last : some.get(count - 1).index()) + 1;
+      }
+    }
+    return bytes;
+  }
+
+  private static List<FileSpan> within(List<FileSpan> spans, long begin, long end) {
+    return spans.stream()
+        .map(span -> span(Math.max(begin, span.getBegin()), Math.min(end, span.getEnd())))
+        .filter(span -> span.getBegin() < span.getEnd())
+        .toList();
+  }
+
+  private static FileSpan span(long begin, long end) {
+    return FileSpan.newBuilder().setBegin(begin).setEnd(end).build();
+  }
+}

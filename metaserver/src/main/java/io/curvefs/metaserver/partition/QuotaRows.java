@@ -1,0 +1,64 @@
+package io.curvefs.metaserver.partition;
+
+import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.GetQuotas;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeOrBuilder;
+import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.ReadReply;
+import java.util.List;
+
+/**
+ * What the inodes of a group count for quotas. Invariant: the row of a quota is the sum over the
+ * inodes that have a name, and its directory among their trees.
+ */
+public final class QuotaRows {
+  private QuotaRows() {}
+
+  /**
+   * @param sign 1: the inode counts from now on; -1: it counts no more
+   */
+  static void count(WriteSet rows, int fileSystem, InodeOrBuilder inode, int sign) {
+    if (inode.getNlink() == 0) {
+      return;
+    }
+    for (long directory : inode.getExtras().getTreesList()) {
+      byte[] key = Keys.quotaUse(fileSystem, directory);
+      QuotaUse before = rows.get(key, QuotaUse.parser());
+      QuotaUse.Builder use =
+          before == null ? QuotaUse.newBuilder().setDirectory(directory) : before.toBuilder();
+      use.setInodes(use.getInodes() + sign)
+          .setBytes(use.getBytes() + sign * InodeTable.bytesOf(inode));
+      if (use.getInodes() == 0) {
+        rows.delete(key);
+      } else {
+        rows.put(key, use);
+      }
+    }
+  }
+
+  public static ReadReply read(View rows, int fileSystem, GetQuotas get) {
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    List<Long> directories = get.getDirectoriesList();
+    if (directories.isEmpty()) {
+      directories =
+          rows.scan(Keys.quotaUses(fileSystem), null, Integer.MAX_VALUE).stream()
+              .map(row -> Keys.inodeOf(row.key()))
+              .toList();
+      reply.setRecounting(!rows.scan(Keys.recounts(fileSystem), null, 1).isEmpty());
+    }
+    for (long directory : directories) {
+      QuotaUse use = rows.get(Keys.quotaUse(fileSystem, directory), QuotaUse.parser());
+      if (use != null) {
+        Inode own = rows.get(Keys.inode(fileSystem, directory), Inode.parser());
+        if (own != null && own.getExtras().hasQuota()) {
+          use = use.toBuilder().setQuota(own.getExtras().getQuota()).build();
+        }
+        reply.addQuotas(use);
+      }
+    }
+    return reply.build();
+  }
+}

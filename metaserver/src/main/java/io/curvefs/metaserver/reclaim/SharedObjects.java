@@ -1,0 +1,66 @@
+package io.curvefs.metaserver.reclaim;
+
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.transaction.GroupPort;
+import io.curvefs.proto.AskShared;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.Slice;
+import io.curvefs.slice.BlockSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+
+/**
+ * Finds out which of the objects that a clone, or its original, has let go of no other file refers
+ * to. Groups answer at different moments, between which objects could pass from a file of one to a
+ * file of another: so all are asked a second time whether any has taken some.
+ */
+final class SharedObjects {
+  private static final int SLICES_PER_REQUEST = 5000;
+
+  private final GroupPort groups;
+
+  SharedObjects(GroupPort groups) {
+    this.groups = groups;
+  }
+
+  /**
+   * Those of some objects that are in use.
+   *
+   * @throws RefusedException BUSY when that cannot be told just now
+   */
+  BlockSet used(FileSystem fileSystem, BlockSet objects) throws RefusedException {
+    BlockSet used = new BlockSet();
+    List<Slice> slices = objects.toSlices();
+    for (int at = 0; at < slices.size(); at += SLICES_PER_REQUEST) {
+      Map<GroupId, ParticipateReply> first =
+          ask(fileSystem, slices.subList(at, Math.min(slices.size(), at + SLICES_PER_REQUEST)));
+      Map<GroupId, ParticipateReply> second = ask(fileSystem, List.of());
+      for (Map.Entry<GroupId, ParticipateReply> answer : first.entrySet()) {
+        ParticipateReply again = Objects.requireNonNull(second.get(answer.getKey()));
+        if (again.getLastSharing() != answer.getValue().getLastSharing()) {
+          throw new RefusedException(Refusal.BUSY, "files are being cloned");
+        }
+        answer.getValue().getUsedList().forEach(used::add);
+      }
+    }
+    return used;
+  }
+
+  private Map<GroupId, ParticipateReply> ask(FileSystem fileSystem, List<Slice> slices)
+      throws RefusedException {
+    ParticipateRequest request =
+        ParticipateRequest.newBuilder()
+            .setAskShared(
+                AskShared.newBuilder().setFileSystem(fileSystem.getId()).addAllSlices(slices))
+            .build();
+    Map<GroupId, ParticipateRequest> all = new HashMap<>();
+    fileSystem.getPartitionGroupsList().forEach(group -> all.put(new GroupId(group), request));
+    return Proposals.ask(groups, all);
+  }
+}

@@ -1,0 +1,81 @@
+package io.curvefs.posix;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+
+/**
+ * An access control list, acl(5), in the bytes of Linux's extended attributes: a version, then for
+ * each entry its tag, permissions and id, little-endian.
+ */
+public record Acl(ByteString bytes) {
+  /** As many as ext4 has room for. */
+  public static final int ENTRIES_MAX = 507;
+
+  private static final int VERSION = 2;
+  private static final int HEAD_BYTES = 4;
+  private static final int ENTRY_BYTES = 8;
+  private static final int PERMISSIONS_AT = 2;
+  private static final int PLAIN_ENTRIES = 3;
+  private static final int OWNER = 0x01;
+  private static final int GROUP = 0x04;
+  private static final int MASK = 0x10;
+  private static final int OTHERS = 0x20;
+
+  /**
+   * @throws RefusedException EINVAL when the bytes are no list; ENOSPC when it is too long
+   */
+  public static Acl checked(ByteString bytes) throws RefusedException {
+    Acl acl = new Acl(bytes);
+    if (bytes.size() % ENTRY_BYTES != HEAD_BYTES
+        || bytes.byteAt(0) != VERSION
+        || acl.find(OWNER) < 0
+        || acl.find(GROUP) < 0
+        || acl.find(OTHERS) < 0) {
+      throw new RefusedException(Refusal.EINVAL);
+    }
+    if (bytes.size() / ENTRY_BYTES > ENTRIES_MAX) {
+      throw new RefusedException(Refusal.ENOSPC);
+    }
+    return acl;
+  }
+
+  /** Whether the permission bits of a mode say all that it does. */
+  public boolean isPlain() {
+    return bytes.size() / ENTRY_BYTES == PLAIN_ENTRIES;
+  }
+
+  /** The permission bits of a file that has it, 0 to 0777. */
+  public int permissions() {
+    int permissions = 0;
+    for (int at : placesOfMode()) {
+      permissions = (permissions << 3) | (bytes.byteAt(at) & 7);
+    }
+    return permissions;
+  }
+
+  /** The list of a file after chmod(2). */
+  public Acl withMode(int mode) {
+    byte[] changed = bytes.toByteArray();
+    int shift = 9;
+    for (int at : placesOfMode()) {
+      shift -= 3;
+      changed[at] = (byte) ((mode >> shift) & 7);
+    }
+    return new Acl(ByteString.copyFrom(changed));
+  }
+
+  private int[] placesOfMode() {
+    return new int[] {find(OWNER), find(MASK) < 0 ? find(GROUP) : find(MASK), find(OTHERS)};
+  }
+
+  /** Where the permissions of the entry with a tag are; negative: there is none. */
+  private int find(int tag) {
+    for (int at = HEAD_BYTES; at < bytes.size(); at += ENTRY_BYTES) {
+      if (bytes.byteAt(at) == tag) {
+        return at + PERMISSIONS_AT;
+      }
+    }
+    return -1;
+  }
+}
