@@ -229,7 +229,7 @@ class DefragmenterTest {
   void a_file_in_pieces_becomes_one_and_nothing_else_changes() throws Exception {
     InodeId directory = vfs.make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
     InodeId inode = fragmented(directory, "f", 20, 40_000);
-    vfs.link(inode, root, name("same"));
+    vfs.renames().link(inode, root, name("same"));
     byte[] content = random(20, 800_000);
     Attributes before = mount.namespace.freshAttributes(inode);
     Totals found = survey();

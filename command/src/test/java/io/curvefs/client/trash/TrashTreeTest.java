@@ -234,7 +234,7 @@ class TrashTreeTest {
   void each_version_that_another_file_was_renamed_over_is_kept() throws Exception {
     for (String version : List.of("one", "two", "three")) {
       write(root, "new", version);
-      vfs.rename(root, name("new"), root, name("f"));
+      vfs.renames().rename(root, name("new"), root, name("f"));
     }
     List<Removed> versions = tree.at(name("/f"));
     assertThat(versions).hasSize(2);

@@ -87,8 +87,8 @@ public interface FileContent {
    */
   Optional<Attributes> punchHole(long offset, long length) throws IOException;
 
-  /** Whether a write never fails for want of space, so that none need be set aside. */
-  default boolean hasRoomForAll() {
+  /** Whether the bytes are objects: there is room for all, and files can share them. */
+  default boolean isInBucket() {
     return false;
   }
 

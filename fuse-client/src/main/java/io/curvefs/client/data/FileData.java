@@ -105,9 +105,8 @@ public final class FileData implements FileContent {
     }
   }
 
-  /** A bucket has no end. */
   @Override
-  public boolean hasRoomForAll() {
+  public boolean isInBucket() {
     return true;
   }
 

@@ -2,8 +2,10 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.Charges;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import org.jspecify.annotations.Nullable;
@@ -42,7 +44,8 @@ public record Attributes(
     long dataVersion,
     long allocated,
     String poolSet,
-    int born) {
+    int born,
+    InodeExtras extras) {
   private static final int STICKY = 01000;
 
   public static Attributes of(Inode inode) {
@@ -67,7 +70,18 @@ public record Attributes(
         inode.getDataVersion(),
         inode.getAllocated(),
         inode.getPoolSet(),
-        inode.getBorn());
+        inode.getBorn(),
+        inode.getExtras());
+  }
+
+  /** Bytes that it counts for quotas. */
+  public long charge() {
+    return Charges.bytes(type, length, extras);
+  }
+
+  /** Bytes that are backed, or promised by fallocate(2). */
+  public long taken() {
+    return allocated + extras.getUnwritten();
   }
 
   public boolean isDirectory() {
@@ -102,12 +116,7 @@ public record Attributes(
             ? changed.getSeconds() > ctimeSeconds
             : changed.getNanos() > ctimeNanos;
     return with(
-        nlink,
-        newLength,
-        allocated > 0 ? allocated : newLength,
-        mtime,
-        later ? changed : null,
-        set);
+        nlink, newLength, taken() > 0 ? allocated : newLength, mtime, later ? changed : null, set);
   }
 
   private Attributes with(
@@ -138,6 +147,7 @@ public record Attributes(
         dataVersion,
         newAllocated,
         poolSet,
-        born);
+        born,
+        extras);
   }
 }

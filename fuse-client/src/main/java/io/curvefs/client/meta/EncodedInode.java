@@ -6,6 +6,7 @@ import com.google.protobuf.WireFormat;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 
@@ -33,6 +34,7 @@ final class EncodedInode {
   private long allocated;
   private String poolSet = "";
   private int born;
+  private InodeExtras extras = InodeExtras.getDefaultInstance();
 
   private static final class Time {
     long seconds;
@@ -79,6 +81,7 @@ final class EncodedInode {
       case Inode.ALLOCATED_FIELD_NUMBER -> allocated = in.readUInt64();
       case Inode.POOL_SET_FIELD_NUMBER -> poolSet = in.readStringRequireUtf8();
       case Inode.BORN_FIELD_NUMBER -> born = in.readUInt32();
+      case Inode.EXTRAS_FIELD_NUMBER -> extras = InodeExtras.parseFrom(in.readBytes());
       default -> in.skipField(tag);
     }
   }
@@ -117,6 +120,7 @@ final class EncodedInode {
         dataVersion,
         allocated,
         poolSet,
-        born);
+        born,
+        extras);
   }
 }

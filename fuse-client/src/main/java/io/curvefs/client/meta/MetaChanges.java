@@ -1,5 +1,6 @@
 package io.curvefs.client.meta;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.lease.HeldLeases;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
@@ -16,8 +17,10 @@ import io.curvefs.time.WallClock;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -35,6 +38,9 @@ final class MetaChanges {
   private final WallClock clock;
   private final Duration operationMax;
   private final Unanswered unanswered = new Unanswered();
+
+  /** Files that programs here have locked exclusively, and in which session. */
+  private final Map<InodeId, SessionId> locked = new ConcurrentHashMap<>();
 
   /**
    * @param admission told of each group that is about to admit the session
@@ -57,6 +63,41 @@ final class MetaChanges {
     this.admission = admission;
     this.clock = clock;
     this.operationMax = operationMax;
+  }
+
+  /**
+   * Has a file changed in one session only: with its end others get the locks that it had.
+   *
+   * @param session null: in any
+   */
+  void fence(InodeId file, @Nullable SessionId session) {
+    if (session == null) {
+      locked.remove(file);
+    } else {
+      locked.put(file, session);
+    }
+  }
+
+  /**
+   * @throws RefusedException EIO when the file was locked in a session that is over
+   */
+  void requireLocks(InodeId file) throws RefusedException {
+    SessionId session = locked.get(file);
+    if (session != null) {
+      inSession(current -> require(session, current, file));
+    }
+  }
+
+  @CanIgnoreReturnValue
+  private static SessionId require(
+      SessionId owner, SessionKeeper.ClientSession current, InodeId file) throws RefusedException {
+    if (!current.id.equals(owner)) {
+      throw new RefusedException(
+          Refusal.EIO,
+          "session %s was lost, and with it the locks and reserved blocks of inode %s: open the file anew"
+              .formatted(owner, file));
+    }
+    return owner;
   }
 
   /** Requests about blocks that wait for an answer. */
@@ -114,6 +155,10 @@ final class MetaChanges {
    * @param where an inode of the group that is to carry it out: the directory, or the inode itself
    */
   Changed change(InodeId where, MutateRequest.Builder request) throws RefusedException {
+    SessionId locking = locked.get(where);
+    if (locking != null) {
+      return changeIn(locking, where, request);
+    }
     GroupId group = routes.groupOf(where);
     admission.accept(group);
     SessionCall<Changed> call =
@@ -243,7 +288,7 @@ final class MetaChanges {
   }
 
   /**
-   * Changes something by means of what a session has reserved.
+   * Changes something by means of what a session has reserved or locked.
    *
    * @throws RefusedException EIO when that session is over
    */
@@ -252,10 +297,7 @@ final class MetaChanges {
     GroupId group = routes.groupOf(where);
     return inSession(
         session -> {
-          if (!session.id.equals(owner)) {
-            throw new RefusedException(
-                Refusal.EIO, "session " + owner + " was lost, and what it had reserved with it");
-          }
+          require(owner, session, where);
           return change(group, session, request, Deadline.in(operationMax));
         });
   }

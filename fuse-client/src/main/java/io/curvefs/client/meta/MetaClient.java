@@ -74,6 +74,7 @@ public final class MetaClient implements AutoCloseable {
   private final MetaChanges changes;
   private final SpaceClient space;
   private final TrashClient trash;
+  private final QuotaClient quotas;
   private final Duration operationMax;
 
   private MetaClient(
@@ -111,6 +112,7 @@ public final class MetaClient implements AutoCloseable {
             leaders, routes, requests, sessions, leases, this::use, clock, operationMax);
     this.space = new SpaceClient(this, routes, openFiles, sessions);
     this.trash = new TrashClient(this, routes);
+    this.quotas = new QuotaClient(this, routes);
   }
 
   /**
@@ -162,6 +164,11 @@ public final class MetaClient implements AutoCloseable {
     return routes.takeAttributesWithCommits();
   }
 
+  /** Whether all metaservers keep locks, ACLs, quotas, promised space and shared objects. */
+  public boolean actsAsOneHost() {
+    return routes.actAsOneHost();
+  }
+
   /** The uuid of the cluster that it is in. */
   public String cluster() {
     return routes.cluster();
@@ -190,6 +197,10 @@ public final class MetaClient implements AutoCloseable {
   /** What was removed and is kept for a while. */
   public TrashClient trash() {
     return trash;
+  }
+
+  public QuotaClient quotas() {
+    return quotas;
   }
 
   /** Any current session: the upper half of new slice ids. */
@@ -229,7 +240,7 @@ public final class MetaClient implements AutoCloseable {
 
   // ---- reading ----
 
-  private ReadReply read(InodeId where, ReadRequest.Builder request) throws RefusedException {
+  ReadReply read(InodeId where, ReadRequest.Builder request) throws RefusedException {
     return read(routes.groupOf(where), request, 0);
   }
 
@@ -241,7 +252,7 @@ public final class MetaClient implements AutoCloseable {
     return send(group, request, session, deadline());
   }
 
-  private CompletableFuture<ReadReply> send(
+  CompletableFuture<ReadReply> send(
       GroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
     request.setTarget(routes.target(group, session));
     return requests.send(
@@ -515,9 +526,10 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param bytes of files; on volumes, all that is not free: also what is reserved, or was freed
    *     lately
-   * @param bytesMax on volumes; 0: there is no end
+   * @param bytesMax on volumes, or by a quota; 0: there is no end
+   * @param inodesMax by a quota; 0: there is no end
    */
-  public record Usage(long bytes, long inodes, long bytesMax) {}
+  public record Usage(long bytes, long inodes, long bytesMax, long inodesMax) {}
 
   /**
    * Adds up what every group says now.

@@ -193,11 +193,17 @@ public final class NameChanges {
    */
   public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws RefusedException {
-    try {
-      rename(parent, name, newParent, newName, mutation()::setRenameToNew);
-    } catch (RefusedException e) {
-      throw e.refusal() == Refusal.BAD_REQUEST ? new RefusedException(Refusal.EINVAL) : e;
-    }
+    rename(parent, name, newParent, newName, mutation()::setRenameToNew);
+  }
+
+  /**
+   * Has two names change places.
+   *
+   * @throws RefusedException EINVAL when the metaserver is too old for that
+   */
+  public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
+      throws RefusedException {
+    rename(parent, name, otherParent, otherName, mutation()::setExchange);
   }
 
   private void rename(
@@ -215,10 +221,16 @@ public final class NameChanges {
             .setName(name)
             .setNewParent(newParent.value())
             .setNewName(newName);
+    MutateRequest.Builder asked = request.apply(rename);
     MetaChanges.@Nullable Changed changed = null;
     try {
-      changed = removing(replaced, () -> changes.change(parent, request.apply(rename)));
-      forgetRemoved(replaced);
+      changed = removing(replaced, () -> changes.change(parent, asked));
+      if (!asked.hasExchange()) {
+        forgetRemoved(replaced);
+      }
+    } catch (RefusedException e) {
+      boolean isUnknown = e.refusal() == Refusal.BAD_REQUEST && !asked.hasRename();
+      throw isUnknown ? new RefusedException(Refusal.EINVAL) : e;
     } finally {
       cache.changed(parent, name);
       cache.changed(newParent, newName);
@@ -229,7 +241,7 @@ public final class NameChanges {
           cache.expire(touched.child());
         }
       }
-      if (changed != null && changed.reply().getChangedCount() > 0) {
+      if (changed != null && changed.reply().getChangedCount() > 0 && !asked.hasExchange()) {
         renamed(parent, name, newParent, newName, changed);
       } else { // or two names of one file, of which both stay
         names.forget(parent);

@@ -12,11 +12,14 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.Promise;
 import io.curvefs.proto.PunchHole;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.RemoveXattr;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
+import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Timestamp;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -38,6 +41,7 @@ public final class NamespaceClient {
   private final DirectoryNames directoryNames;
   private final FileOpens files;
   private final NameChanges names;
+  private final LockClient locks;
 
   /**
    * Pipes, devices, links and directories that were removed here. A program may hold one open, or
@@ -60,6 +64,7 @@ public final class NamespaceClient {
         new DirectoryReads(meta, options, cache, inode -> removed.getIfPresent(inode) != null);
     this.directoryNames = directories.names();
     this.files = new FileOpens(meta, options, cache);
+    this.locks = new LockClient(meta, cache);
     this.names = new NameChanges(meta, cache, directoryNames, files, removed);
   }
 
@@ -197,6 +202,15 @@ public final class NamespaceClient {
     return heard.attributes();
   }
 
+  /**
+   * The attributes that were last seen, however old; asks if there are none. A file that is open
+   * keeps the length of its last open: that is close-to-open.
+   */
+  public Attributes lastKnown(InodeId inode) throws RefusedException {
+    Attributes last = lastSeen(inode);
+    return last != null ? last : attributes(inode);
+  }
+
   /** The attributes that were last seen, however old; null: never seen. */
   public @Nullable Attributes lastSeen(InodeId inode) {
     return cache.lastAttributes(inode);
@@ -206,8 +220,7 @@ public final class NamespaceClient {
    * The pool set that blocks of a file come from, or of what is created in a directory; on volumes.
    */
   public String poolSetOf(InodeId inode) throws RefusedException {
-    Attributes last = lastSeen(inode);
-    String own = (last != null ? last : attributes(inode)).poolSet();
+    String own = lastKnown(inode).poolSet();
     return own.isEmpty() ? meta.fileSystem().getVolumeStorage().getPoolSet() : own;
   }
 
@@ -266,6 +279,10 @@ public final class NamespaceClient {
 
   // ---- changing ----
 
+  public LockClient locks() {
+    return locks;
+  }
+
   public NameChanges names() {
     return names;
   }
@@ -287,6 +304,20 @@ public final class NamespaceClient {
   public void setAttributes(SetAttributes attributes, Timestamp changed) throws RefusedException {
     InodeId inode = new InodeId(attributes.getInode());
     cache.made(changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
+  }
+
+  /** Only where {@link MetaClient#actsAsOneHost}, as the next two. */
+  public void setRights(SetRights.Builder set) throws RefusedException {
+    cache.made(changes.change(new InodeId(set.getInode()), mutation().setSetRights(set)));
+  }
+
+  public Attributes promise(Promise.Builder promise) throws RefusedException {
+    return cache.made(
+        changes.change(new InodeId(promise.getInode()), mutation().setPromise(promise)));
+  }
+
+  public void share(ShareChunks.Builder share) throws RefusedException {
+    changes.change(new InodeId(share.getInode()), mutation().setShareChunks(share));
   }
 
   /** Frees whole blocks of a file on volumes. */

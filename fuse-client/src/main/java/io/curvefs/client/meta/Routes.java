@@ -63,6 +63,11 @@ final class Routes {
     return routing.getAttributesWithCommits();
   }
 
+  /** See {@code Routing.one_host}. */
+  boolean actAsOneHost() {
+    return routing.getOneHost();
+  }
+
   /** The cluster that the file system is in. */
   String cluster() {
     return routing.getClusterUuid();

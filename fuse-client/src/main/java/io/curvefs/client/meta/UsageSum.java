@@ -47,7 +47,7 @@ final class UsageSum {
     }
     return fileSystem.hasVolumeStorage()
         ? onVolumes(fileSystem.getVolumeStorage(), poolSet, spaces, inodes)
-        : new MetaClient.Usage(bytes, inodes, 0);
+        : new MetaClient.Usage(bytes, inodes, 0, 0);
   }
 
   private static MetaClient.Usage onVolumes(
@@ -67,6 +67,6 @@ final class UsageSum {
             .mapToLong(Volume::getBlocks)
             .sum();
     return new MetaClient.Usage(
-        used * VolumeLayout.BLOCK_BYTES, inodes, total * VolumeLayout.BLOCK_BYTES);
+        used * VolumeLayout.BLOCK_BYTES, inodes, total * VolumeLayout.BLOCK_BYTES, 0);
   }
 }

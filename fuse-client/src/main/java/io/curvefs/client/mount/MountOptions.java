@@ -29,6 +29,8 @@ import org.jspecify.annotations.Nullable;
  *     serves
  * @param threads that answer the kernel
  * @param allowOther other users may enter
+ * @param localLocks locks of files count on this host alone
+ * @param acls ACLs are enforced
  * @param writeback the write-back journal
  * @param passed on to the kernel
  * @param metrics where Prometheus may read; null: nowhere
@@ -51,6 +53,8 @@ public record MountOptions(
     Duration startMax,
     int threads,
     boolean allowOther,
+    boolean localLocks,
+    boolean acls,
     WritebackOptions writeback,
     List<String> passed,
     @Nullable HostPort metrics,
@@ -134,6 +138,8 @@ public record MountOptions(
             OptionList.MOUNT_WAIT.in(given),
             OptionList.THREADS.in(given),
             allowOther(given, privileged),
+            isOn(OptionList.LOCAL_LOCKS, given),
+            !isOn(OptionList.NO_ACL, given),
             WritebackOptions.from(given, diskCache.directories().get(0), state(privileged, home)),
             passed,
             OptionList.METRICS.isIn(given) ? OptionList.METRICS.in(given) : null,

@@ -59,6 +59,9 @@ public final class MountProcess implements AutoCloseable {
   /** More than anything takes to close whose disk answers. */
   private static final Duration CLOSE_MAX = Duration.ofSeconds(60);
 
+  private static final String OLDER_SERVERS =
+      "locks of files count on this host alone: some metaservers are of an earlier version; upgrade them, then mount again";
+
   private final Deque<AutoCloseable> open = new ArrayDeque<>();
   private final Path mountPoint;
   private final JnrFuseMount fuse;
@@ -104,6 +107,9 @@ public final class MountProcess implements AutoCloseable {
           options.accessLog() == null ? null : opened(accessLog(options.accessLog()));
       MetaClient meta = opened(connect(spec, options, registry));
       FileSystem fileSystem = meta.fileSystem();
+      if (!meta.actsAsOneHost() && !options.localLocks()) {
+        warn(watcher, List.of(OLDER_SERVERS));
+      }
       NamespaceClient namespace = new NamespaceClient(meta, options.meta());
       PagePool pool =
           new PagePool(options.writeBufferBytes() + options.memoryCacheBytes() + PASSING_BYTES);
@@ -141,6 +147,7 @@ public final class MountProcess implements AutoCloseable {
       VfsOptions shown = new VfsOptions(root, options.readOnly(), options.readAheadBytes());
       this.vfs = new Vfs(namespace, data, seen, control, shown);
       opened(vfs::closeUnopened);
+      opened(vfs.locks());
       vfs.listen(warmup);
       path.register(registry);
       MountStatistics statistics = new MountStatistics(registry);
@@ -159,6 +166,8 @@ public final class MountProcess implements AutoCloseable {
                   options.noOpen(),
                   options.passthrough() ? options.diskCache().directories() : List.of(),
                   options.allowOther(),
+                  options.localLocks() || options.noOpen() || !meta.actsAsOneHost(),
+                  options.acls(),
                   options.threads(),
                   options.passed()),
               WallClock.SYSTEM,

@@ -23,6 +23,14 @@ final class OptionList {
   static final MountOption<Boolean> NO_ALLOW_OTHER =
       MOUNTED.add(
           "noallow_other", OptionForm.SWITCH, "root: off, else on", "other users may not enter");
+  static final MountOption<Boolean> LOCAL_LOCKS =
+      MOUNTED.toggle(
+          "local_locks",
+          "locks of flock and fcntl count on this host alone, and cost no request; so also with no_open");
+  static final MountOption<Boolean> NO_ACL =
+      MOUNTED.toggle(
+          "noacl",
+          "no ACL is shown, set or enforced, and the kernel need not ask for that of each file which another user owns");
   static final MountOption<Duration> MOUNT_WAIT =
       MOUNTED.add(
           "mount_wait",

@@ -5,5 +5,10 @@ package io.curvefs.client.vfs;
  *
  * @param uid effective user
  * @param gid effective group
+ * @param umask bits that the mode of a new inode does not get, unless a default ACL says otherwise
  */
-public record Caller(int uid, int gid) {}
+public record Caller(int uid, int gid, int umask) {
+  public Caller(int uid, int gid) {
+    this(uid, gid, 0);
+  }
+}

@@ -11,6 +11,8 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import java.lang.ref.SoftReference;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -24,6 +26,9 @@ import org.jspecify.annotations.Nullable;
  */
 final class DirectoryStream {
   private static final int DOTS = 2;
+
+  /** Pages that are kept for who seeks back: some 130,000 names. */
+  private static final int SOUGHT_MAX = 64;
 
   /** How old the first page may be when it is read first. */
   private static final long BEGUN_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
@@ -53,6 +58,13 @@ final class DirectoryStream {
 
   @GuardedBy("this")
   private SoftReference<Names> current = new SoftReference<>(null);
+
+  /** Pages that somebody has sought back to; as long as this mount changes no name here. */
+  @GuardedBy("this")
+  private final Map<VisitedPages.Page, SoftReference<Names>> sought = new HashMap<>();
+
+  @GuardedBy("this")
+  private long changesWhenSought;
 
   /** Names that were asked for. */
   private static final class Names {
@@ -98,6 +110,7 @@ final class DirectoryStream {
       if (!isNew) {
         visited.clear(); // rewinddir(3) wants to see what is new
         current.clear();
+        sought.clear();
       }
       begun = null;
       if (!visitor.visit(DOT, directory, FileType.DIRECTORY, ++at)) {
@@ -147,7 +160,16 @@ final class DirectoryStream {
     }
     if (names == null || !names.page.contains(number)) {
       VisitedPages.Page page = visited.find(number);
-      names = new Names(page, reload(page));
+      if (changesWhenSought != namespace.changesOf(directory) || sought.size() == SOUGHT_MAX) {
+        changesWhenSought = namespace.changesOf(directory);
+        sought.clear();
+      }
+      SoftReference<Names> kept = sought.get(page);
+      names = kept == null ? null : kept.get();
+      if (names == null) {
+        names = new Names(page, reload(page));
+        sought.put(page, new SoftReference<>(names));
+      }
       current = new SoftReference<>(names);
     }
     return names;

@@ -1,27 +1,44 @@
 package io.curvefs.client.vfs;
 
+import io.curvefs.client.content.FileContent;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.Promise;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.Layout;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 
-/** Which parts of open files take space: fallocate(2). Thread-safe. */
+/**
+ * Which parts of files take space: fallocate(2), and holes for lseek(2). In a bucket space is only
+ * counted; on volumes it is set aside by writing zeros into holes. Thread-safe.
+ */
 public final class FileSpace {
   /** Tries to make a file longer that other mounts change all the time. */
   private static final int ALLOCATIONS_MAX = 100;
 
+  private static final ByteBuffer ZEROS = ByteBuffer.allocate(128 << 10).asReadOnlyBuffer();
+
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final Quotas quotas;
   private final SeenVersions seen;
   private final VfsOptions options;
 
-  FileSpace(NamespaceClient namespace, OpenFiles files, SeenVersions seen, VfsOptions options) {
+  FileSpace(
+      NamespaceClient namespace,
+      OpenFiles files,
+      Quotas quotas,
+      SeenVersions seen,
+      VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
+    this.quotas = quotas;
     this.seen = seen;
     this.options = options;
   }
@@ -29,30 +46,131 @@ public final class FileSpace {
   /**
    * posix_fallocate(3), and fallocate(2) without a mode or with FALLOC_FL_KEEP_SIZE.
    *
-   * @throws RefusedException EOPNOTSUPP where space would have to be set aside
+   * @throws RefusedException EOPNOTSUPP for blocks on volumes that would lie behind the end
    */
   public void allocate(long handle, long offset, long length, boolean keepLength)
       throws IOException {
+    OpenFiles.FileHandle open = toAllocate(handle, offset, length, keepLength);
+    allocate(open, offset, offset + length, keepLength);
+  }
+
+  /** fallocate(2) with FALLOC_FL_ZERO_RANGE. */
+  public void zero(long handle, long offset, long length, boolean keepLength) throws IOException {
+    OpenFiles.FileHandle open = toAllocate(handle, offset, length, keepLength);
+    punchHole(open.data, offset, length);
+    allocate(open, offset, offset + length, keepLength);
+  }
+
+  /** fallocate(2) with FALLOC_FL_PUNCH_HOLE and FALLOC_FL_KEEP_SIZE. */
+  public void punchHole(long handle, long offset, long length) throws IOException {
+    FileContent file = toChange(handle, offset, length).data;
+    punchHole(file, offset, length);
+    if (namespace.lastKnown(file.inode()).extras().getPromisedCount() > 0) {
+      promise(file, offset, offset + length, Promise.Kind.TAKE_BACK);
+    }
+  }
+
+  private void punchHole(FileContent file, long offset, long length) throws IOException {
+    file.punchHole(offset, length)
+        .ifPresent(after -> seen.changedHere(after.id(), after.dataVersion()));
+  }
+
+  private OpenFiles.FileHandle toChange(long handle, long offset, long length)
+      throws RefusedException {
     OpenFiles.FileHandle open = files.use(handle);
     options.requireWritable();
-    requireRange(offset, length);
-    if (!open.data.hasRoomForAll()) {
+    open.reportFailure();
+    if (offset < 0 || length <= 0) {
+      throw new RefusedException(Refusal.EINVAL);
+    }
+    if (offset > Layout.FILE_BYTES_MAX - length) {
+      throw new RefusedException(Refusal.EFBIG);
+    }
+    return open;
+  }
+
+  private OpenFiles.FileHandle toAllocate(long handle, long offset, long length, boolean keepLength)
+      throws RefusedException {
+    OpenFiles.FileHandle open = toChange(handle, offset, length);
+    if (keepLength && !open.data.isInBucket() && offset + length > lengthOf(open.data)) {
       throw new RefusedException(Refusal.EOPNOTSUPP);
     }
-    InodeId inode = open.data.inode();
-    if (keepLength
-        || open.data.withUncommitted(() -> namespace.attributes(inode)).length()
-            >= offset + length) {
-      return;
+    quotas.lengthen(open.data, offset + length);
+    return open;
+  }
+
+  private long lengthOf(FileContent file) throws RefusedException {
+    return file.withUncommitted(() -> namespace.attributes(file.inode())).length();
+  }
+
+  private void allocate(OpenFiles.FileHandle open, long begin, long end, boolean keepLength)
+      throws IOException {
+    if (!open.data.isInBucket()) {
+      open.alone(() -> fill(open, begin, end));
+    } else if (namespace.meta().actsAsOneHost()) {
+      promise(open.data, begin, end, keepLength ? Promise.Kind.KEEP_LENGTH : Promise.Kind.LENGTHEN);
+    } else if (!keepLength && lengthOf(open.data) < end) {
+      lengthen(open.data, end);
     }
-    SetAttributes.Builder set =
-        SetAttributes.newBuilder().setInode(inode.value()).setLength(offset + length);
+  }
+
+  private void promise(FileContent file, long begin, long end, Promise.Kind kind)
+      throws IOException {
+    file.drain();
+    long lengthBefore = namespace.lastKnown(file.inode()).length();
+    Attributes after =
+        namespace.promise(
+            Promise.newBuilder()
+                .setInode(file.inode().value())
+                .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
+                .setKind(kind));
+    if (kind == Promise.Kind.LENGTHEN && end > lengthBefore && after.length() == end) {
+      seen.changedHere(file.inode(), after.dataVersion());
+      file.changed();
+    }
+  }
+
+  /** Writes zeros where there are no blocks. When there is no room, the file keeps its length. */
+  private void fill(OpenFiles.FileHandle open, long begin, long end) throws IOException {
+    FileContent file = open.data;
+    open.flush();
+    Holes holes = new Holes(namespace, file.inode(), begin);
+    long lengthBefore = holes.length();
+    MetaClient.Usage usage = namespace.usage(file.inode());
+    if (end - Math.max(begin, lengthBefore) > usage.bytesMax()) {
+      throw new RefusedException(Refusal.ENOSPC);
+    }
+    try {
+      for (long at = holes.nextHole(begin, end); at < end; at = holes.nextHole(at, end)) {
+        for (long data = holes.nextData(at, end); at < data; ) {
+          int count = (int) Math.min(ZEROS.capacity(), data - at);
+          open.write(at, ZEROS.slice(0, count));
+          at += count;
+        }
+      }
+      open.flush();
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.ENOSPC && end > lengthBefore) {
+        SetAttributes.Builder back = length(file, lengthBefore);
+        file.setAttributes(back, () -> namespace.setAttributes(back));
+      }
+      throw e;
+    }
+  }
+
+  private static SetAttributes.Builder length(FileContent file, long length) {
+    return SetAttributes.newBuilder().setInode(file.inode().value()).setLength(length);
+  }
+
+  /** All that metaservers of earlier versions can do. */
+  private void lengthen(FileContent file, long end) throws IOException {
+    SetAttributes.Builder set = length(file, end);
     for (int tries = 0; ; tries++) {
       try {
-        Attributes after = open.data.setAttributes(set, () -> lengthened(set));
+        Attributes after = file.setAttributes(set, () -> lengthened(set));
         if (set.hasBasedOn()) {
-          seen.changedHere(inode, after.dataVersion());
-          open.data.changed();
+          seen.changedHere(file.inode(), after.dataVersion());
+          file.changed();
         }
         return;
       } catch (RefusedException e) {
@@ -73,23 +191,22 @@ public final class FileSpace {
     return namespace.setAttributes(set.setBasedOn(now.dataVersion()));
   }
 
-  private static void requireRange(long offset, long length) throws RefusedException {
-    if (offset < 0 || length <= 0) {
-      throw new RefusedException(Refusal.EINVAL);
+  /**
+   * lseek(2) with SEEK_HOLE or SEEK_DATA. What is written here is committed first.
+   *
+   * @throws RefusedException ENXIO at or behind the end, and where no data follows
+   */
+  public long seek(InodeId inode, long offset, boolean toHole) throws IOException {
+    if (offset < 0 || offset >= Layout.FILE_BYTES_MAX) {
+      throw new RefusedException(Refusal.ENXIO);
     }
-    if (offset > Layout.FILE_BYTES_MAX - length) {
-      throw new RefusedException(Refusal.EFBIG);
+    files.drain(inode);
+    Holes holes = new Holes(namespace, inode, offset);
+    long length = holes.length();
+    long found = toHole ? holes.nextHole(offset, length) : holes.nextData(offset, length);
+    if (offset >= length || (!toHole && found == length)) {
+      throw new RefusedException(Refusal.ENXIO);
     }
-  }
-
-  /** fallocate(2) with FALLOC_FL_PUNCH_HOLE and FALLOC_FL_KEEP_SIZE. */
-  public void punchHole(long handle, long offset, long length) throws IOException {
-    OpenFiles.FileHandle open = files.use(handle);
-    options.requireWritable();
-    open.reportFailure();
-    requireRange(offset, length);
-    open.data
-        .punchHole(offset, length)
-        .ifPresent(after -> seen.changedHere(after.id(), after.dataVersion()));
+    return found;
   }
 }

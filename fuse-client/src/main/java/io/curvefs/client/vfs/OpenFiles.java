@@ -16,6 +16,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.ReadWriteLock;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
 
 /** Open files and their handles: all handles of a file share its bytes. Thread-safe. */
@@ -37,13 +39,16 @@ final class OpenFiles {
     /** Of the last file that was opened with this id, see {@link Attributes#born}. */
     volatile int born;
 
+    /** Shared by writes; who fills holes with zeros has it alone. */
+    final ReadWriteLock writing = new ReentrantReadWriteLock();
+
     Shared(FileContent data) {
       this.data = data;
     }
   }
 
   @FunctionalInterface
-  private interface Flush {
+  interface Work {
     void run() throws IOException;
   }
 
@@ -105,8 +110,23 @@ final class OpenFiles {
       if (writesSince.get() < 0) {
         writesSince.compareAndSet(-1, data.turn());
       }
-      data.write(offset, src);
+      file.writing.readLock().lock();
+      try {
+        data.write(offset, src);
+      } finally {
+        file.writing.readLock().unlock();
+      }
       written.set(true); // now: a copy may have been closed meanwhile
+    }
+
+    /** Does something while nobody else here writes to the file. */
+    void alone(Work work) throws IOException {
+      file.writing.writeLock().lock();
+      try {
+        work.run();
+      } finally {
+        file.writing.writeLock().unlock();
+      }
     }
 
     /** The same for close(2), also of a copy that another process has. */
@@ -118,7 +138,7 @@ final class OpenFiles {
       }
     }
 
-    private void flush(Flush flush) throws IOException {
+    private void flush(Work flush) throws IOException {
       try {
         flush.run();
       } catch (IOException e) {
@@ -188,6 +208,14 @@ final class OpenFiles {
   /** The file's bytes, when it is open here, or has some that are not committed. */
   @Nullable FileContent find(InodeId inode) {
     return data.find(inode);
+  }
+
+  /** Returns once others can see what was written to a file here. */
+  void drain(InodeId inode) throws IOException {
+    FileContent file = find(inode);
+    if (file != null) {
+      file.drain();
+    }
   }
 
   /** Does something to a file's bytes, be it open or not. */

@@ -190,6 +190,21 @@ final class SeenVersions implements ContentListener {
                 before.pages == NONE ? new Seen(before.length, version, before.askAgain) : before);
   }
 
+  /** Whether all that the asking side may have of a file is of this version, or a later one. */
+  boolean isCurrent(Attributes attributes) {
+    Seen known = orNothing(seen.getIfPresent(attributes.id()));
+    return known.length >= attributes.dataVersion() && known.pages >= attributes.dataVersion();
+  }
+
+  /** The asking side has dropped the pages and attributes of a file when it had this version. */
+  void dropped(Attributes attributes) {
+    long version = attributes.dataVersion();
+    seen.asMap()
+        .compute(
+            attributes.id(),
+            (id, before) -> new Seen(version, version, orNothing(before).askAgain));
+  }
+
   /** Nothing cached counts any more. */
   void forgetAll() {
     seen.invalidateAll();

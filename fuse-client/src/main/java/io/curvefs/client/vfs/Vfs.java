@@ -45,6 +45,10 @@ public final class Vfs {
   private final UnopenedFiles unopened;
   private final OpenDirectories directories;
   private final FileSpace space;
+  private final Renames renames;
+  private final Clones clones;
+  private final FileLocks locks;
+  private final Quotas quotas;
   private final SiblingReadAhead siblings;
   private final SeenVersions seen;
   private final Xattrs xattrs;
@@ -65,10 +69,15 @@ public final class Vfs {
     this.unopened = new UnopenedFiles(files, this::openUnasked);
     this.siblings = data.siblings();
     this.seen = seen.versions;
-    this.xattrs = new Xattrs(namespace, control, options);
+    this.quotas = new Quotas(namespace, files, System::nanoTime);
+    this.renames = new Renames(namespace, files, quotas, options);
+    this.locks = new FileLocks(namespace, files, this.seen);
+    this.clones = new Clones(namespace, files, quotas, this.seen);
+    this.xattrs =
+        new Xattrs(namespace, control, new Rights(namespace, files, this::setAttributes), options);
     this.options = options;
     this.directories = new OpenDirectories(namespace, siblings, files, this.seen, options.root());
-    this.space = new FileSpace(namespace, files, this.seen, options);
+    this.space = new FileSpace(namespace, files, quotas, this.seen, options);
   }
 
   /** What the asking side has seen of the files; made before the data path, which reports to it. */
@@ -111,6 +120,21 @@ public final class Vfs {
       throw new RefusedException(Refusal.ENAMETOOLONG);
     }
     return namespace.child(parent, name);
+  }
+
+  /**
+   * What "." or ".." is in a directory, or "." of any inode: so the asking side finds a file by its
+   * handle (open_by_handle_at(2)) that it has forgotten.
+   *
+   * @throws RefusedException ENOENT when it has no name any more
+   */
+  public Attributes lookupDots(InodeId inode, boolean above) throws RefusedException {
+    Attributes found = namespace.freshAttributes(inode);
+    if (found.nlink() == 0) {
+      throw new RefusedException(Refusal.ENOENT);
+    }
+    boolean stays = !above || !found.isDirectory() || inode.equals(options.root());
+    return attributes(stays ? inode : new InodeId(found.parent()));
   }
 
   /** A remembered name turned out to be old: the next {@link #lookup} asks. */
@@ -173,26 +197,30 @@ public final class Vfs {
   public Attributes make(
       Caller caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
       throws RefusedException {
-    options.requireWritable();
     return namespace.names().create(create(caller, parent, name, type, mode).setRdev(rdev));
   }
 
   public Attributes symlink(Caller caller, InodeId parent, ByteString name, ByteString target)
       throws RefusedException {
-    options.requireWritable();
+    Caller unmasked = new Caller(caller.uid(), caller.gid());
     return namespace
         .names()
         .create(
-            create(caller, parent, name, FileType.SYMLINK, SYMLINK_MODE).setSymlinkTarget(target));
+            create(unmasked, parent, name, FileType.SYMLINK, SYMLINK_MODE)
+                .setSymlinkTarget(target));
   }
 
-  private static Create.Builder create(
-      Caller caller, InodeId parent, ByteString name, FileType type, int mode) {
+  private Create.Builder create(
+      Caller caller, InodeId parent, ByteString name, FileType type, int mode)
+      throws RefusedException {
+    options.requireWritable();
+    quotas.create(parent);
     return Create.newBuilder()
         .setParent(parent.value())
         .setName(name)
         .setType(type)
-        .setMode(mode)
+        .setMode(mode & ~caller.umask())
+        .setMasked(mode & caller.umask())
         .setUid(caller.uid())
         .setGid(caller.gid());
   }
@@ -205,47 +233,6 @@ public final class Vfs {
   public void removeDirectory(InodeId parent, ByteString name) throws RefusedException {
     options.requireWritable();
     namespace.names().removeDirectory(parent, name);
-  }
-
-  /**
-   * A rename publishes: what was written to the file is committed first, for others to see. Many
-   * programs replace a file by one that they have not closed yet.
-   */
-  public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
-      throws IOException {
-    options.requireWritable();
-    drain(parent, name);
-    namespace.names().rename(parent, name, newParent, newName);
-  }
-
-  /** The same unless the new name is taken: renameat2(2) with RENAME_NOREPLACE. */
-  public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
-      throws IOException {
-    options.requireWritable();
-    drain(parent, name);
-    namespace.names().renameToNew(parent, name, newParent, newName);
-  }
-
-  private void drain(InodeId parent, ByteString name) throws IOException {
-    if (files.mayHaveUncommitted()) {
-      drain(namespace.child(parent, name));
-    }
-  }
-
-  private void drain(InodeId inode) throws IOException {
-    FileContent file = files.find(inode);
-    if (file != null) {
-      file.drain();
-    }
-  }
-
-  /** As with {@link #rename}, what was written is committed first. */
-  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws IOException {
-    options.requireWritable();
-    if (files.mayHaveUncommitted()) {
-      drain(inode);
-    }
-    return namespace.names().link(inode, parent, name);
   }
 
   /**
@@ -269,6 +256,7 @@ public final class Vfs {
     return files.withContent(
         inode,
         file -> {
+          quotas.lengthen(file, set.getLength());
           Attributes after = file.setAttributes(set, () -> namespace.setAttributes(set));
           seen.changedHere(inode, after.dataVersion());
           file.changed();
@@ -298,7 +286,7 @@ public final class Vfs {
    * @return whether it had them
    */
   public boolean endPrivileges(InodeId inode, ControlAttributes.Asker asker) throws IOException {
-    Attributes last = lastKnown(inode);
+    Attributes last = namespace.lastKnown(inode);
     int mode = Privileges.without(last, asker);
     if (mode == last.mode()) {
       return false;
@@ -369,7 +357,6 @@ public final class Vfs {
   /** Creates a file and opens it: one request. */
   public Opened createOpen(Caller caller, InodeId parent, ByteString name, int mode)
       throws RefusedException {
-    options.requireWritable();
     Attributes attributes =
         namespace.names().createOpen(create(caller, parent, name, FileType.REGULAR, mode));
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
@@ -391,7 +378,7 @@ public final class Vfs {
     if (options.readAheadBytesMax() > 0 && open.beginsToRead()) {
       siblings.begun(open.data.inode());
     }
-    Attributes attributes = open.data.withUncommitted(() -> lastKnown(open.data.inode()));
+    Attributes attributes = open.data.withUncommitted(() -> namespace.lastKnown(open.data.inode()));
     return open.data.read(open.stream, offset, dst, attributes);
   }
 
@@ -403,7 +390,7 @@ public final class Vfs {
   public @Nullable LocalCopy localCopy(long handle) {
     try {
       FileContent file = files.get(handle).data;
-      return file.localCopy(lastKnown(file.inode()));
+      return file.localCopy(namespace.lastKnown(file.inode()));
     } catch (RefusedException e) {
       return null; // the reads will say why
     }
@@ -432,9 +419,9 @@ public final class Vfs {
     boolean reachedEnd = true;
     UnopenedFiles.Use use = unopened.begin(inode);
     try {
-      seen.read(lastKnown(inode));
+      seen.read(namespace.lastKnown(inode));
       int count = read(use.handle(), offset, dst);
-      reachedEnd = count < room || offset + count >= lastKnown(inode).length();
+      reachedEnd = count < room || offset + count >= namespace.lastKnown(inode).length();
       return count;
     } finally {
       unopened.end(use, reachedEnd);
@@ -444,12 +431,6 @@ public final class Vfs {
   /** Closes what {@link #readUnopened} has left open. */
   public void closeUnopened() throws IOException {
     unopened.closeIdle();
-  }
-
-  /** A file that is open keeps the length of its last open, however old: that is close-to-open. */
-  private Attributes lastKnown(InodeId inode) throws RefusedException {
-    Attributes last = namespace.lastSeen(inode);
-    return last != null ? last : namespace.attributes(inode);
   }
 
   /**
@@ -478,6 +459,8 @@ public final class Vfs {
     if (offset + src.remaining() > Layout.FILE_BYTES_MAX) {
       throw new RefusedException(Refusal.EFBIG);
     }
+    namespace.locks().requireKept(open.data.inode());
+    quotas.lengthen(open.data, offset + src.remaining());
     open.write(offset, src);
   }
 
@@ -496,9 +479,13 @@ public final class Vfs {
         : file.withUncommitted(() -> namespace.freshAttributes(inode)).length();
   }
 
-  /** fsync(2). */
+  /** fsync(2). What is written under a lock is for other hosts, and must not come after them. */
   public void flush(long handle) throws IOException {
-    files.use(handle).flush();
+    OpenFiles.FileHandle open = files.use(handle);
+    open.flush();
+    if (locks.areHeldOn(open.data.inode())) {
+      open.data.drain();
+    }
   }
 
   /** What close(2) waits for. */
@@ -507,7 +494,7 @@ public final class Vfs {
   }
 
   public void release(long handle) throws IOException {
-    files.use(handle);
+    locks.released(files.use(handle).data.inode(), handle);
     files.release(handle);
   }
 
@@ -521,13 +508,25 @@ public final class Vfs {
     return xattrs;
   }
 
+  public FileLocks locks() {
+    return locks;
+  }
+
+  public Clones clones() {
+    return clones;
+  }
+
+  public Renames renames() {
+    return renames;
+  }
+
   public FileSpace space() {
     return space;
   }
 
   /** How full the file system is where a file, or what is created in a directory, goes. */
   public MetaClient.Usage usage(InodeId inode) throws RefusedException {
-    return namespace.usage(inode);
+    return quotas.within(inode, namespace.usage(inode));
   }
 
   /** Forgets everything cached here, and that the asking side may keep anything. */

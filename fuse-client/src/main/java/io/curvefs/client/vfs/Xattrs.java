@@ -10,11 +10,11 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
- * Extended attributes (xattr(7)). The user and trusted classes are stored. Others are answered
- * here: the kernel asks for security.capability before every write, and {@code ls} for ACLs of
- * every file, which must not cost a request each. Thread-safe.
+ * Extended attributes (xattr(7)). The user and trusted classes are stored, and {@link Rights}.
+ * Others are refused here, without a request. Thread-safe.
  */
 public final class Xattrs {
   private static final ByteString USER = ByteString.copyFromUtf8("user.");
@@ -25,13 +25,13 @@ public final class Xattrs {
   /** Where blocks of a file, or of what is created in a directory, come from. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
 
-  private static final ByteString CAPABILITY = ByteString.copyFromUtf8("security.capability");
-
   private final NamespaceClient namespace;
   private final ControlAttributes control;
+  private final Rights rights;
   private final VfsOptions options;
 
-  Xattrs(NamespaceClient namespace, ControlAttributes control, VfsOptions options) {
+  Xattrs(NamespaceClient namespace, ControlAttributes control, Rights rights, VfsOptions options) {
+    this.rights = rights;
     this.namespace = namespace;
     this.control = control;
     this.options = options;
@@ -61,8 +61,8 @@ public final class Xattrs {
       }
       return value;
     }
-    if (name.equals(CAPABILITY)) {
-      throw new RefusedException(Refusal.ENODATA);
+    if (Rights.isOne(name)) {
+      return rights.get(inode, name);
     }
     if (!isStored(name)) {
       throw new RefusedException(Refusal.EOPNOTSUPP);
@@ -75,7 +75,7 @@ public final class Xattrs {
    */
   public List<ByteString> list(ControlAttributes.Asker asker, InodeId inode)
       throws RefusedException {
-    return namespace.meta().xattrNames(inode).stream()
+    return Stream.concat(namespace.meta().xattrNames(inode).stream(), rights.names(inode).stream())
         .filter(name -> asker.uid() == 0 || !name.startsWith(TRUSTED))
         .toList();
   }
@@ -93,6 +93,10 @@ public final class Xattrs {
       return;
     }
     options.requireWritable();
+    if (Rights.isOne(set.getName())) {
+      rights.set(asker, inode, set.getName(), set.getValue());
+      return;
+    }
     if (!isStored(set.getName())) {
       throw new RefusedException(Refusal.EOPNOTSUPP);
     }
@@ -112,8 +116,12 @@ public final class Xattrs {
   }
 
   public void remove(ControlAttributes.Asker asker, InodeId inode, ByteString name)
-      throws RefusedException {
+      throws IOException {
     options.requireWritable();
+    if (Rights.isOne(name)) {
+      rights.remove(inode, name);
+      return;
+    }
     if (name.equals(POOL_SET)) {
       setPoolSet(asker, inode, ByteString.EMPTY);
       return;

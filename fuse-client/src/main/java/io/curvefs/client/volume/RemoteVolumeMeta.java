@@ -202,6 +202,11 @@ final class RemoteVolumeMeta implements VolumeMeta {
   }
 
   @Override
+  public void requireLocks(InodeId inode) throws RefusedException {
+    namespace.locks().requireKept(inode);
+  }
+
+  @Override
   public boolean hasSession() {
     return space.hasSession();
   }

@@ -123,6 +123,9 @@ interface VolumeMeta {
   /** Whether the session's lease surely runs now: what it has reserved is still its own. */
   boolean isCurrent(SessionId session);
 
+  /** See {@link io.curvefs.client.meta.LockClient#requireKept}. */
+  void requireLocks(InodeId inode) throws RefusedException;
+
   /** Whether there is a session whose lease surely runs now. */
   boolean hasSession();
 

@@ -332,6 +332,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
       WriteOut out = commit.writeOut(pages, from);
       boolean written = false;
       try {
+        store.meta().requireLocks(inode); // what is overwritten in place passes no metaserver
         out.run(expected);
         written = true;
       } finally {

@@ -97,7 +97,18 @@ class OptionTextsTest {
   private static void fuse(MountOptions options) {
     Duration none = Duration.ZERO;
     new FuseOptions(
-        "", none, none, none, false, false, List.of(), false, options.threads(), List.of());
+        "",
+        none,
+        none,
+        none,
+        false,
+        false,
+        List.of(),
+        false,
+        false,
+        true,
+        options.threads(),
+        List.of());
   }
 
   /** Fails with the command that writes the file anew. */

@@ -11,6 +11,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.InodeExtras;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
@@ -43,7 +44,8 @@ class WarmupRightsTest {
         1,
         0,
         "",
-        0);
+        0,
+        InodeExtras.getDefaultInstance());
   }
 
   private record User(int uid, Set<Integer> groups) implements Asker {

@@ -156,8 +156,8 @@ class VfsTest extends OnLocalMount {
         .isEqualTo(Refusal.EEXIST);
     assertThat(refusal(() -> vfs.lookup(file, name("x")))).isEqualTo(Refusal.ENOTDIR);
 
-    assertThat(vfs.link(file, root, name("g")).nlink()).isEqualTo(2);
-    vfs.rename(dir, name("f"), root, name("h"));
+    assertThat(vfs.renames().link(file, root, name("g")).nlink()).isEqualTo(2);
+    vfs.renames().rename(dir, name("f"), root, name("h"));
     assertThat(refusal(() -> vfs.lookup(dir, name("f")))).isEqualTo(Refusal.ENOENT);
     assertThat(vfs.lookup(root, name("h"))).isEqualTo(file);
     vfs.unlink(root, name("g"));
@@ -171,11 +171,11 @@ class VfsTest extends OnLocalMount {
   void a_rename_that_may_not_replace_is_refused_by_the_metaserver_too() throws Exception {
     write(root, "f", random(1, 5));
     InodeId file = vfs.lookup(root, name("f"));
-    vfs.link(file, root, name("g"));
+    vfs.renames().link(file, root, name("g"));
 
-    assertThat(refusal(() -> vfs.renameToNew(root, name("f"), root, name("g"))))
+    assertThat(refusal(() -> vfs.renames().renameToNew(root, name("f"), root, name("g"))))
         .isEqualTo(Refusal.EEXIST);
-    vfs.renameToNew(root, name("f"), root, name("h"));
+    vfs.renames().renameToNew(root, name("f"), root, name("h"));
     assertThat(vfs.lookup(root, name("h"))).isEqualTo(file);
     assertThat(refusal(() -> vfs.lookup(root, name("f")))).isEqualTo(Refusal.ENOENT);
   }
@@ -186,9 +186,10 @@ class VfsTest extends OnLocalMount {
     InodeId b = vfs.make(CALLER, a, name("b"), FileType.DIRECTORY, 0755, 0).id();
     InodeId c = vfs.make(CALLER, b, name("c"), FileType.DIRECTORY, 0755, 0).id();
 
-    assertThat(refusal(() -> vfs.rename(root, name("a"), c, name("x")))).isEqualTo(Refusal.EINVAL);
-    vfs.rename(b, name("c"), root, name("c"));
-    vfs.rename(root, name("a"), c, name("a"));
+    assertThat(refusal(() -> vfs.renames().rename(root, name("a"), c, name("x"))))
+        .isEqualTo(Refusal.EINVAL);
+    vfs.renames().rename(b, name("c"), root, name("c"));
+    vfs.renames().rename(root, name("a"), c, name("a"));
     assertThat(vfs.attributes(a).parent()).isEqualTo(c.value());
   }
 
@@ -432,7 +433,7 @@ class VfsTest extends OnLocalMount {
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       InodeId file = other.vfs.lookupToUse(root, name("f"), 7).id();
       InodeId link = other.vfs.lookupToUse(root, name("link"), 8).id();
-      vfs.rename(root, name("next"), root, name("f"));
+      vfs.renames().rename(root, name("next"), root, name("f"));
       vfs.unlink(root, name("link"));
       other.vfs.forgetCached();
 

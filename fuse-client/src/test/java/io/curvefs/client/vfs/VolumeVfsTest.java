@@ -254,7 +254,7 @@ class VolumeVfsTest {
     Vfs.Opened opened = vfs.createOpen(CALLER, root, name("new"), 0644);
     byte[] content = random(2, 20_000);
     vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
-    vfs.rename(root, name("new"), root, name("f"));
+    vfs.renames().rename(root, name("new"), root, name("f"));
     assertOnAnotherMount(vfs.inodeOf(opened.handle()), content);
     vfs.release(opened.handle());
   }

@@ -235,8 +235,10 @@ class WritebackVfsTest extends WritebackFixture {
     FutureTask<Void> rename =
         new FutureTask<>(
             () -> {
-              mount.vfs.rename(
-                  mount.vfs.root(), name("temporary"), mount.vfs.root(), name("final"));
+              mount
+                  .vfs
+                  .renames()
+                  .rename(mount.vfs.root(), name("temporary"), mount.vfs.root(), name("final"));
               return null;
             });
     Thread renaming = new Thread(rename);
@@ -262,7 +264,10 @@ class WritebackVfsTest extends WritebackFixture {
                 return null;
               });
       new Thread(writing).start();
-      mount.vfs.rename(mount.vfs.root(), name(before), mount.vfs.root(), name("after" + i));
+      mount
+          .vfs
+          .renames()
+          .rename(mount.vfs.root(), name(before), mount.vfs.root(), name("after" + i));
       writing.get(LONG.toSeconds(), TimeUnit.SECONDS);
     }
     awaitUploaded();

@@ -398,4 +398,7 @@ final class FakeVolumeMeta implements VolumeMeta {
     handed.clear();
     return answer;
   }
+
+  @Override
+  public void requireLocks(InodeId inode) {}
 }

@@ -10,6 +10,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.slice.Layout;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -73,7 +74,8 @@ final class FakeTree implements FileTree {
         1,
         allocated,
         "",
-        0);
+        0,
+        InodeExtras.getDefaultInstance());
   }
 
   private synchronized InodeId add(

@@ -20,6 +20,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.time.WallClock;
@@ -369,7 +370,8 @@ class StagedUploadsTest {
               0,
               0,
               "",
-              0);
+              0,
+              InodeExtras.getDefaultInstance());
         });
     assertThat(background).as("commits that were begun").hasSize(1);
   }

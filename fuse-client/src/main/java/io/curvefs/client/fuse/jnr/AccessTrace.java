@@ -69,6 +69,7 @@ final class AccessTrace {
       case READ, READDIR -> c + " B at " + d;
       case WRITE -> d + " B at " + e;
       case SETXATTR -> name(c) + ", " + e + " B";
+      case FLOCK -> "operation " + (int) d;
       case FALLOCATE -> e + " B at " + d + ", mode " + c;
       case SYMLINK -> name(d) + " to " + name(b);
       case GETATTR,
@@ -82,6 +83,10 @@ final class AccessTrace {
           RELEASEDIR,
           FSYNCDIR,
           STATFS,
+          COPY_FILE_RANGE,
+          LSEEK,
+          GETLK,
+          SETLK,
           LISTXATTR ->
           "";
     };

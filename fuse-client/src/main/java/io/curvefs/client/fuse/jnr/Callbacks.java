@@ -46,7 +46,12 @@ final class Callbacks {
     GETXATTR(26, Subject.NAMED_INODE),
     LISTXATTR(27, Subject.NAMED_INODE),
     REMOVEXATTR(28, Subject.NAMED_INODE),
+    COPY_FILE_RANGE(29), // in the place of access, see NewerRequests
     CREATE(30),
+    GETLK(31),
+    SETLK(32),
+    LSEEK(33), // in that of bmap
+    FLOCK(39),
     FALLOCATE(40);
 
     private final int index;

@@ -16,6 +16,8 @@ import java.util.List;
  * @param localFiles directories with files that the kernel is to read by itself; needs readOnly,
  *     and opens
  * @param allowOther other users than the mounting one may enter
+ * @param localLocks the kernel keeps locks of files, for this host alone
+ * @param acls the kernel enforces ACLs
  * @param threads that answer the kernel, 1 to 256
  * @param more options of libfuse or the kernel, as they are
  */
@@ -28,6 +30,8 @@ public record FuseOptions(
     boolean noOpen,
     List<Path> localFiles,
     boolean allowOther,
+    boolean localLocks,
+    boolean acls,
     int threads,
     List<String> more) {
   private static final int THREADS_MAX = 256;

@@ -34,6 +34,14 @@ final class Handshake {
    */
   private static final int HANDLE_KILLPRIV_V2 = 1 << 28;
 
+  /** We find an inode by its number, as "." in it, and the directory above another. */
+  private static final int EXPORT_SUPPORT = 1 << 4;
+
+  /** The kernel enforces ACLs, since Linux 4.9; and leaves the umask to us, for default ones. */
+  private static final int POSIX_ACL = 1 << 20;
+
+  private static final int DONT_MASK = 1 << 6;
+
   /** From this minor version of the protocol on, that of Linux 3.15, the kernel sends RENAME2. */
   private static final int MINOR_WITH_RENAME2 = 23;
 
@@ -113,10 +121,11 @@ final class Handshake {
    * @param dataBytesMax of one read or write, where the kernel and this libfuse can do that much; a
    *     multiple of the page size
    * @param localFiles whether the kernel is to read local files by itself
+   * @param acls whether it is to enforce ACLs
    * @throws IOException when the kernel has let go of the mount, takes no answer, or cannot read
    *     local files
    */
-  void run(int dataBytesMax, boolean localFiles) throws IOException {
+  void run(int dataBytesMax, boolean localFiles, boolean acls) throws IOException {
     boolean hasRoom = makeRoom(dataBytesMax + HEADERS_BYTES_MAX);
     long buffer = Memory.allocate(FIRST_REQUEST_BYTES);
     long holder = Memory.allocate(Long.BYTES);
@@ -156,7 +165,11 @@ final class Handshake {
         if (offeredMinor >= MINOR_WITH_RENAME2) {
           Memory.putInt(buffer + OUT_MINOR, MINOR_WITH_RENAME2);
         }
-        addFlags(buffer + OUT_FLAGS, offered & (DO_READDIRPLUS | HANDLE_KILLPRIV_V2));
+        addFlags(
+            buffer + OUT_FLAGS, offered & (DO_READDIRPLUS | HANDLE_KILLPRIV_V2 | EXPORT_SUPPORT));
+        if (acls) {
+          addFlags(buffer + OUT_FLAGS, offered & (POSIX_ACL | DONT_MASK));
+        }
         if (hasRoom && (offered & MAX_PAGES) != 0) {
           addFlags(buffer + OUT_FLAGS, offered & (MAX_PAGES | PARALLEL_DIROPS));
           Memory.putInt(buffer + OUT_MAX_WRITE, dataBytesMax);

@@ -93,7 +93,12 @@ public final class JnrFuseMount {
     this.threads = new RequestThreads(options.threads(), this::serve, LAST_MAX);
     Requests requests = new Requests(vfs.root(), replies, metrics, threads);
     this.callbacks = new Callbacks(requests, trace);
-    new XattrOperations(vfs.xattrs(), replies, requests).install(callbacks);
+    if (!options.localLocks()) {
+      vfs.locks().tellStalePages(inode -> dropPages(inode.value()));
+      new LockOperations(vfs.locks(), replies).install(callbacks);
+    }
+    new SpaceOperations(vfs, replies, requests, newer).install(callbacks);
+    new XattrOperations(vfs.xattrs(), replies, requests, options.acls()).install(callbacks);
     new Operations(
             vfs,
             replies,
@@ -114,7 +119,7 @@ public final class JnrFuseMount {
     }
     libFuse.fuse_session_add_chan(session, channel);
     this.loop = new RequestLoop(libFuse, session, channel, newer);
-    shakeHands(options.localFiles(), localFiles);
+    shakeHands(options, localFiles);
     threads.start();
   }
 
@@ -167,13 +172,13 @@ public final class JnrFuseMount {
     return address;
   }
 
-  private void shakeHands(List<Path> directories, @Nullable LocalFiles localFiles)
-      throws IOException {
+  private void shakeHands(FuseOptions options, @Nullable LocalFiles localFiles) throws IOException {
     boolean done = false;
     try {
-      new Handshake(libFuse, session, channel).run(Replies.DATA_BYTES_MAX, localFiles != null);
+      new Handshake(libFuse, session, channel)
+          .run(Replies.DATA_BYTES_MAX, localFiles != null, options.acls());
       if (localFiles != null) {
-        check(directories, localFiles);
+        check(options.localFiles(), localFiles);
       }
       done = true;
     } finally {

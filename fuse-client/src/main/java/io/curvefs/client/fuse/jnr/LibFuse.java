@@ -55,6 +55,12 @@ public interface LibFuse {
 
   int fuse_reply_xattr(long request, long count);
 
+  int fuse_reply_lock(long request, long lock);
+
+  int fuse_reply_bmap(long request, long number);
+
+  int fuse_req_interrupted(long request);
+
   // Of libc, which libfuse brings along.
 
   int pipe(@Out int[] descriptors);

@@ -2,8 +2,9 @@ package io.curvefs.client.fuse.jnr;
 
 /**
  * What requests say that libfuse 2.9 does not know of. One that is newer as a whole is given to it
- * as the older one that has the same body. Whoever answers, on the same thread, asks here for the
- * rest. See linux/fuse.h. Thread-safe.
+ * as the older one that has the same body, or as one that the kernel never sends to us (access,
+ * bmap). Whoever answers, on the same thread, asks here for the rest. See linux/fuse.h.
+ * Thread-safe.
  */
 final class NewerRequests {
   /** In the header of a request, behind its length. */
@@ -13,8 +14,12 @@ final class NewerRequests {
   private static final int RENAME = 12;
   private static final int WRITE = 16;
   private static final int READDIR = 28;
+  private static final int ACCESS = 34;
+  private static final int BMAP = 37;
   private static final int READDIRPLUS = 44;
   private static final int RENAME2 = 45;
+  private static final int LSEEK = 46;
+  private static final int COPY_FILE_RANGE = 47;
 
   private static final int HEADER_BYTES = 40;
 
@@ -40,6 +45,7 @@ final class NewerRequests {
     boolean wantsAttributes;
     boolean endsPrivileges;
     int renameFlags;
+    long body;
   }
 
   /**
@@ -52,6 +58,7 @@ final class NewerRequests {
     now.wantsAttributes = false;
     now.endsPrivileges = false;
     now.renameFlags = 0;
+    now.body = request + HEADER_BYTES;
     switch (Memory.getInt(request + OPCODE)) {
       case READDIRPLUS -> {
         now.wantsAttributes = true;
@@ -66,6 +73,8 @@ final class NewerRequests {
         }
         return RENAME2_MORE_BYTES;
       }
+      case LSEEK -> Memory.putInt(request + OPCODE, BMAP);
+      case COPY_FILE_RANGE -> Memory.putInt(request + OPCODE, ACCESS);
       case SETATTR -> now.endsPrivileges = takeFlag(request + SETATTR_VALID, FATTR_KILL_SUIDGID);
       case WRITE -> now.endsPrivileges = takeFlag(request + WRITE_FLAGS, WRITE_KILL_SUIDGID);
       default -> {
@@ -94,5 +103,10 @@ final class NewerRequests {
   /** RENAME_ flags of renameat2(2). */
   int renameFlags() {
     return told.get().renameFlags;
+  }
+
+  /** The field of 64 bits at an index of the request's body. */
+  long field(int index) {
+    return Memory.getLong(told.get().body + (long) index * Long.BYTES);
   }
 }

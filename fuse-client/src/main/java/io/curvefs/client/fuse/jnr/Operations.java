@@ -32,13 +32,13 @@ final class Operations {
 
   private static final int EXCLUSIVE = 0200;
 
-  /** RENAME_NOREPLACE, renameat2(2). */
+  /** RENAME_NOREPLACE and RENAME_EXCHANGE, renameat2(2). */
   private static final int NO_REPLACE = 1;
 
-  /** FALLOC_FL_KEEP_SIZE and FALLOC_FL_PUNCH_HOLE, fallocate(2). */
-  private static final int KEEP_SIZE = 1;
+  private static final int EXCHANGE = 2;
 
-  private static final int PUNCH_HOLE = 2;
+  private static final ByteString DOT = ByteString.copyFromUtf8(".");
+  private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
 
   /** A bucket has no end; df needs a total all the same: 1 PiB, 2^40 files. */
   private static final long TOTAL_BYTES = 1L << 50;
@@ -127,7 +127,6 @@ final class Operations {
     callbacks.set(Place.FSYNCDIR, this::fsyncdir);
     callbacks.set(Place.STATFS, this::statfs);
     callbacks.set(Place.CREATE, this::create);
-    callbacks.set(Place.FALLOCATE, this::fallocate);
   }
 
   // ---- names ----
@@ -143,10 +142,17 @@ final class Operations {
       replies.absent(request);
       return;
     }
-    replies.entry(request, found);
+    if (found.id().equals(vfs.root())) {
+      replies.rootEntry(request, found);
+    } else {
+      replies.entry(request, found);
+    }
   }
 
   private Attributes find(InodeId parent, ByteString name, int thread) throws RefusedException {
+    if (name.equals(DOT) || name.equals(DOT_DOT)) {
+      return vfs.lookupDots(parent, name.equals(DOT_DOT));
+    }
     if (!requests.isWalking(thread)) {
       InodeId known = vfs.lookup(parent, name);
       try {
@@ -205,7 +211,7 @@ final class Operations {
   }
 
   private void link(long request, long inode, long newParent, long newName) throws IOException {
-    vfs.link(requests.inode(inode), requests.inode(newParent), Requests.name(newName));
+    vfs.renames().link(requests.inode(inode), requests.inode(newParent), Requests.name(newName));
     // The kernel takes the length from it, so what is not committed has to be in it.
     replies.entry(request, attributes(requests.inode(inode)));
   }
@@ -225,9 +231,11 @@ final class Operations {
     InodeId from = requests.inode(parent);
     InodeId to = requests.inode(newParent);
     switch (newer.renameFlags()) {
-      case 0 -> vfs.rename(from, Requests.name(nameAddress), to, Requests.name(newName));
+      case 0 -> vfs.renames().rename(from, Requests.name(nameAddress), to, Requests.name(newName));
       case NO_REPLACE ->
-          vfs.renameToNew(from, Requests.name(nameAddress), to, Requests.name(newName));
+          vfs.renames().renameToNew(from, Requests.name(nameAddress), to, Requests.name(newName));
+      case EXCHANGE ->
+          vfs.renames().exchange(from, Requests.name(nameAddress), to, Requests.name(newName));
       default -> throw new RefusedException(Refusal.EINVAL);
     }
     replies.done(request);
@@ -269,7 +277,8 @@ final class Operations {
   private void statfs(long request, long inode) throws IOException {
     MetaClient.Usage usage = vfs.usage(requests.inode(inode));
     long total = usage.bytesMax() == 0 ? TOTAL_BYTES : usage.bytesMax();
-    replies.usage(request, total, usage.bytes(), TOTAL_FILES, usage.inodes());
+    long files = usage.inodesMax() == 0 ? TOTAL_FILES : usage.inodesMax();
+    replies.usage(request, total, usage.bytes(), files, usage.inodes());
   }
 
   // ---- files ----
@@ -331,7 +340,13 @@ final class Operations {
     try {
       stands =
           access == Vfs.Access.READ
-              ? replies.openedToRead(request, fileInfo, handle, opened.keepPages(), local)
+              ? replies.openedToRead(
+                  request,
+                  fileInfo,
+                  handle,
+                  opened.keepPages(),
+                  local,
+                  vfs.locks().areHeldOn(requests.inode(inode)))
               : replies.opened(request, fileInfo, handle, opened.keepPages());
     } finally {
       if (!stands) {
@@ -381,26 +396,17 @@ final class Operations {
       replies.notThere(request);
       return;
     }
-    vfs.closing(Replies.handle(fileInfo));
+    try {
+      vfs.closing(Replies.handle(fileInfo));
+    } finally {
+      vfs.locks().closed(requests.inode(inode), Replies.lockOwner(fileInfo));
+    }
     replies.done(request);
   }
 
   private void fsync(long request, long inode, long dataOnly, long fileInfo) throws IOException {
     if (!noOpen) {
       vfs.flush(Replies.handle(fileInfo));
-    }
-    replies.done(request);
-  }
-
-  /** Who is told that this is not supported may write zeros instead (posix_fallocate(3)). */
-  private void fallocate(
-      long request, long inode, long mode, long offset, long length, long fileInfo)
-      throws IOException {
-    long handle = Replies.handle(fileInfo);
-    switch ((int) mode) {
-      case 0, KEEP_SIZE -> vfs.space().allocate(handle, offset, length, mode == KEEP_SIZE);
-      case PUNCH_HOLE | KEEP_SIZE -> vfs.space().punchHole(handle, offset, length);
-      default -> throw new RefusedException(Refusal.EOPNOTSUPP);
     }
     replies.done(request);
   }

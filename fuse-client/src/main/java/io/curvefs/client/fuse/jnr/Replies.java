@@ -125,6 +125,14 @@ final class Replies {
     return entry;
   }
 
+  /** The same of the root of the mount, for which the kernel has a number of its own. */
+  void rootEntry(long request, Attributes attributes) {
+    long entry = entry(attributes);
+    Memory.putLong(entry, Requests.KERNEL_ROOT);
+    Memory.putLong(entry + 8, 0);
+    libFuse.fuse_reply_entry(request, entry);
+  }
+
   /** No such name; the kernel may remember that. */
   void absent(long request) {
     if (negativeSeconds <= 0) {
@@ -162,13 +170,20 @@ final class Replies {
    * As {@link #opened}, for who cannot write: the kernel need not flush at each close.
    *
    * @param localFile that the kernel reads instead; 0: none
+   * @param isLocked a close may end locks, and has to be told all the same
    */
-  boolean openedToRead(long request, long fileInfo, long handle, boolean keepPages, int localFile) {
+  boolean openedToRead(
+      long request,
+      long fileInfo,
+      long handle,
+      boolean keepPages,
+      int localFile,
+      boolean isLocked) {
     setHandle(fileInfo, handle, keepPages);
     int kind = localFile > 0 ? FOPEN_PASSTHROUGH : keepPages ? FOPEN_KEEP_CACHE : 0;
     long out = scratch.get().entry;
     Memory.putLong(out, handle);
-    Memory.putInt(out + 8, kind | FOPEN_NO_FLUSH);
+    Memory.putInt(out + 8, isLocked ? kind : kind | FOPEN_NO_FLUSH);
     Memory.putInt(out + 12, localFile);
     return libFuse.fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
   }
@@ -187,6 +202,27 @@ final class Replies {
 
   static long handle(long fileInfo) {
     return Memory.getLong(fileInfo + HANDLE);
+  }
+
+  /** The process or open file that locks, or closes. */
+  static long lockOwner(long fileInfo) {
+    return Memory.getLong(fileInfo + HANDLE + Long.BYTES);
+  }
+
+  /**
+   * @param lock a struct flock
+   */
+  void lock(long request, long lock) {
+    libFuse.fuse_reply_lock(request, lock);
+  }
+
+  /** Whether a signal has come for whoever waits for the answer. */
+  boolean isInterrupted(long request) {
+    return libFuse.fuse_req_interrupted(request) != 0;
+  }
+
+  void offset(long request, long offset) {
+    libFuse.fuse_reply_bmap(request, offset);
   }
 
   /** O_ flags of open(2). */
@@ -259,10 +295,11 @@ final class Replies {
     return Memory.getInt(libFuse.fuse_req_ctx(request) + 8);
   }
 
-  /** Who asks: struct fuse_ctx begins with uid and gid. */
+  /** Who asks: struct fuse_ctx has uid, gid, pid and umask. */
   Caller caller(long request) {
     long context = libFuse.fuse_req_ctx(request);
-    return new Caller(Memory.getInt(context), Memory.getInt(context + 4));
+    return new Caller(
+        Memory.getInt(context), Memory.getInt(context + 4), Memory.getInt(context + 12) & 0777);
   }
 
   /** The same, with all of its groups: they are looked up once somebody asks for one. */

@@ -13,7 +13,7 @@ import java.time.Duration;
 /** How requests of the kernel are carried out, and what names inodes in them. Thread-safe. */
 final class Requests {
   /** The kernel's number for the root of the mount, whichever directory that is. */
-  private static final long KERNEL_ROOT = 1;
+  static final long KERNEL_ROOT = 1;
 
   private static final Duration WALK_MAX = Duration.ofSeconds(1);
   private static final int WALKING_MAX = 10_000;

@@ -89,7 +89,7 @@ final class StatLayout {
   }
 
   private static long blocks(Attributes attributes) {
-    return (attributes.allocated() + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    return (attributes.taken() + BLOCK_BYTES - 1) / BLOCK_BYTES;
   }
 
   /** S_IFMT bits of a type, inode(7). */

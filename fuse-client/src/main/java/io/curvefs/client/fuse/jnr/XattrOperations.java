@@ -17,11 +17,18 @@ final class XattrOperations {
 
   private static final int XATTR_REPLACE = 2;
 
+  private static final ByteString ACLS = ByteString.copyFromUtf8("system.posix_acl_");
+
   private final Xattrs xattrs;
   private final Replies replies;
   private final Requests requests;
+  private final boolean acls;
 
-  XattrOperations(Xattrs xattrs, Replies replies, Requests requests) {
+  /**
+   * @param acls whether the kernel enforces ACLs: else none is shown or set
+   */
+  XattrOperations(Xattrs xattrs, Replies replies, Requests requests, boolean acls) {
+    this.acls = acls;
     this.xattrs = xattrs;
     this.replies = replies;
     this.requests = requests;
@@ -44,7 +51,7 @@ final class XattrOperations {
         replies.asker(request),
         SetXattr.newBuilder()
             .setInode(requests.inode(inode).value())
-            .setName(Requests.name(nameAddress))
+            .setName(name(nameAddress))
             .setValue(bytes)
             .setMustBeNew((flags & XATTR_CREATE) != 0)
             .setMustExist((flags & XATTR_REPLACE) != 0));
@@ -55,8 +62,7 @@ final class XattrOperations {
     replyXattr(
         request,
         size,
-        List.of(
-            xattrs.get(replies.asker(request), requests.inode(inode), Requests.name(nameAddress))));
+        List.of(xattrs.get(replies.asker(request), requests.inode(inode), name(nameAddress))));
   }
 
   private void listxattr(long request, long inode, long size) throws IOException {
@@ -65,6 +71,7 @@ final class XattrOperations {
         request,
         size,
         xattrs.list(replies.asker(request), requests.inode(inode)).stream()
+            .filter(this::isServed)
             .map(name -> name.concat(nul))
             .toList());
   }
@@ -85,7 +92,19 @@ final class XattrOperations {
   }
 
   private void removexattr(long request, long inode, long nameAddress) throws IOException {
-    xattrs.remove(replies.asker(request), requests.inode(inode), Requests.name(nameAddress));
+    xattrs.remove(replies.asker(request), requests.inode(inode), name(nameAddress));
     replies.done(request);
+  }
+
+  private boolean isServed(ByteString name) {
+    return acls || !name.startsWith(ACLS);
+  }
+
+  private ByteString name(long address) throws RefusedException {
+    ByteString name = Requests.name(address);
+    if (!isServed(name)) {
+      throw new RefusedException(Refusal.EOPNOTSUPP);
+    }
+    return name;
   }
 }

@@ -1,0 +1,119 @@
+package io.curvefs.client.fuse.jnr;
+
+import io.curvefs.client.fuse.jnr.Callbacks.Place;
+import io.curvefs.client.vfs.FileLocks;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.FileLock;
+import java.io.IOException;
+import java.util.List;
+
+/**
+ * What requests about locks come to in the VFS. Without these the kernel keeps locks itself.
+ * Thread-safe.
+ */
+final class LockOperations {
+  /** struct flock: type and whence as shorts, start, length, pid. */
+  private static final int START = 8;
+
+  private static final int LENGTH = 16;
+  private static final int PID = 24;
+
+  /** F_RDLCK, F_WRLCK and F_UNLCK, by their numbers. */
+  private static final List<FileLock.Type> TYPES =
+      List.of(FileLock.Type.SHARED, FileLock.Type.EXCLUSIVE, FileLock.Type.NONE);
+
+  /** Of flock(2). */
+  private static final int LOCK_SH = 1;
+
+  private static final int LOCK_EX = 2;
+  private static final int LOCK_NB = 4;
+
+  private final FileLocks locks;
+  private final Replies replies;
+
+  LockOperations(FileLocks locks, Replies replies) {
+    this.locks = locks;
+    this.replies = replies;
+  }
+
+  void install(Callbacks callbacks) {
+    callbacks.set(Place.GETLK, this::getlk);
+    callbacks.set(Place.SETLK, this::setlk);
+    callbacks.set(Place.FLOCK, this::flock);
+  }
+
+  private static FileLock read(long fileInfo, long lock) {
+    long start = Memory.getLong(lock + START);
+    long length = Memory.getLong(lock + LENGTH);
+    return FileLock.newBuilder()
+        .setOwner(Replies.lockOwner(fileInfo))
+        .setType(TYPES.get((short) Memory.getInt(lock)))
+        .setFirst(start)
+        .setLast(length == 0 ? LockList.END : start + length - 1)
+        .setPid(Memory.getInt(lock + PID))
+        .build();
+  }
+
+  private void getlk(long request, long inode, long fileInfo, long lock) throws IOException {
+    FileLock found = locks.test(Replies.handle(fileInfo), read(fileInfo, lock));
+    Memory.putInt(lock, TYPES.indexOf(found == null ? FileLock.Type.NONE : found.getType()));
+    if (found != null) {
+      Memory.putLong(lock + START, found.getFirst());
+      Memory.putLong(
+          lock + LENGTH,
+          found.getLast() == LockList.END ? 0 : found.getLast() - found.getFirst() + 1);
+      Memory.putInt(lock + PID, found.getPid());
+    }
+    replies.lock(request, lock);
+  }
+
+  private void setlk(long request, long inode, long fileInfo, long lock, long waits)
+      throws IOException {
+    set(Place.SETLK, request, Replies.handle(fileInfo), read(fileInfo, lock), (int) waits != 0);
+  }
+
+  private void flock(long request, long inode, long fileInfo, long operation) throws IOException {
+    FileLock.Type type =
+        switch ((int) operation & ~LOCK_NB) {
+          case LOCK_SH -> FileLock.Type.SHARED;
+          case LOCK_EX -> FileLock.Type.EXCLUSIVE;
+          default -> FileLock.Type.NONE;
+        };
+    FileLock lock =
+        FileLock.newBuilder()
+            .setOwner(Replies.lockOwner(fileInfo))
+            .setFlock(true)
+            .setType(type)
+            .setLast(LockList.END)
+            .build();
+    set(Place.FLOCK, request, Replies.handle(fileInfo), lock, (operation & LOCK_NB) == 0);
+  }
+
+  private void set(Place place, long request, long handle, FileLock lock, boolean waits)
+      throws IOException {
+    if (!waits) {
+      locks.set(handle, lock);
+      replies.done(request);
+      return;
+    }
+    locks.await(
+        handle,
+        lock,
+        new FileLocks.Waiter() {
+          @Override
+          public boolean isInterrupted() {
+            return replies.isInterrupted(request);
+          }
+
+          @Override
+          public void granted() {
+            replies.done(request);
+          }
+
+          @Override
+          public void failed(Exception why) {
+            replies.error(request, Errnos.of(place, why));
+          }
+        });
+  }
+}

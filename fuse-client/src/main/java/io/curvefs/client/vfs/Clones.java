@@ -1,0 +1,143 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.content.FileContent;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.Layout;
+import io.curvefs.slice.Overlay;
+import java.io.IOException;
+import java.util.List;
+
+/**
+ * copy_file_range(2) in a bucket: the copy refers to the objects of the original, and no byte
+ * moves. The original's chunks are marked as shared, the copy takes their extents, and the original
+ * is looked at again: only if it still has the objects, none can have been deleted in between.
+ * Thread-safe.
+ */
+public final class Clones {
+  /** Of one call: 1 GiB. */
+  private static final int CHUNKS_MAX = 16;
+
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final Quotas quotas;
+  private final SeenVersions seen;
+
+  Clones(NamespaceClient namespace, OpenFiles files, Quotas quotas, SeenVersions seen) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.seen = seen;
+  }
+
+  /**
+   * Gives a file that ends at an offset, or before it, what another has from there on.
+   *
+   * @return how many bytes; 0 at the end of the original
+   * @throws RefusedException EOPNOTSUPP where they have to be read and written instead
+   */
+  public long copy(
+      long originalHandle, long offset, long copyHandle, long copyOffset, long bytesMax)
+      throws IOException {
+    FileContent original = files.use(originalHandle).data;
+    OpenFiles.FileHandle open = files.use(copyHandle);
+    FileContent copy = open.data;
+    require(copy.isInBucket() && namespace.meta().actsAsOneHost() && offset == copyOffset);
+    require(!original.isDirty() && !copy.isDirty());
+    open.reportFailure();
+    Attributes before = namespace.lastKnown(copy.inode());
+    require(before.length() <= offset);
+
+    int first = Layout.chunkIndex(offset);
+    ReadReply chunks = sharedChunks(original.inode(), first);
+    long end =
+        Math.min(
+            Math.min(offset + bytesMax, chunks.getInodes(0).getLength()),
+            ((long) first + CHUNKS_MAX) * Layout.CHUNK_BYTES);
+    if (end <= offset) {
+      return 0;
+    }
+    quotas.lengthen(copy, end);
+    CommitExtents.Builder commit =
+        commit(chunks, offset, end).setInode(copy.inode().value()).setBorn(before.born());
+    changed(copy, namespace.commit(commit));
+
+    BlockSet gone = new BlockSet();
+    commit.getChunksList().forEach(chunk -> gone.addAll(BlockSet.of(chunk.getExtentsList())));
+    try {
+      for (IndexedChunk kept :
+          namespace.meta().chunks(original.inode(), first, CHUNKS_MAX).getChunksList()) {
+        gone.removeAll(BlockSet.of(kept.getChunk().getExtentsList()));
+      }
+    } finally {
+      if (!gone.isEmpty()) {
+        changed(
+            copy,
+            namespace.setAttributes(
+                SetAttributes.newBuilder()
+                    .setInode(copy.inode().value())
+                    .setLength(before.length())));
+      }
+    }
+    require(gone.isEmpty());
+    return end - offset;
+  }
+
+  private static void require(boolean isPossible) throws RefusedException {
+    if (!isPossible) {
+      throw new RefusedException(Refusal.EOPNOTSUPP);
+    }
+  }
+
+  private ReadReply sharedChunks(InodeId original, int first) throws RefusedException {
+    ReadReply chunks = namespace.meta().chunks(original, first, CHUNKS_MAX);
+    List<Integer> own = unshared(chunks);
+    if (own.isEmpty()) {
+      return chunks;
+    }
+    namespace.share(ShareChunks.newBuilder().setInode(original.value()).addAllIndexes(own));
+    chunks = namespace.meta().chunks(original, first, CHUNKS_MAX);
+    require(unshared(chunks).isEmpty());
+    return chunks;
+  }
+
+  private static List<Integer> unshared(ReadReply chunks) {
+    return chunks.getChunksList().stream()
+        .filter(chunk -> !chunk.getChunk().getShared())
+        .map(IndexedChunk::getIndex)
+        .toList();
+  }
+
+  private static CommitExtents.Builder commit(ReadReply chunks, long begin, long end) {
+    CommitExtents.Builder commit = CommitExtents.newBuilder().setLength(end).setShared(true);
+    for (IndexedChunk chunk : chunks.getChunksList()) {
+      long base = (long) chunk.getIndex() * Layout.CHUNK_BYTES;
+      if (base < end) {
+        List<Extent> pieces =
+            Overlay.of(chunk.getChunk().getExtentsList())
+                .pieces(
+                    (int) Math.max(0, begin - base),
+                    (int) Math.min(Layout.CHUNK_BYTES, end - base));
+        commit.addChunks(
+            ChunkExtents.newBuilder().setIndex(chunk.getIndex()).addAllExtents(pieces));
+      }
+    }
+    return commit;
+  }
+
+  private void changed(FileContent copy, Attributes after) {
+    seen.changedHere(copy.inode(), after.dataVersion());
+    copy.changed();
+  }
+}

@@ -1,0 +1,200 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.content.FileContent;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.FileLock;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Locks of flock(2) and fcntl(2) that count on all hosts. A file that nobody locks costs nothing;
+ * taking a lock, and letting go of it, are one request each. Thread-safe.
+ */
+public final class FileLocks implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(FileLocks.class);
+
+  /**
+   * The kernel tells of a last close when close(2) has returned, and another thread hears of it: a
+   * lock that is in the way here may be gone in a moment.
+   */
+  private static final long RELEASE_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final SeenVersions seen;
+  private final Map<InodeId, LockedFile> locked = new ConcurrentHashMap<>();
+  private final LockWaits waits = new LockWaits(this);
+  private volatile StalePages pages = inode -> {};
+
+  FileLocks(NamespaceClient namespace, OpenFiles files, SeenVersions seen) {
+    this.namespace = namespace;
+    this.files = files;
+    this.seen = seen;
+  }
+
+  /** A program that waits for a lock; it is answered once. */
+  public interface Waiter {
+    boolean isInterrupted();
+
+    void granted();
+
+    void failed(Exception why);
+  }
+
+  /**
+   * @param dropped drops what the asking side has of a file, and returns when it has
+   */
+  public void tellStalePages(StalePages dropped) {
+    pages = dropped;
+  }
+
+  private void refresh(Attributes now) {
+    if (!seen.isCurrent(now)) {
+      FileContent open = files.find(now.id());
+      if (open != null) {
+        open.changed();
+      }
+      pages.stale(now.id());
+      seen.dropped(now);
+    }
+  }
+
+  /** Whether a program here has a lock of the file. */
+  public boolean areHeldOn(InodeId inode) {
+    return locked.containsKey(inode);
+  }
+
+  /**
+   * Takes a lock, changes one or lets go of one, without waiting.
+   *
+   * @param change without a session
+   * @throws RefusedException EAGAIN when another's is in the way
+   */
+  public void set(long handle, FileLock change) throws IOException {
+    InodeId inode = files.use(handle).data.inode();
+    if (!conflictsHere(inode, change).isEmpty()) {
+      LockSupport.parkNanos(RELEASE_NANOS);
+    }
+    attempt(inode, handle, change);
+  }
+
+  /**
+   * The same for who waits, which keeps no thread. The waiter is answered unless this throws.
+   *
+   * @throws RefusedException EDEADLK when owners here would wait for each other
+   */
+  public void await(long handle, FileLock change, Waiter waiter) throws IOException {
+    InodeId inode = files.use(handle).data.inode();
+    try {
+      attempt(inode, handle, change);
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.EAGAIN) {
+        throw e;
+      }
+      waits.add(inode, handle, change, waiter);
+      return;
+    }
+    waiter.granted();
+  }
+
+  void attempt(InodeId inode, long handle, FileLock change) throws IOException {
+    with(inode, file -> file.set(handle, change));
+  }
+
+  /** F_GETLK: a lock that is in the way, without a pid if it is another host's; null: none is. */
+  public @Nullable FileLock test(long handle, FileLock wanted) throws IOException {
+    InodeId inode = files.use(handle).data.inode();
+    with(inode, LockedFile::letGoOfLeaving);
+    List<FileLock> here = conflictsHere(inode, wanted);
+    if (!here.isEmpty()) {
+      return here.get(0);
+    }
+    int session = namespace.meta().session().value();
+    FileLock other =
+        LockList.conflict(
+            namespace.locks().of(inode), wanted.toBuilder().setSession(session).build());
+    return other == null || other.getSession() == session
+        ? other
+        : other.toBuilder().clearPid().build();
+  }
+
+  List<FileLock> conflictsHere(InodeId inode, FileLock wanted) {
+    LockedFile file = locked.get(inode);
+    return file == null ? List.of() : file.conflicts(wanted);
+  }
+
+  boolean hasAny(InodeId inode, LockOwner owner) {
+    LockedFile file = locked.get(inode);
+    return file != null && file.held().stream().anyMatch(owner::has);
+  }
+
+  /** A process closes a descriptor of the file, and with that lets go of its locks of fcntl(2). */
+  public void closed(InodeId inode, long process) {
+    LockedFile file = locked.get(inode);
+    if (file != null && file.closedBy(new LockOwner(process, false))) {
+      letGoOfLeaving(inode);
+    }
+  }
+
+  /** The last descriptor of a handle is closed. */
+  void released(InodeId inode, long handle) {
+    LockedFile file = locked.get(inode);
+    if (file != null && file.released(handle)) {
+      letGoOfLeaving(inode);
+    }
+  }
+
+  private void letGoOfLeaving(InodeId inode) {
+    try {
+      with(inode, LockedFile::letGoOfLeaving);
+    } catch (IOException e) {
+      log.warn(
+          "inode {}: locks of a program that has closed it go later: {}", inode, e.getMessage());
+      waits.later(() -> letGoOfLeaving(inode));
+    }
+  }
+
+  @FunctionalInterface
+  private interface Work {
+    void on(LockedFile file) throws IOException;
+  }
+
+  private void with(InodeId inode, Work work) throws IOException {
+    LockedFile file =
+        locked.compute(
+            inode,
+            (id, known) -> {
+              LockedFile used =
+                  known != null ? known : new LockedFile(id, namespace, files, this::refresh);
+              used.users++;
+              return used;
+            });
+    List<FileLock> before = file.held();
+    try {
+      work.on(file);
+    } finally {
+      locked.compute(inode, (id, same) -> --file.users == 0 && file.held().isEmpty() ? null : file);
+      if (!file.held().containsAll(before)) {
+        waits.wake(inode);
+      }
+    }
+  }
+
+  /** Locks themselves go with the session. */
+  @Override
+  public void close() {
+    waits.close();
+  }
+}

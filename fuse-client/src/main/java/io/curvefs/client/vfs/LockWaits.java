@@ -1,0 +1,156 @@
+package io.curvefs.client.vfs;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileLock;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Programs that wait for locks. One thread tries for all: at once when a lock goes here, and ever
+ * more seldom for those of other hosts, which costs a request and no raft entry. Thread-safe.
+ */
+final class LockWaits implements AutoCloseable {
+  private static final long PAUSE_MILLIS_MIN = 2;
+
+  /** So late a lock that another host has let go of is taken, and a signal is noticed. */
+  private static final long PAUSE_MILLIS_MAX = 100;
+
+  private static final long AGAIN_MILLIS = 1000;
+  private static final int WAITERS_MAX = 10_000;
+
+  private final FileLocks locks;
+
+  /** Has no thread until somebody waits. */
+  private final ScheduledExecutorService thread =
+      Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("lock-waits", true));
+
+  /** By file, in the order in which they came. A round is to come for each file that is here. */
+  @GuardedBy("this")
+  private final Map<InodeId, List<Wait>> waits = new HashMap<>();
+
+  private record Wait(InodeId inode, long handle, FileLock lock, FileLocks.Waiter waiter) {}
+
+  LockWaits(FileLocks locks) {
+    this.locks = locks;
+  }
+
+  synchronized void add(InodeId inode, long handle, FileLock lock, FileLocks.Waiter waiter)
+      throws RefusedException {
+    Wait wait = new Wait(inode, handle, lock, waiter);
+    if (waits.values().stream().mapToInt(List::size).sum() >= WAITERS_MAX) {
+      throw new RefusedException(Refusal.ENOLCK);
+    }
+    if (!lock.getFlock() && leadsTo(LockOwner.of(lock), wait, new HashSet<>())) {
+      throw new RefusedException(Refusal.EDEADLK);
+    }
+    if (!waits.containsKey(inode)) {
+      schedule(inode, PAUSE_MILLIS_MIN);
+    }
+    waits.computeIfAbsent(inode, absent -> new ArrayList<>()).add(wait);
+  }
+
+  /**
+   * Whether a wait is for an owner, or for one that waits for it. Other hosts are not looked at.
+   */
+  @GuardedBy("this")
+  private boolean leadsTo(LockOwner owner, Wait wait, Set<LockOwner> passed) {
+    for (FileLock inTheWay : locks.conflictsHere(wait.inode, wait.lock)) {
+      LockOwner holder = LockOwner.of(inTheWay);
+      if (holder.equals(owner)) {
+        return true;
+      }
+      if (passed.add(holder)) {
+        for (Wait next : waits.values().stream().flatMap(List::stream).toList()) {
+          if (holder.has(next.lock) && leadsTo(owner, next, passed)) {
+            return true;
+          }
+        }
+      }
+    }
+    return false;
+  }
+
+  /** A lock of the file has gone here. */
+  synchronized void wake(InodeId inode) {
+    if (waits.containsKey(inode)) {
+      run(() -> tryAll(inode), 0);
+    }
+  }
+
+  /** Does again what has failed. */
+  void later(Runnable work) {
+    run(work, AGAIN_MILLIS);
+  }
+
+  private void schedule(InodeId inode, long pauseMillis) {
+    run(
+        () -> {
+          tryAll(inode);
+          synchronized (this) {
+            if (!waits.remove(inode, List.of())) {
+              schedule(inode, Math.min(2 * pauseMillis, PAUSE_MILLIS_MAX));
+            }
+          }
+        },
+        pauseMillis);
+  }
+
+  private void run(Runnable work, long pauseMillis) {
+    try {
+      thread.schedule(work, pauseMillis, TimeUnit.MILLISECONDS);
+    } catch (RejectedExecutionException e) {
+      // The mount has ended, and nobody waits any more.
+    }
+  }
+
+  private void tryAll(InodeId inode) {
+    Set<FileLock> refused = new HashSet<>();
+    for (Wait wait : waitsFor(inode)) {
+      // What one was refused, another that has nothing would be too.
+      FileLock anybodys = wait.lock.toBuilder().clearOwner().clearPid().build();
+      try {
+        if (wait.waiter.isInterrupted()) {
+          throw new RefusedException(Refusal.EINTR);
+        }
+        if (!refused.contains(anybodys) || locks.hasAny(inode, LockOwner.of(wait.lock))) {
+          locks.attempt(inode, wait.handle, wait.lock);
+          end(wait).granted();
+        }
+      } catch (IOException | RuntimeException e) {
+        if (e instanceof RefusedException why && why.refusal() == Refusal.EAGAIN) {
+          refused.add(anybodys);
+        } else {
+          end(wait).failed(e);
+        }
+      }
+    }
+  }
+
+  private synchronized List<Wait> waitsFor(InodeId inode) {
+    return List.copyOf(waits.getOrDefault(inode, List.of()));
+  }
+
+  private synchronized FileLocks.Waiter end(Wait wait) {
+    Objects.requireNonNull(waits.get(wait.inode)).remove(wait);
+    return wait.waiter;
+  }
+
+  @Override
+  public void close() {
+    thread.shutdownNow();
+  }
+}

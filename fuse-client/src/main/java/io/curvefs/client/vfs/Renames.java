@@ -1,0 +1,63 @@
+package io.curvefs.client.vfs;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+
+/**
+ * Gives inodes other names, or more. That publishes: what was written to a file is committed first,
+ * for others to see. Many programs replace a file by one that they have not closed yet.
+ * Thread-safe.
+ */
+public final class Renames {
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final Quotas quotas;
+  private final VfsOptions options;
+
+  Renames(NamespaceClient namespace, OpenFiles files, Quotas quotas, VfsOptions options) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.options = options;
+  }
+
+  public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+      throws IOException {
+    prepare(parent, name, newParent);
+    namespace.names().rename(parent, name, newParent, newName);
+  }
+
+  /** The same unless the new name is taken: renameat2(2) with RENAME_NOREPLACE. */
+  public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+      throws IOException {
+    prepare(parent, name, newParent);
+    namespace.names().renameToNew(parent, name, newParent, newName);
+  }
+
+  /** renameat2(2) with RENAME_EXCHANGE. */
+  public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
+      throws IOException {
+    prepare(parent, name, otherParent);
+    prepare(otherParent, otherName, parent);
+    namespace.names().exchange(parent, name, otherParent, otherName);
+  }
+
+  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws IOException {
+    options.requireWritable();
+    files.drain(inode);
+    return namespace.names().link(inode, parent, name);
+  }
+
+  private void prepare(InodeId parent, ByteString name, InodeId newParent) throws IOException {
+    options.requireWritable();
+    if (files.mayHaveUncommitted()) {
+      files.drain(namespace.child(parent, name));
+    }
+    if (!parent.equals(newParent)) {
+      quotas.move(parent, name, newParent);
+    }
+  }
+}

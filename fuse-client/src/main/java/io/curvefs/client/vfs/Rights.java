@@ -1,0 +1,119 @@
+package io.curvefs.client.vfs;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.content.FileContent;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.Acl;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetRights;
+import java.io.IOException;
+import java.util.List;
+
+/**
+ * ACLs and capabilities as extended attributes. They come with an inode's other attributes, so that
+ * the kernel, which enforces them and asks for them often, costs no request. Thread-safe.
+ */
+final class Rights {
+  private static final ByteString ACL = ByteString.copyFromUtf8("system.posix_acl_access");
+  private static final ByteString DEFAULT_ACL = ByteString.copyFromUtf8("system.posix_acl_default");
+  private static final ByteString CAPABILITY = ByteString.copyFromUtf8("security.capability");
+  private static final List<ByteString> NAMES = List.of(ACL, DEFAULT_ACL, CAPABILITY);
+  private static final int SETGID = 02000;
+  private static final int SPECIAL_BITS = 07000;
+
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final Chmod chmod;
+
+  /** Sets a mode, in order with what was written. */
+  @FunctionalInterface
+  interface Chmod {
+    Attributes set(SetAttributes.Builder mode) throws IOException;
+  }
+
+  Rights(NamespaceClient namespace, OpenFiles files, Chmod chmod) {
+    this.namespace = namespace;
+    this.files = files;
+    this.chmod = chmod;
+  }
+
+  static boolean isOne(ByteString name) {
+    return NAMES.contains(name);
+  }
+
+  /** As new as the mode is that the kernel has: it forgets ACLs whenever it asks for that. */
+  private Attributes known(InodeId inode) throws RefusedException {
+    FileContent open = files.find(inode);
+    return open == null
+        ? namespace.lastKnown(inode)
+        : open.withUncommitted(() -> namespace.lastKnown(inode));
+  }
+
+  ByteString get(InodeId inode, ByteString name) throws RefusedException {
+    ByteString value = stored(namespace.lastKnown(inode), name);
+    if (value.isEmpty()) {
+      throw new RefusedException(Refusal.ENODATA);
+    }
+    return name.equals(ACL) ? new Acl(value).withMode(known(inode).mode()).bytes() : value;
+  }
+
+  List<ByteString> names(InodeId inode) throws RefusedException {
+    Attributes file = namespace.lastKnown(inode);
+    return NAMES.stream().filter(name -> !stored(file, name).isEmpty()).toList();
+  }
+
+  private static ByteString stored(Attributes file, ByteString name) {
+    if (name.equals(CAPABILITY)) {
+      return file.extras().getCapability();
+    }
+    return name.equals(ACL) ? file.extras().getAcl() : file.extras().getDefaultAcl();
+  }
+
+  void remove(InodeId inode, ByteString name) throws IOException {
+    if (!stored(namespace.lastKnown(inode), name).isEmpty()) {
+      change(change(inode, name, ByteString.EMPTY));
+    } else if (name.equals(CAPABILITY)) {
+      throw new RefusedException(Refusal.ENODATA);
+    }
+  }
+
+  void set(ControlAttributes.Asker asker, InodeId inode, ByteString name, ByteString value)
+      throws IOException {
+    SetRights.Builder set = change(inode, name, value);
+    if (name.equals(ACL)) {
+      Acl acl = Acl.checked(value);
+      Attributes file = known(inode);
+      set.setDropsSetgid(
+          (file.mode() & SETGID) != 0 && asker.uid() != 0 && !asker.isIn(file.gid()));
+      if (acl.isPlain() && stored(file, ACL).isEmpty()) { // so cp -p and others set a mode
+        int special = file.mode() & SPECIAL_BITS & ~(set.getDropsSetgid() ? SETGID : 0);
+        chmod.set(
+            SetAttributes.newBuilder()
+                .setInode(inode.value())
+                .setMode(special | acl.permissions()));
+        return;
+      }
+    }
+    change(set);
+  }
+
+  private static SetRights.Builder change(InodeId inode, ByteString name, ByteString value) {
+    SetRights.Builder set = SetRights.newBuilder().setInode(inode.value());
+    if (name.equals(CAPABILITY)) {
+      return set.setCapability(value);
+    }
+    return name.equals(ACL) ? set.setAcl(value) : set.setDefaultAcl(value);
+  }
+
+  private void change(SetRights.Builder set) throws IOException {
+    if (!namespace.meta().actsAsOneHost()) {
+      throw new RefusedException(Refusal.EOPNOTSUPP);
+    }
+    files.drain(new InodeId(set.getInode())); // earlier writes and modes would undo it
+    namespace.setRights(set);
+  }
+}
