@@ -45,6 +45,9 @@ final class LogStore implements AutoCloseable {
   /** Version 1 was a RocksDB of JRaft's for each group; see {@link FormerLog}. */
   private static final byte[] FORMAT = {2};
 
+  /** The same bytes, of a metaserver whose rows earlier versions would take for something else. */
+  private static final byte[] FORMAT_ONE_HOST = {3};
+
   private static final byte[] NOTHING = {};
 
   private static final long MEMTABLE_BYTES = 64L << 20;
@@ -146,7 +149,7 @@ final class LogStore implements AutoCloseable {
     byte[] format = db.get(LogKeys.format());
     if (format == null) {
       db.put(synced, LogKeys.format(), FORMAT);
-    } else if (!Arrays.equals(format, FORMAT)) {
+    } else if (!Arrays.equals(format, FORMAT) && !Arrays.equals(format, FORMAT_ONE_HOST)) {
       throw new IOException(
           "the raft logs in " + directory + " were written by a newer curvefs: start that one");
     }
@@ -161,6 +164,19 @@ final class LogStore implements AutoCloseable {
       }
       rows.status();
     }
+  }
+
+  /**
+   * Versions that know no shared objects would delete what clones need: they start here no more.
+   */
+  void refuseEarlierVersions() throws IOException {
+    use(
+        open -> {
+          if (!Arrays.equals(open.get(LogKeys.format()), FORMAT_ONE_HOST)) {
+            open.put(synced, LogKeys.format(), FORMAT_ONE_HOST);
+          }
+          return true;
+        });
   }
 
   Path directory() {

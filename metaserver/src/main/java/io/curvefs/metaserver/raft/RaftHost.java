@@ -149,6 +149,11 @@ public final class RaftHost implements AutoCloseable {
     }
   }
 
+  /** See {@link LogStore#refuseEarlierVersions}. */
+  public void refuseEarlierVersions() throws IOException {
+    logStore.refuseEarlierVersions();
+  }
+
   /** JRaft and what it logs know an IPv6 address by its brackets. */
   static PeerId peer(HostPort address) {
     String host = address.host();

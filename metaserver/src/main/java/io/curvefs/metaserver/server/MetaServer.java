@@ -192,7 +192,7 @@ public final class MetaServer implements AutoCloseable {
             config.dataDirectory(),
             rejoining,
             caretakerTime,
-            host::limitCopies,
+            host,
             fatal);
     CoordinatorSpace blockGroups = new CoordinatorSpace(leaders);
     Loans loans = new Loans(new ClusterLenders(map, groupPort), System::nanoTime);

@@ -5,6 +5,7 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.service.LiveSessions;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -24,7 +25,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -53,7 +53,7 @@ final class ServerBeats implements LiveSessions {
   private final Path dataDirectory;
   private final Rejoining rejoining;
   private final MovingReplicas moving;
-  private final LongConsumer copyLimit;
+  private final RaftHost raft;
   private final Consumer<String> fatal;
   private final LongSupplier nanoTime;
   private final long started;
@@ -63,7 +63,6 @@ final class ServerBeats implements LiveSessions {
 
   /**
    * @param nanoTime the monotonic clock by which this server has been up
-   * @param copyLimit told how many bytes of replicas a second may be copied; 0: no limit
    * @param fatal ends the process: this server does not belong here
    */
   ServerBeats(
@@ -76,7 +75,7 @@ final class ServerBeats implements LiveSessions {
       Path dataDirectory,
       Rejoining rejoining,
       LongSupplier nanoTime,
-      LongConsumer copyLimit,
+      RaftHost raft,
       Consumer<String> fatal) {
     this.self = self;
     this.directory = directory;
@@ -89,7 +88,7 @@ final class ServerBeats implements LiveSessions {
     this.nanoTime = nanoTime;
     this.started = nanoTime.getAsLong();
     this.moving = new MovingReplicas(self, leaders, map, groups, rejoining);
-    this.copyLimit = copyLimit;
+    this.raft = raft;
     this.fatal = fatal;
   }
 
@@ -166,13 +165,16 @@ final class ServerBeats implements LiveSessions {
       if (reply.getFileSystemTableCount() > 0 || hasGrown) {
         directory.used(); // before the map knows the file system, and anything is stored in it
       }
+      if (reply.getRouting().getOneHost()) {
+        raft.refuseEarlierVersions();
+      }
       servers.update(reply.getRouting());
     } catch (IOException e) {
       fatal.accept(String.valueOf(e.getMessage()));
       return;
     }
     if (reply.hasMoveBytesPerSecond()) {
-      copyLimit.accept(reply.getMoveBytesPerSecond());
+      raft.limitCopies(reply.getMoveBytesPerSecond());
     }
     map.update(reply);
   }

@@ -49,6 +49,19 @@ class GroupLogTest {
   }
 
   @Test
+  void logs_that_earlier_versions_are_to_refuse_have_another_version_and_open() throws Exception {
+    try (LogStore store = LogStore.open(directory)) {
+      store.refuseEarlierVersions();
+    }
+    LogStore.open(directory).close();
+
+    try (Options options = new Options();
+        RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
+      assertThat(db.get(LogKeys.format())).containsExactly(3);
+    }
+  }
+
+  @Test
   void a_log_tells_whether_its_group_has_several_members() throws Exception {
     try (LogStore store = LogStore.open(directory)) {
       int number = store.create(new LogHead(new GroupId(1), 1));
