@@ -121,7 +121,7 @@ class PosixTest {
                 END
                 echo one > a; echo two > b; mkdir d; ln a c
                 python3 r.py 1 a b; python3 r.py 1 a c; python3 r.py 1 a d; python3 r.py 1 no e
-                python3 r.py 1 a d/a; python3 r.py 1 d e; python3 r.py 2 b c
+                python3 r.py 1 a d/a; python3 r.py 1 d e; python3 r.py 4 b c
                 cat b c e/a; ls
                 """))
         .isEqualTo(
@@ -363,7 +363,8 @@ class PosixTest {
                 """))
         .isEqualTo("same\n1000000\nstill\n70000\n");
     if (Storage.of(getClass()) == Storage.VOLUME) {
-      assertThat(bash("fallocate -l 2000000 g 2> /dev/null || echo refused; stat -c %b f"))
+      assertThat(
+              bash("touch g; fallocate -n -l 2000000 g 2> /dev/null || echo refused; stat -c %b f"))
           .isEqualTo("refused\n992\n");
     }
   }
