@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
@@ -140,20 +141,29 @@ final class RenameOperation {
     plan.step(new InodeId(directory.getId()), effect);
   }
 
-  /** What changes in the inode itself. */
+  /**
+   * What changes in the inode itself. It may count for quotas that its directory has no more, or
+   * does not have yet; a change of no links takes it out of all, in words that older metaservers
+   * know. A directory that is to count for some is spared that, which would have it recounted.
+   */
   private static void move(Plan.Builder plan, Dentry moved, Inode from, Inode to) {
     InodeId child = new InodeId(moved.getChild());
-    Effect.Builder effect = Effect.newBuilder();
-    if (moved.getType() == FileType.DIRECTORY && from.getId() != to.getId()) {
+    boolean isDirectory = moved.getType() == FileType.DIRECTORY;
+    boolean getsTrees = to.getExtras().getTreesCount() > 0;
+    if (isDirectory && (getsTrees || from.getId() != to.getId())) {
+      Effect.Builder effect = Effect.newBuilder();
       effect
           .getReparentBuilder()
           .setInode(child.value())
           .setOldParent(from.getId())
           .setParent(to.getId());
-    } else {
-      effect.getChangeLinksBuilder().setInode(child.value()); // only its ctime changes
+      plan.step(child, effect);
     }
-    plan.step(child, effect);
+    if (!isDirectory || !getsTrees) {
+      plan.step(
+          child,
+          Effect.newBuilder().setChangeLinks(ChangeLinks.newBuilder().setInode(child.value())));
+    }
     QuotaOperation.enter(plan, child, from, to);
   }
 

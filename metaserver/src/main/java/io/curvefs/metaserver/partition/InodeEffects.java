@@ -9,6 +9,7 @@ import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.RemoveXattr;
 import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetTrees;
 import io.curvefs.proto.SetXattr;
 
 /** Effects on an inode's existence, links and extended attributes. */
@@ -49,6 +50,11 @@ final class InodeEffects {
       rows.put(Keys.orphan(fileSystem, inode.getId()), NOTHING);
     } else {
       inodes.remove(inode.build());
+    }
+    if (change.getDelta() == 0 && inode.getExtras().getTreesCount() > 0) {
+      // It is renamed. If it comes into the tree of a quota, the next effect says so.
+      new QuotaEffects(rows, fileSystem, inodes, inodes.logIndex())
+          .setTrees(SetTrees.newBuilder().setInode(inode.getId()).build());
     }
   }
 

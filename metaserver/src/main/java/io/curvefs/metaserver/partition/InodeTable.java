@@ -243,6 +243,10 @@ final class InodeTable {
     rows.put(Keys.partition(fileSystem, new InodeId(inode).partition()), partition);
   }
 
+  long logIndex() {
+    return logIndex;
+  }
+
   Timestamp time() {
     return time;
   }
