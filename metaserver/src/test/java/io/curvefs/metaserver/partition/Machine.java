@@ -65,6 +65,9 @@ final class Machine {
   boolean mayBeOpen;
   boolean hasTrash;
 
+  /** The session that requests come from. */
+  int session = SESSION;
+
   /** See {@code Mutation.era}. */
   int era;
 
@@ -101,7 +104,9 @@ final class Machine {
     WriteSet changes = new WriteSet(target);
     Outcome outcome = replica.apply(entry, index, changes);
     // Nobody may rely on orphans, and what a transaction changes was named when it was prepared.
-    if (!entry.hasReclaimOrphans() && !entry.hasFinish() && !entry.hasDropFileSystem()) {
+    // Nor on whether a chunk is shared.
+    boolean shares = entry.getMutation().getEffectsList().stream().anyMatch(Effect::hasShareChunks);
+    if (!entry.hasReclaimOrphans() && !entry.hasFinish() && !entry.hasDropFileSystem() && !shares) {
       requireNamed(entry, changes, target);
     }
     target.write(changes);
@@ -147,11 +152,17 @@ final class Machine {
 
   /** Plans and applies a request as a new one. */
   Outcome execute(MutateRequest.Builder request) throws RefusedException {
+    return apply(plan(request));
+  }
+
+  /** Plans a request as a new one. */
+  LogEntry.Builder plan(MutateRequest.Builder request) throws RefusedException {
     now++;
-    return apply(plan(request, ++sequence));
+    return plan(request, ++sequence);
   }
 
   LogEntry.Builder plan(MutateRequest.Builder request, long number) throws RefusedException {
+    request.getTargetBuilder().setSession(session);
     Plan plan;
     try {
       plan = Planner.plan(request.setTime(time()).build(), new All());
@@ -162,7 +173,7 @@ final class Machine {
         Mutation.newBuilder()
             .setFileSystem(FILE_SYSTEM)
             .setEra(era)
-            .setRequest(RequestId.newBuilder().setSession(SESSION).setSequence(number));
+            .setRequest(RequestId.newBuilder().setSession(session).setSequence(number));
     for (Plan.Step step : plan.steps()) {
       Effect.Builder effect = step.effect().toBuilder();
       if (effect.hasChangeLinks()) {
@@ -234,7 +245,7 @@ final class Machine {
 
     @Override
     public boolean isReserved(BlockRange range) {
-      return new SpaceRows(rows, FILE_SYSTEM).isReserved(SESSION, range);
+      return new SpaceRows(rows, FILE_SYSTEM).isReserved(session, range);
     }
 
     @Override

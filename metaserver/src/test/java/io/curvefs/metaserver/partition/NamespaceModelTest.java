@@ -87,7 +87,7 @@ class NamespaceModelTest {
   }
 
   private void step(Machine machine, Random random) throws Exception {
-    switch (random.nextInt(11)) {
+    switch (random.nextInt(12)) {
       case 0, 1 -> create(machine, random, FileType.REGULAR);
       case 2 -> create(machine, random, FileType.DIRECTORY);
       case 3 -> unlink(machine, random);
@@ -97,6 +97,7 @@ class NamespaceModelTest {
       case 7 -> write(machine, random);
       case 8 -> restore(machine, random);
       case 9 -> emptyTrash(machine, random);
+      case 10 -> exchange(machine, random);
       default -> truncate(machine, random);
     }
   }
@@ -302,6 +303,30 @@ class NamespaceModelTest {
       keep(machine, target, to, newName);
     } else if (target != null) {
       drop(machine, target, to, newName);
+    }
+  }
+
+  private void exchange(Machine machine, Random random) {
+    Node here = pick(directories, random);
+    Node there = pick(directories, random);
+    String name = name(random);
+    String otherName = name(random);
+    Node one = here.children.get(name);
+    Node other = there.children.get(otherName);
+    Refusal expected =
+        one == null || other == null
+            ? Refusal.ENOENT
+            : isBelow(one, there) || isBelow(other, here) ? Refusal.EINVAL : null;
+    Rename.Builder names =
+        Rename.newBuilder()
+            .setParent(here.id)
+            .setName(bytes(name))
+            .setNewParent(there.id)
+            .setNewName(bytes(otherName));
+    assertThat(refusal(machine, MutateRequest.newBuilder().setExchange(names))).isEqualTo(expected);
+    if (expected == null) {
+      here.children.put(name, other);
+      there.children.put(otherName, one);
     }
   }
 

@@ -23,9 +23,15 @@ class KeysTest {
     assertThat(hex(Keys.inode(1, 2))).isEqualTo("10000000010000000000000002");
     assertThat(hex(Keys.dentry(1, 2, NAME))).isEqualTo("200000000100000000000000026e");
     assertThat(hex(Keys.chunk(1, 2, 3))).isEqualTo("3000000001000000000000000200000003");
+    assertThat(hex(Keys.sharedSlice(1, 2, 3)))
+        .isEqualTo("310000000100000000000000020000000000000003");
+    assertThat(hex(Keys.lastSharing(1))).isEqualTo("3200000001");
     assertThat(hex(Keys.xattr(1, 2, NAME))).isEqualTo("400000000100000000000000026e");
+    assertThat(hex(Keys.fileLocks(1, 2))).isEqualTo("41000000010000000000000002");
     assertThat(hex(Keys.partition(1, 2))).isEqualTo("500000000100000002");
     assertThat(hex(Keys.renameLock(1))).isEqualTo("5100000001");
+    assertThat(hex(Keys.quotaUse(1, 2))).isEqualTo("52000000010000000000000002");
+    assertThat(hex(Keys.recount(1, 2))).isEqualTo("53000000010000000000000002");
     assertThat(hex(Keys.garbage(1, 2, 3))).isEqualTo("600000000100000000000000020000000000000003");
     assertThat(hex(Keys.bitmapSegment(1, 2))).isEqualTo("61000000010000000000000002");
     assertThat(hex(Keys.heldBlockGroup(1, 2))).isEqualTo("62000000010000000000000002");
@@ -64,6 +70,7 @@ class KeysTest {
     assertThat(Keys.inodeOf(Keys.chunk(1, 2, 3))).isEqualTo(2);
     assertThat(Keys.fileSystemOf(Keys.chunk(1, 2, 3))).isEqualTo(1);
     assertThat(Keys.chunkIndexOf(Keys.chunk(1, 2, 3))).isEqualTo(3);
+    assertThat(Keys.inodeOfSharedSlice(Keys.sharedSlice(1, 2, 3))).isEqualTo(3);
     assertThat(Keys.numberOf(Keys.session(9))).isEqualTo(9);
     assertThat(Keys.addressOf(Keys.bitmapSegment(1, 2))).isEqualTo(2);
     assertThat(Keys.addressOf(Keys.reservation(1, 2, 3))).isEqualTo(3);

@@ -40,6 +40,13 @@ public final class Invariants {
 
   /** Checks a file system whose rows are spread over these views. */
   public static void check(int fileSystem, Collection<? extends View> views) {
+    check(fileSystem, views, Set.of());
+  }
+
+  /**
+   * @param linked files that have had several names: they may count for the quotas of a former one
+   */
+  public static void check(int fileSystem, Collection<? extends View> views, Set<Long> linked) {
     Map<Long, Inode> inodes = new TreeMap<>();
     Map<Long, Integer> names = new HashMap<>();
     Map<Long, Integer> entries = new HashMap<>();
@@ -101,6 +108,7 @@ public final class Invariants {
     checkParents(inodes, views, fileSystem);
     views.forEach(view -> checkSpace(fileSystem, view));
     checkSums(inodes, views, fileSystem);
+    views.forEach(view -> new ExtrasInvariants(fileSystem, view).check(inodes, linked));
   }
 
   /** Block by block, in another way than the server's own check, which must find the same. */
@@ -254,7 +262,7 @@ public final class Invariants {
         (id, inode) -> {
           count.merge(new InodeId(id).partition(), 1L, Long::sum);
           if (inode.getType() == FileType.REGULAR) {
-            bytes.merge(new InodeId(id).partition(), inode.getLength(), Long::sum);
+            bytes.merge(new InodeId(id).partition(), ExtrasInvariants.charge(inode), Long::sum);
           }
         });
     for (View view : views) {

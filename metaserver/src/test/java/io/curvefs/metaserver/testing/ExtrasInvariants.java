@@ -1,0 +1,181 @@
+package io.curvefs.metaserver.testing;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.HeldLocks;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.QuotaUse;
+import io.curvefs.proto.Slice;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.Layout;
+import io.curvefs.slice.Overlay;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+
+/**
+ * The part of {@link Invariants} about quotas, promised space, shared objects and locks, in one
+ * group.
+ */
+record ExtrasInvariants(int fileSystem, View view) {
+  /** What a file counts for its partition and its quotas. */
+  static long charge(Inode inode) {
+    return inode.getType() != FileType.REGULAR
+        ? 0
+        : inode.getExtras().getPromisedList().stream()
+            .mapToLong(FileSpan::getEnd)
+            .reduce(inode.getLength(), Math::max);
+  }
+
+  /**
+   * @param all inodes of all groups
+   */
+  void check(Map<Long, Inode> all, Set<Long> linked) {
+    List<Inode> own =
+        rows(Keys.inodes(fileSystem)).stream()
+            .map(row -> all.get(Keys.inodeOf(row.key())))
+            .toList();
+    checkQuotaRows(own);
+    checkTrees(all, linked);
+    own.forEach(this::checkPromises);
+    checkSharedSlices();
+    checkLocks();
+  }
+
+  private List<View.Row> rows(byte[] prefix) {
+    return view.scan(prefix, null, Integer.MAX_VALUE - 1);
+  }
+
+  /** The rows of a key's table that are of this file system. */
+  private List<View.Row> tableOf(byte[] key) {
+    return rows(Arrays.copyOf(key, 1 + 4));
+  }
+
+  private void checkQuotaRows(List<Inode> inodes) {
+    Map<Long, QuotaUse.Builder> sums = new TreeMap<>();
+    for (Inode inode : inodes) {
+      List<Long> trees = inode.getExtras().getTreesList();
+      assertThat(trees).as("trees of %d", inode.getId()).doesNotHaveDuplicates();
+      assertThat(trees.contains(inode.getId()))
+          .as("%d counts for a quota of its own", inode.getId())
+          .isEqualTo(inode.getExtras().hasQuota());
+      for (long tree : inode.getNlink() == 0 ? List.<Long>of() : trees) {
+        QuotaUse.Builder sum =
+            sums.computeIfAbsent(tree, id -> QuotaUse.newBuilder().setDirectory(id));
+        sum.setInodes(sum.getInodes() + 1).setBytes(sum.getBytes() + charge(inode));
+      }
+    }
+    assertThat(
+            rows(Keys.quotaUses(fileSystem)).stream()
+                .map(row -> View.parse(row.value(), QuotaUse.parser())))
+        .as("rows of quotas")
+        .containsExactlyElementsOf(sums.values().stream().map(QuotaUse.Builder::build).toList());
+  }
+
+  private void checkTrees(Map<Long, Inode> inodes, Set<Long> linked) {
+    for (View.Row row : tableOf(Keys.dentries(fileSystem, 0))) {
+      long parent = Keys.inodeOf(row.key());
+      Inode child = inodes.get(View.parse(row.value(), Dentry.parser()).getChild());
+      if (!linked.contains(child.getId()) && view.get(Keys.recount(fileSystem, parent)) == null) {
+        List<Long> expected = new ArrayList<>(inodes.get(parent).getExtras().getTreesList());
+        if (child.getExtras().hasQuota()) {
+          expected.add(child.getId());
+        }
+        assertThat(child.getExtras().getTreesList())
+            .as("trees of %d in %d, which is not to be recounted", child.getId(), parent)
+            .isEqualTo(expected);
+      }
+    }
+  }
+
+  private void checkPromises(Inode inode) {
+    long unwritten = 0;
+    long end = -1;
+    for (FileSpan span : inode.getExtras().getPromisedList()) {
+      assertThat(span.getBegin())
+          .as("promises of %d", inode.getId())
+          .isGreaterThan(end)
+          .isLessThan(span.getEnd());
+      end = span.getEnd();
+      unwritten += end - span.getBegin() - backed(inode, span);
+    }
+    assertThat(inode.getExtras().getPromisedCount()).isLessThanOrEqualTo(32);
+    assertThat(inode.getExtras().getUnwritten())
+        .as("unwritten of %d", inode.getId())
+        .isEqualTo(unwritten);
+  }
+
+  private long backed(Inode inode, FileSpan span) {
+    long bytes = 0;
+    for (View.Row row : rows(Keys.chunks(fileSystem, inode.getId()))) {
+      Chunk chunk = View.parse(row.value(), Chunk.parser());
+      for (Extent piece : Overlay.of(chunk.getExtentsList()).flattened()) {
+        long begin =
+            (long) Keys.chunkIndexOf(row.key()) * Layout.CHUNK_BYTES + piece.getChunkOffset();
+        long common =
+            Math.min(span.getEnd(), begin + piece.getLength()) - Math.max(span.getBegin(), begin);
+        bytes += piece.getSlice() == 0 ? 0 : Math.max(0, common);
+      }
+    }
+    return bytes;
+  }
+
+  private void checkSharedSlices() {
+    Map<ByteString, Slice> expected = new HashMap<>();
+    for (View.Row row : rows(Keys.chunks(fileSystem))) {
+      Chunk chunk = View.parse(row.value(), Chunk.parser());
+      if (chunk.getShared()) {
+        for (Slice slice : BlockSet.of(chunk.getExtentsList()).toSlices()) {
+          byte[] key = Keys.sharedSlice(fileSystem, slice.getId(), Keys.inodeOf(row.key()));
+          assertThat(expected.put(ByteString.copyFrom(key), slice))
+              .as("a slice in two chunks of a file")
+              .isNull();
+        }
+      }
+    }
+    Map<ByteString, Slice> found = new HashMap<>();
+    for (View.Row row : tableOf(Keys.sharedSlice(fileSystem, 0))) {
+      found.put(ByteString.copyFrom(row.key()), View.parse(row.value(), Slice.parser()));
+    }
+    assertThat(found).as("rows of shared slices").isEqualTo(expected);
+  }
+
+  private void checkLocks() {
+    for (View.Row row : tableOf(Keys.fileLocks(fileSystem, 0))) {
+      List<FileLock> locks = View.parse(row.value(), HeldLocks.parser()).getLocksList();
+      assertThat(locks).as("a file without locks has no row").isNotEmpty();
+      for (int i = 0; i < locks.size(); i++) {
+        FileLock lock = locks.get(i);
+        assertThat(lock.getType()).isIn(FileLock.Type.SHARED, FileLock.Type.EXCLUSIVE);
+        assertThat(view.get(Keys.expiredSession(lock.getSession())))
+            .as("end of the session of %s", lock)
+            .isNull();
+        assertThat(locks.subList(0, i))
+            .as("locks beside %s", lock)
+            .allMatch(other -> goTogether(lock, other));
+      }
+    }
+  }
+
+  private static boolean goTogether(FileLock one, FileLock other) {
+    return one.getFlock() != other.getFlock()
+        || one.getLast() < other.getFirst()
+        || other.getLast() < one.getFirst()
+        || (one.getType() == FileLock.Type.SHARED
+            && other.getType() == FileLock.Type.SHARED
+            && (one.getSession() != other.getSession() || one.getOwner() != other.getOwner()));
+  }
+}
