@@ -157,6 +157,12 @@ final class MetaChanges {
   Changed change(InodeId where, MutateRequest.Builder request) throws RefusedException {
     SessionId locking = locked.get(where);
     if (locking != null) {
+      if (request.getCommit().getStagedCount() > 0 && !inSession(now -> now.id.equals(locking))) {
+        // A journal tries again after any other refusal, until the fence is gone and it succeeds.
+        throw new RefusedException(
+            Refusal.ENOENT,
+            "inode %s as it was locked is gone with session %s".formatted(where, locking));
+      }
       return changeIn(locking, where, request);
     }
     GroupId group = routes.groupOf(where);

@@ -1,6 +1,7 @@
 package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
@@ -127,8 +128,8 @@ final class LockWaits implements AutoCloseable {
           throw new RefusedException(Refusal.EINTR);
         }
         if (!refused.contains(anybodys) || locks.hasAny(inode, LockOwner.of(wait.lock))) {
-          locks.attempt(inode, wait.handle, wait.lock);
-          end(wait).granted();
+          Attributes now = locks.attempt(inode, wait.handle, wait.lock);
+          locks.grant(end(wait), now);
         }
       } catch (IOException | RuntimeException e) {
         if (e instanceof RefusedException why && why.refusal() == Refusal.EAGAIN) {

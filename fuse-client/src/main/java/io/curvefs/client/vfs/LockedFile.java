@@ -1,6 +1,8 @@
 package io.curvefs.client.vfs;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.content.FileContent;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.LockClient;
 import io.curvefs.client.meta.NamespaceClient;
@@ -15,7 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Consumer;
+import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -32,7 +34,6 @@ final class LockedFile {
   private final InodeId inode;
   private final NamespaceClient namespace;
   private final OpenFiles files;
-  private final Consumer<Attributes> refresh;
 
   /** With those of sessions that are over, until their owners let go. Written under the monitor. */
   private volatile List<FileLock> held = List.of();
@@ -46,15 +47,10 @@ final class LockedFile {
   /** Threads that work with this; guarded by the map that has it. */
   int users;
 
-  /**
-   * @param refresh drops what the asking side has of an older version than this
-   */
-  LockedFile(
-      InodeId inode, NamespaceClient namespace, OpenFiles files, Consumer<Attributes> refresh) {
+  LockedFile(InodeId inode, NamespaceClient namespace, OpenFiles files) {
     this.inode = inode;
     this.namespace = namespace;
     this.files = files;
-    this.refresh = refresh;
   }
 
   List<FileLock> held() {
@@ -72,31 +68,42 @@ final class LockedFile {
   /**
    * Takes a lock, changes one or lets go of one.
    *
+   * @return the file when the lock was taken; null: none was
    * @throws RefusedException EAGAIN when another's is in the way; EIO when the owner's are lost
    */
-  synchronized void set(long handle, FileLock change) throws IOException {
+  synchronized @Nullable Attributes set(long handle, FileLock change) throws IOException {
     LockOwner owner = LockOwner.of(change);
-    letGoOfLeaving();
-    FileLock own = own(owner);
-    if (change.getType() == FileLock.Type.NONE && own == null) {
-      return;
-    }
+    // First: the owner's last handle may be released only now, and must not take this lock along.
+    // The kernel gives the number of a closed file to the next that is opened.
+    handles.put(owner, handle);
     try {
-      if (!conflicts(change).isEmpty()) {
-        throw new RefusedException(Refusal.EAGAIN);
-      }
-      send(change, own);
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.EAGAIN && owner.isFlock() && own != null) {
-        send(owner.unlock(), own); // flock(2) does so first: two who upgrade do not wait for ever
-      }
-      throw e;
+      letGoOfLeaving();
+      return change(owner, change);
     } finally {
       if (own(owner) == null) {
         handles.remove(owner);
       } else {
         handles.put(owner, handle);
       }
+    }
+  }
+
+  @GuardedBy("this")
+  private @Nullable Attributes change(LockOwner owner, FileLock change) throws IOException {
+    FileLock own = own(owner);
+    if (change.getType() == FileLock.Type.NONE && own == null) {
+      return null;
+    }
+    try {
+      if (!conflicts(change).isEmpty()) {
+        throw new RefusedException(Refusal.EAGAIN);
+      }
+      return send(change, own);
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.EAGAIN && owner.isFlock() && own != null) {
+        send(owner.unlock(), own); // flock(2) does so first: two who upgrade do not wait for ever
+      }
+      throw e;
     }
   }
 
@@ -108,14 +115,18 @@ final class LockedFile {
    * @param own one that the owner has; null: it has none
    */
   @GuardedBy("this")
-  private void send(FileLock change, @Nullable FileLock own) throws IOException {
+  @CanIgnoreReturnValue
+  private @Nullable Attributes send(FileLock change, @Nullable FileLock own) throws IOException {
     int session = namespace.meta().session().value();
     if (own != null && own.getSession() != session) {
       throw lost(change);
     }
     FileLock lock = change.toBuilder().setSession(session).build();
+    IOException dropped = null;
     if (held.stream().anyMatch(other -> isWeakened(other, lock))) {
-      files.drain(inode);
+      dropped = commitOrDrop();
+    } else if (lock.getType() == FileLock.Type.EXCLUSIVE && fencedIn() == null) {
+      files.drain(inode); // what was written before the lock is not to be lost with it
     }
     boolean takes = lock.getType() != FileLock.Type.NONE;
     Attributes now;
@@ -128,8 +139,27 @@ final class LockedFile {
       throw e.refusal() == Refusal.BAD_REQUEST ? new RefusedException(Refusal.ENOLCK) : e;
     }
     become(LockList.with(held, lock));
-    if (takes && now != null) {
-      refresh.accept(now);
+    if (dropped != null) {
+      throw dropped; // only now: few programs try again to let go
+    }
+    return takes ? now : null;
+  }
+
+  /**
+   * Returns once nothing that was written can reach the file later.
+   *
+   * @return why it is lost; null: it is committed
+   */
+  private @Nullable IOException commitOrDrop() throws IOException {
+    try {
+      files.drain(inode);
+      return null;
+    } catch (IOException e) {
+      FileContent file = files.find(inode);
+      if (file != null && file.isDirty()) {
+        throw e;
+      }
+      return e;
     }
   }
 
@@ -143,7 +173,7 @@ final class LockedFile {
 
   /** An owner whose session is over gets no more; when it lets go, it does of all. */
   @GuardedBy("this")
-  private RefusedException lost(FileLock change) {
+  private RefusedException lost(FileLock change) throws IOException {
     if (change.getType() == FileLock.Type.NONE) {
       forget(LockOwner.of(change));
     }
@@ -154,10 +184,8 @@ final class LockedFile {
   }
 
   @GuardedBy("this")
-  private void forget(LockOwner owner) {
-    try {
-      files.drain(inode);
-    } catch (IOException e) {
+  private void forget(LockOwner owner) throws IOException {
+    if (commitOrDrop() != null) {
       log.warn("inode {}: what was written under a lost lock is dropped", inode);
     }
     become(held.stream().filter(lock -> !owner.has(lock)).toList());
@@ -166,27 +194,46 @@ final class LockedFile {
   @GuardedBy("this")
   private void become(List<FileLock> locks) {
     held = locks;
-    SessionId oldest =
-        locks.stream()
-            .filter(lock -> lock.getType() == FileLock.Type.EXCLUSIVE)
-            .map(lock -> new SessionId(lock.getSession()))
-            .findFirst()
-            .orElse(null);
-    namespace.locks().fence(inode, oldest);
+    namespace.locks().fence(inode, fencedIn());
+  }
+
+  /** The oldest session with an exclusive lock; null: there is none. */
+  private @Nullable SessionId fencedIn() {
+    return held.stream()
+        .filter(lock -> lock.getType() == FileLock.Type.EXCLUSIVE)
+        .map(lock -> new SessionId(lock.getSession()))
+        .findFirst()
+        .orElse(null);
   }
 
   /** A process has closed the file; says whether it had locks. */
   boolean closedBy(LockOwner owner) {
-    return handles.remove(owner) != null && leaving.add(owner);
+    return leaves(owner, any -> true);
   }
 
   /** The last descriptor of a handle is closed; says whether locks were taken through it. */
   boolean released(long handle) {
     boolean any = false;
     for (LockOwner owner : List.copyOf(handles.keySet())) {
-      any |= handles.remove(owner, handle) && leaving.add(owner);
+      any |= leaves(owner, last -> last == handle);
     }
     return any;
+  }
+
+  /** In one step, so that {@link #set} comes before it or finds the owner leaving. */
+  private boolean leaves(LockOwner owner, LongPredicate isClosed) {
+    boolean[] left = {false};
+    handles.computeIfPresent(
+        owner,
+        (same, last) -> {
+          if (!isClosed.test(last)) {
+            return last;
+          }
+          leaving.add(owner);
+          left[0] = true;
+          return null;
+        });
+    return left[0];
   }
 
   /**

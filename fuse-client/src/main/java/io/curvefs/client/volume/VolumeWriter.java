@@ -453,6 +453,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
 
   /** See {@link BlockCommit#zeroBehindEnd}; between {@link #lockInSession} and {@link #unlock}. */
   long zeroBehindEnd(KnownBlocks.Version now) throws IOException {
+    store.meta().requireLocks(inode);
     return commit.zeroBehindEnd(now, pool());
   }
 

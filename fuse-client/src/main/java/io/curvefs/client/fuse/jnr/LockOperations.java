@@ -91,14 +91,7 @@ final class LockOperations {
 
   private void set(Place place, long request, long handle, FileLock lock, boolean waits)
       throws IOException {
-    if (!waits) {
-      locks.set(handle, lock);
-      replies.done(request);
-      return;
-    }
-    locks.await(
-        handle,
-        lock,
+    FileLocks.Waiter waiter =
         new FileLocks.Waiter() {
           @Override
           public boolean isInterrupted() {
@@ -114,6 +107,11 @@ final class LockOperations {
           public void failed(Exception why) {
             replies.error(request, Errnos.of(place, why));
           }
-        });
+        };
+    if (waits) {
+      locks.await(handle, lock, waiter);
+    } else {
+      locks.set(handle, lock, waiter);
+    }
   }
 }
