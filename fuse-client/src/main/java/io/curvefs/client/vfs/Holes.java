@@ -16,6 +16,12 @@ import java.util.TreeMap;
 
 /** Where a file has bytes and where it has holes, as far as they are committed. For one thread. */
 final class Holes {
+  /**
+   * Holes are whole blocks, as on local file systems, though a bucket knows them to the byte. GNU
+   * tar relies on it: other readers get wrong bytes from an archive of pieces that are not.
+   */
+  private static final long BLOCK_BYTES = VolumeLayout.BLOCK_BYTES;
+
   private static final int CHUNKS_MIN = 16;
 
   /** Metaservers answer for no more. */
@@ -98,7 +104,8 @@ final class Holes {
     }
   }
 
+  /** Pieces come in order: of those that share a block, the last reaches furthest. */
   private void add(long begin, long bytes) {
-    data.put(begin, begin + bytes);
+    data.put(begin & -BLOCK_BYTES, (begin + bytes + BLOCK_BYTES - 1) & -BLOCK_BYTES);
   }
 }
