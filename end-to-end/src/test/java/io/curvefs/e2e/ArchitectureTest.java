@@ -71,10 +71,13 @@ class ArchitectureTest {
   private static final String[] COMMAND = {
     "io.curvefs.client.bench..",
     "io.curvefs.client.cli..",
+    "io.curvefs.client.clone..",
     "io.curvefs.client.defrag..",
     "io.curvefs.client.installation..",
+    "io.curvefs.client.paths..",
     "io.curvefs.client.profile..",
     "io.curvefs.client.quickstart..",
+    "io.curvefs.client.quota..",
     "io.curvefs.client.stats..",
     "io.curvefs.client.terminal..",
     "io.curvefs.client.trash.."
@@ -274,10 +277,11 @@ class ArchitectureTest {
               "jnr..");
 
   @ArchTest
-  static final ArchRule theTrashKnowsNeitherFuseNorCommandsNorBytes =
+  static final ArchRule trashAndQuotasKnowNeitherFuseNorCommandsNorBytes =
       noClasses()
           .that()
-          .resideInAPackage("io.curvefs.client.trash..")
+          .resideInAnyPackage(
+              "io.curvefs.client.trash..", "io.curvefs.client.quota..", "io.curvefs.client.paths..")
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage(
@@ -292,6 +296,12 @@ class ArchitectureTest {
               "io.curvefs.client.mount..",
               "io.curvefs.client.cli..",
               "jnr..");
+
+  @ArchTest
+  static final ArchRule cloningSeesAMountFromOutside =
+      mayKnowOfOurs(
+          new String[] {"io.curvefs.client.clone.."},
+          new String[] {"io.curvefs.client.clone..", "io.curvefs.client.text.."});
 
   @ArchTest
   static final ArchRule whatIsForPeopleKnowsNobody =
@@ -417,6 +427,7 @@ class ArchitectureTest {
           "io.curvefs.space.device.posix..",
           "io.curvefs.space.device.nbd..",
           "io.curvefs.space.device.iscsi..",
+          "io.curvefs.client.clone..",
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.client.lease..",
           "io.curvefs.client.mount..",

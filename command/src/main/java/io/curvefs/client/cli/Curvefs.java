@@ -15,6 +15,8 @@ import picocli.CommandLine.Command;
       FsCommand.class,
       VolumeCommand.class,
       TrashCommand.class,
+      QuotaCommand.class,
+      CloneCommand.class,
       FsckCommand.class,
       ClusterCommand.class,
       BalanceCommand.class,

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.TrashClient;
 import io.curvefs.client.meta.TrashedNames;
-import io.curvefs.error.Refusal;
+import io.curvefs.client.paths.DirectoryPaths;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -46,7 +46,7 @@ public final class TrashTree {
    * too.
    */
   public List<Removed> at(ByteString path) throws RefusedException {
-    List<ByteString> names = names(path);
+    List<ByteString> names = DirectoryPaths.names(path);
     InodeId directory = InodeId.ROOT;
     for (int i = 0; i < names.size() - 1; i++) {
       InodeId next = subdirectory(directory, names.get(i));
@@ -85,28 +85,7 @@ public final class TrashTree {
    * @throws RefusedException ENOENT, ENOTDIR
    */
   public InodeId directory(ByteString path) throws RefusedException {
-    InodeId at = InodeId.ROOT;
-    for (ByteString name : names(path)) {
-      at = namespace.child(at, name);
-    }
-    if (!namespace.attributes(at).isDirectory()) {
-      throw new RefusedException(Refusal.ENOTDIR);
-    }
-    return at;
-  }
-
-  private static List<ByteString> names(ByteString path) {
-    List<ByteString> names = new ArrayList<>();
-    int begin = 0;
-    for (int at = 0; at <= path.size(); at++) {
-      if (at == path.size() || path.byteAt(at) == '/') {
-        if (at > begin) {
-          names.add(path.substring(begin, at));
-        }
-        begin = at + 1;
-      }
-    }
-    return names;
+    return new DirectoryPaths(namespace).find(path);
   }
 
   private static ByteString joined(List<ByteString> names) {
@@ -126,7 +105,7 @@ public final class TrashTree {
    * their paths, and of the names.
    */
   public void below(ByteString path, NameVisitor visitor) throws IOException {
-    ByteString top = joined(names(path));
+    ByteString top = joined(DirectoryPaths.names(path));
     DirectoryPaths paths = new DirectoryPaths(namespace);
     Map<ByteString, List<InodeId>> directories =
         new TreeMap<>(ByteString.unsignedLexicographicalComparator());

@@ -1,4 +1,4 @@
-package io.curvefs.client.trash;
+package io.curvefs.client.paths;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
@@ -9,7 +9,9 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
@@ -17,18 +19,51 @@ import org.jspecify.annotations.Nullable;
  * Paths of directories. An inode knows its parent but not its name, so each directory on the way up
  * is listed, once. For one thread.
  */
-final class DirectoryPaths {
+public final class DirectoryPaths {
+  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
+
   private final NamespaceClient namespace;
 
   /** Names of the subdirectories of each directory that was listed. */
   private final Map<InodeId, Map<InodeId, ByteString>> names = new HashMap<>();
 
-  DirectoryPaths(NamespaceClient namespace) {
+  public DirectoryPaths(NamespaceClient namespace) {
     this.namespace = namespace;
   }
 
+  /**
+   * The directory at a path from the root. Links are not followed.
+   *
+   * @throws RefusedException ENOENT, ENOTDIR
+   */
+  public InodeId find(ByteString path) throws RefusedException {
+    InodeId at = InodeId.ROOT;
+    for (ByteString name : names(path)) {
+      at = namespace.child(at, name);
+    }
+    if (!namespace.attributes(at).isDirectory()) {
+      throw new RefusedException(Refusal.ENOTDIR);
+    }
+    return at;
+  }
+
+  /** What stands between the slashes. */
+  public static List<ByteString> names(ByteString path) {
+    List<ByteString> names = new ArrayList<>();
+    int begin = 0;
+    for (int at = 0; at <= path.size(); at++) {
+      if (at == path.size() || path.byteAt(at) == '/') {
+        if (at > begin) {
+          names.add(path.substring(begin, at));
+        }
+        begin = at + 1;
+      }
+    }
+    return names;
+  }
+
   /** The root's is empty. Null: the directory is not there. */
-  @Nullable ByteString of(InodeId directory) throws RefusedException {
+  public @Nullable ByteString of(InodeId directory) throws RefusedException {
     if (directory.equals(InodeId.ROOT)) {
       return ByteString.EMPTY;
     }
@@ -44,7 +79,7 @@ final class DirectoryPaths {
     InodeId parent = new InodeId(attributes.parent());
     ByteString above = attributes.nlink() == 0 ? null : of(parent);
     ByteString name = above == null ? null : subdirectories(parent).get(directory);
-    return above == null || name == null ? null : above.concat(Removed.SLASH).concat(name);
+    return above == null || name == null ? null : above.concat(SLASH).concat(name);
   }
 
   private Map<InodeId, ByteString> subdirectories(InodeId directory) throws RefusedException {

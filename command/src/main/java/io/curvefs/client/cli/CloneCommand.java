@@ -1,0 +1,220 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.client.clone.InodeStatus;
+import io.curvefs.client.clone.TreeClone;
+import io.curvefs.client.mount.MountHandle;
+import io.curvefs.client.mount.MountSpec;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.terminal.Terminal;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.RawText;
+import io.curvefs.proto.Routing;
+import java.io.IOException;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.FileVisitResult;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.SimpleFileVisitor;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/**
+ * Copies by metadata only. Where a mount cannot share objects the kernel reads and writes instead,
+ * and does not tell: so whether it can is found out before.
+ */
+@Command(
+    name = "clone",
+    description = {
+      "Copy a file or a tree of a mounted bucket without copying its bytes.",
+      "The copy shares the objects of the original, and either can be changed or removed without the other.",
+      "Links, special files, modes, times, extended attributes and ACLs are kept, and owners where you may",
+      "give them. It is no snapshot: each file is taken as it is when its turn comes."
+    },
+    footerHeading = "%nExample:%n",
+    footer = "  curvefs clone /mnt/train/imagenet /mnt/train/imagenet-cleaned")
+final class CloneCommand implements Callable<Integer> {
+  private static final int THREADS_MAX = 256;
+
+  /** Among the statistics of the mounts that know the request. */
+  private static final String COPY_OPERATION = "operation=COPY_FILE_RANGE";
+
+  @Parameters(index = "0", paramLabel = "SRC", description = "A file or directory in a mount.")
+  private Path source;
+
+  @Parameters(index = "1", paramLabel = "DST", description = "A new name in the same mount.")
+  private Path destination;
+
+  @Option(
+      names = "--threads",
+      paramLabel = "N",
+      defaultValue = "8",
+      description = "Files at a time. Default: ${DEFAULT-VALUE}")
+  private int threads;
+
+  private long leftOut;
+
+  @Override
+  public Integer call() throws IOException {
+    if (threads < 1 || threads > THREADS_MAX) {
+      throw new IllegalArgumentException("option --threads must be from 1 to " + THREADS_MAX);
+    }
+    Path original = source.toRealPath();
+    Path copy = newName(original);
+    requireSharing(original);
+
+    long begun = System.nanoTime();
+    TreeClone.Cloned cloned = run(original, copy);
+    if (cloned.ownersLost() + cloned.attributesLost() > 0) {
+      System.err.printf(
+          "curvefs: you may not keep the owner or group of %d inodes, and %d extended attributes%n",
+          cloned.ownersLost(), cloned.attributesLost());
+    }
+    System.out.printf(
+        "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
+        cloned.files(),
+        ByteSize.text((double) cloned.bytes()),
+        cloned.directories(),
+        cloned.others(),
+        (System.nanoTime() - begun) / 1e9,
+        leftOut == 0 ? "" : "; " + leftOut + " left out");
+    return leftOut == 0 ? 0 : 1;
+  }
+
+  private Path newName(Path original) throws IOException {
+    String from = RawText.of(source);
+    String to = RawText.of(destination);
+    Path parent = destination.toAbsolutePath().getParent();
+    if (parent == null || Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
+      throw new IOException(to + " exists already: DST is the name that the copy is to have");
+    }
+    Path directory = parent.toRealPath();
+    if (directory.startsWith(original)) {
+      throw new IOException(to + " lies in " + from + ": name a place outside of it");
+    }
+    if (InodeStatus.of(directory).device() != InodeStatus.of(original).device()) {
+      throw new IOException(
+          from
+              + " and "
+              + to
+              + " are not in one mount: objects are shared within a file system only; name both through the same mount, or copy the bytes with 'cp -a'");
+    }
+    return directory.resolve(destination.getFileName());
+  }
+
+  private void requireSharing(Path original) throws IOException {
+    MountTable.Entry entry =
+        MountTable.containing(original)
+            .orElseThrow(
+                () ->
+                    new IOException(
+                        RawText.of(source)
+                            + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them"));
+    MountSpec spec = MountSpec.parse(entry.source());
+    try (AdminClient client = new AdminClient(spec.servers())) {
+      Routing routing = client.route(spec.fileSystem(), FsCommand.SHORT);
+      if (routing.getFileSystem().hasVolumeStorage()) {
+        throw new IOException(
+            "'"
+                + spec.fileSystem()
+                + "' is on volumes, whose blocks files cannot share: 'cp -a' copies the bytes");
+      }
+      if (!routing.getOneHost()) {
+        throw new IOException("there are no clones while " + QuotaAdminCommand.UPGRADE);
+      }
+    }
+
+    Map<String, Double> statistics;
+    long staged;
+    try {
+      MountHandle mount = MountHandle.containing(original);
+      statistics = mount.statistics();
+      staged = mount.staged().map(MountHandle.Staged::files).orElse(0L);
+    } catch (IOException e) {
+      System.err.println(
+          "curvefs: the root of the mount cannot be asked from here: if the mount is of an earlier version, the bytes are copied");
+      return;
+    }
+    if (statistics.keySet().stream().noneMatch(key -> key.contains(COPY_OPERATION))) {
+      throw new IOException(
+          "the mount at "
+              + RawText.of(entry.point())
+              + " is of an earlier version and would copy the bytes: mount it anew with this one");
+    }
+    if (staged > 0) {
+      System.err.printf(
+          "curvefs: %d files wait in the write-back journal: of those that are not uploaded when their turn comes, the bytes are copied%n",
+          staged);
+    }
+  }
+
+  private TreeClone.Cloned run(Path original, Path copy) throws IOException {
+    try (LiveProgress lines = new LiveProgress();
+        LiveBar bar =
+            Terminal.isError() ? LiveBar.ofSteps("clone", names(original, lines)) : LiveBar.NONE) {
+      TreeClone.Listener listener =
+          new TreeClone.Listener() {
+            @Override
+            public void progressed(TreeClone.Cloned soFar) {
+              String bytes = ByteSize.text((double) soFar.bytes());
+              if (bar.isShown()) {
+                bar.show(soFar.names(), bytes);
+              } else {
+                lines.show("cloned " + soFar.names() + " names, " + bytes);
+              }
+            }
+
+            @Override
+            public void leftOut(IOException reason) {
+              leftOut++;
+              System.err.println("curvefs: left out: " + Printable.of(said(reason)));
+            }
+          };
+      return new TreeClone(threads, listener).run(original, copy);
+    } catch (IOException e) {
+      if (e instanceof FileAlreadyExistsException
+          || Files.notExists(copy, LinkOption.NOFOLLOW_LINKS)) {
+        throw e;
+      }
+      throw new IOException(
+          said(e) + "; " + RawText.of(destination) + " is incomplete: remove it before another try",
+          e);
+    }
+  }
+
+  private static String said(IOException failure) {
+    return String.valueOf(Failures.explained(failure).getMessage());
+  }
+
+  /** How long the bar is. */
+  private static long names(Path original, LiveProgress progress) throws IOException {
+    long[] names = {0};
+    Files.walkFileTree(
+        original,
+        new SimpleFileVisitor<>() {
+          @Override
+          public FileVisitResult preVisitDirectory(Path directory, BasicFileAttributes is) {
+            return visitFile(directory, is);
+          }
+
+          @Override
+          public FileVisitResult visitFile(Path file, BasicFileAttributes is) {
+            progress.show("found " + ++names[0] + " names");
+            return FileVisitResult.CONTINUE;
+          }
+
+          @Override
+          public FileVisitResult visitFileFailed(Path file, IOException reason) {
+            return FileVisitResult.CONTINUE; // the clone says it
+          }
+        });
+    return names[0];
+  }
+}

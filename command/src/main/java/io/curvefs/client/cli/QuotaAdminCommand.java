@@ -1,0 +1,106 @@
+package io.curvefs.client.cli;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.paths.DirectoryPaths;
+import io.curvefs.client.quota.Counting;
+import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.RawText;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.QuotaUse;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/** A subcommand of {@code curvefs quota}. */
+abstract class QuotaAdminCommand extends FileSystemCommand {
+  /** What is said of metaservers that know neither quotas nor clones. */
+  static final String UPGRADE =
+      "some metaservers are of an earlier version: upgrade all of them, one after the other, and try again";
+
+  MetaClient open(String subcommand) throws IOException {
+    MetaClient meta = connect(name, "curvefs quota " + subcommand);
+    if (!meta.actsAsOneHost()) {
+      meta.close();
+      throw new IOException("there are no quotas while " + UPGRADE);
+    }
+    return meta;
+  }
+
+  static NamespaceClient namespace(MetaClient meta) {
+    return new NamespaceClient(meta, MetaOptions.DEFAULTS);
+  }
+
+  static ByteString bytes(String path) {
+    return ByteString.copyFrom(RawText.bytes(path));
+  }
+
+  /** With one slash before each name. */
+  static String shown(ByteString path) {
+    return DirectoryPaths.names(path).stream()
+        .map(each -> RawText.of(each.toByteArray()))
+        .collect(Collectors.joining("/", "/", ""));
+  }
+
+  static String shown(String path) {
+    return shown(bytes(path));
+  }
+
+  @CanIgnoreReturnValue
+  InodeId directory(MetaClient meta, String path) throws IOException {
+    if (path.isEmpty()) { // an unset variable of a script is not to mean the whole file system
+      throw new IllegalArgumentException("PATH is empty: the whole file system is /");
+    }
+    try {
+      return new DirectoryPaths(namespace(meta)).find(bytes(path));
+    } catch (RefusedException e) {
+      if (!List.of(Refusal.ENOENT, Refusal.ENOTDIR, Refusal.EINVAL).contains(e.refusal())) {
+        throw e;
+      }
+      throw new IOException(
+          "%s is no directory of '%s': paths begin at the root of the file system, not of this host, and links are not followed"
+              .formatted(path, name),
+          e);
+    }
+  }
+
+  @CanIgnoreReturnValue
+  QuotaUse present(@Nullable QuotaUse use, String path) throws IOException {
+    if (use == null) {
+      throw new IOException(
+          "%s has no quota of its own: 'curvefs quota list %s' shows which directories have one"
+              .formatted(path, name));
+    }
+    return use;
+  }
+
+  static QuotaClient.Counted look(MetaClient meta) throws RefusedException {
+    return meta.quotas().count(List.of(), AdminClient.BOUND);
+  }
+
+  /** All sums, once they are counted; meanwhile that of one directory is shown. */
+  static Map<InodeId, QuotaUse> settled(MetaClient meta, InodeId watched) throws IOException {
+    try (LiveProgress progress = new LiveProgress()) {
+      return Counting.await(
+          () -> look(meta),
+          uses -> {
+            QuotaUse use = uses.get(watched);
+            progress.show(
+                use == null
+                    ? "the metaservers are counting"
+                    : "counted %d inodes, %s"
+                        .formatted(use.getInodes(), ByteSize.text((double) use.getBytes())));
+            Interruptible.pause(System.nanoTime() + Counting.BETWEEN_LOOKS.toNanos());
+          });
+    }
+  }
+}

@@ -1,0 +1,139 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.quota.QuotaCheck;
+import io.curvefs.client.quota.QuotaCheck.Compared;
+import io.curvefs.client.quota.QuotaCheck.Findings;
+import io.curvefs.client.quota.QuotaCheck.Miscounted;
+import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.text.Printable;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.util.List;
+import java.util.Locale;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Compares the sums of quotas with their trees. */
+@Command(
+    name = "check",
+    description = {
+      "Walk a tree, and compare it with what is counted for the quotas in it.",
+      "The exit status is 1 if there is a difference. Sums of trees that are being written to may not be",
+      "comparable; that is said, and is no difference."
+    })
+final class QuotaCheckCommand extends QuotaAdminCommand {
+  @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+  private String path;
+
+  @Option(
+      names = "--repair",
+      description = "Have what counts for the wrong quotas counted anew, and check again.")
+  private boolean repair;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  public Integer call() throws IOException {
+    Findings findings;
+    List<Miscounted> recounted = List.of();
+    try (MetaClient meta = open("check");
+        LiveProgress progress = new LiveProgress()) {
+      InodeId top = directory(meta, path);
+      QuotaCheck check =
+          new QuotaCheck(
+              meta,
+              () -> settled(meta, top),
+              names -> progress.show("checked " + names + " names"));
+      findings = check.check(top, bytes(path));
+      if (repair && !findings.directories().isEmpty()) {
+        recounted = findings.directories();
+        for (Miscounted one : recounted) {
+          recount(meta, one.directory());
+        }
+        findings = check.check(top, bytes(path));
+      }
+    }
+
+    if (json) {
+      Json.print(
+          new JsonObject()
+              .with("ok", !findings.hasDifference())
+              .with("names", findings.names())
+              .with("quotas", findings.quotas().stream().map(QuotaCheckCommand::described).toList())
+              .with("miscounted", described(findings.directories()))
+              .with("recounted", described(recounted)));
+    } else {
+      recounted.forEach(
+          one -> System.out.println(Printable.of(shown(one.path())) + ": counted anew"));
+      print(findings);
+    }
+    return findings.hasDifference() ? 1 : 0;
+  }
+
+  private static void recount(MetaClient meta, InodeId directory) throws RefusedException {
+    try {
+      meta.quotas().recount(directory);
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.ENOENT) { // else removed meanwhile
+        throw e;
+      }
+    }
+  }
+
+  private void print(Findings findings) {
+    for (Compared one : findings.quotas()) {
+      String found = "%d bytes in %d inodes".formatted(one.bytes(), one.inodes());
+      String said =
+          switch (one.outcome()) {
+            case RIGHT -> found + ", as counted";
+            case CHANGING -> "about " + found + "; not compared, as it is being written to";
+            case WRONG ->
+                "%s, but %d bytes in %d inodes are counted"
+                    .formatted(found, one.counted().getBytes(), one.counted().getInodes());
+          };
+      System.out.println(Printable.of(shown(one.path())) + ": " + said);
+    }
+    for (Miscounted one : findings.directories()) {
+      System.out.printf(
+          "%s: %d of its entries count for the wrong quotas%n",
+          Printable.of(shown(one.path())), one.inodes());
+    }
+    System.out.printf(
+        "checked %d names and %d quotas: %s%n",
+        findings.names(), findings.quotas().size(), verdict(findings));
+  }
+
+  private String verdict(Findings findings) {
+    if (!findings.hasDifference()) {
+      return "no difference";
+    }
+    if (findings.directories().isEmpty() && !shown(path).equals("/")) {
+      return "files elsewhere may count here: 'curvefs quota check %s / --repair' finds them"
+          .formatted(name);
+    }
+    return repair || findings.directories().isEmpty()
+        ? "differences remain that counting anew does not mend"
+        : "--repair has them counted anew";
+  }
+
+  private static JsonObject described(Compared one) {
+    return new JsonObject()
+        .with("path", shown(one.path()))
+        .with("outcome", one.outcome().name().toLowerCase(Locale.ROOT))
+        .with("bytes_found", one.bytes())
+        .with("bytes_counted", one.counted().getBytes())
+        .with("inodes_found", one.inodes())
+        .with("inodes_counted", one.counted().getInodes());
+  }
+
+  private static List<JsonObject> described(List<Miscounted> directories) {
+    return directories.stream()
+        .map(one -> new JsonObject().with("path", shown(one.path())).with("entries", one.inodes()))
+        .toList();
+  }
+}

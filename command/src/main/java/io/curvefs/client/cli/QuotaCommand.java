@@ -1,0 +1,214 @@
+package io.curvefs.client.cli;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.paths.DirectoryPaths;
+import io.curvefs.client.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.Printable;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Quota;
+import io.curvefs.proto.QuotaUse;
+import java.io.IOException;
+import java.util.Map;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Limits of directory trees. */
+@Command(
+    name = "quota",
+    description = {
+      "Limit the bytes and inodes of a file system or of a directory tree.",
+      "Paths begin at the root of the file system; / is all of it. What would exceed a quota fails with",
+      "'Disk quota exceeded', for / with 'No space left on device'. docs/quotas.md says what counts."
+    },
+    synopsisSubcommandLabel = "COMMAND",
+    subcommands = {
+      QuotaCommand.Set.class,
+      QuotaCommand.Get.class,
+      QuotaCommand.ListAll.class,
+      QuotaCommand.Remove.class,
+      QuotaCheckCommand.class
+    })
+final class QuotaCommand {
+  private QuotaCommand() {}
+
+  private static boolean isOver(QuotaUse use) {
+    Quota quota = use.getQuota();
+    return (quota.getBytesMax() != 0 && use.getBytes() > quota.getBytesMax())
+        || (quota.getInodesMax() != 0 && use.getInodes() > quota.getInodesMax());
+  }
+
+  private static void print(Map<String, QuotaUse> uses, boolean isCounting) {
+    TextTable table = new TextTable("PATH", "BYTES", "LIMIT", "INODES", "LIMIT", "");
+    uses.forEach(
+        (path, use) -> {
+          Quota quota = use.getQuota();
+          table.row(
+              path,
+              ByteSize.text((double) use.getBytes()),
+              quota.getBytesMax() == 0 ? "-" : ByteSize.text((double) quota.getBytesMax()),
+              use.getInodes(),
+              quota.getInodesMax() == 0 ? "-" : Long.toString(quota.getInodesMax()),
+              isOver(use) ? "over" : "");
+        });
+    System.out.print(table);
+    if (isCounting) {
+      System.out.println("the metaservers are still counting: the sums may change");
+    }
+  }
+
+  private static JsonObject described(String path, QuotaUse use, boolean isCounting) {
+    return new JsonObject()
+        .with("path", path)
+        .with("inode", use.getDirectory())
+        .with("bytes", use.getBytes())
+        .with("bytes_max", use.getQuota().getBytesMax())
+        .with("inodes", use.getInodes())
+        .with("inodes_max", use.getQuota().getInodesMax())
+        .with("over", isOver(use))
+        .with("counting", isCounting);
+  }
+
+  @Command(
+      name = "set",
+      description = {
+        "Give a directory a quota, or change it, and wait until what it has is counted.",
+        "A limit that is not given stays; 0 lifts it. Ctrl-C ends the wait, not the count."
+      },
+      footerHeading = "%nExamples:%n",
+      footer = {
+        "  curvefs quota set train /users/ann --bytes 10G --inodes 100000 --meta HOST1:6700",
+        "  curvefs quota set train / --bytes 50T --meta HOST1:6700    the whole file system"
+      })
+  static final class Set extends QuotaAdminCommand {
+    @Parameters(index = "1", paramLabel = "PATH")
+    private String path;
+
+    @Option(
+        names = "--bytes",
+        paramLabel = "SIZE",
+        description = "Lengths of all files, such as 10G.")
+    private @Nullable String bytes;
+
+    @Option(names = "--inodes", paramLabel = "N", description = "Files, directories and links.")
+    private @Nullable Long inodes;
+
+    @Override
+    public Integer call() throws IOException {
+      Long bytesMax = bytes == null ? null : ByteSize.parse("--bytes", bytes);
+      if (bytesMax == null && inodes == null) {
+        throw new IllegalArgumentException("say what to limit: --bytes SIZE, --inodes N, or both");
+      }
+      if (inodes != null && inodes < 0) {
+        throw new IllegalArgumentException("option --inodes must not be below 0");
+      }
+
+      try (MetaClient meta = open("set")) {
+        InodeId directory = directory(meta, path);
+        Quota.Builder quota = namespace(meta).attributes(directory).extras().getQuota().toBuilder();
+        if (bytesMax != null) {
+          quota.setBytesMax(bytesMax);
+        }
+        if (inodes != null) {
+          quota.setInodesMax(inodes);
+        }
+        meta.quotas().set(directory, quota.build());
+
+        QuotaUse use = present(settled(meta, directory).get(directory), path);
+        print(Map.of(shown(path), use), false);
+        if (isOver(use)) {
+          System.out.println(
+              Printable.of(shown(path))
+                  + " is over its quota already: what it has stays, but it cannot grow");
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(name = "get", description = "Show the quota of a directory, and how much of it is used.")
+  static final class Get extends QuotaAdminCommand {
+    @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+    private String path;
+
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      try (MetaClient meta = open("get")) {
+        InodeId directory = directory(meta, path);
+        QuotaClient.Counted counted = look(meta);
+        QuotaUse use = present(counted.uses().get(directory), path);
+        if (json) {
+          Json.print(described(shown(path), use, counted.isRecounting()));
+        } else {
+          print(Map.of(shown(path), use), counted.isRecounting());
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(name = "list", description = "Show all quotas at a path or below it.")
+  static final class ListAll extends QuotaAdminCommand {
+    @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+    private String path;
+
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      try (MetaClient meta = open("list")) {
+        directory(meta, path);
+        String top = shown(path);
+        QuotaClient.Counted counted = look(meta);
+        DirectoryPaths paths = new DirectoryPaths(namespace(meta));
+        Map<String, QuotaUse> uses = new TreeMap<>();
+        for (Map.Entry<InodeId, QuotaUse> each : counted.uses().entrySet()) {
+          ByteString found = paths.of(each.getKey());
+          if (found != null && (top.equals("/") || (shown(found) + "/").startsWith(top + "/"))) {
+            uses.put(shown(found), each.getValue());
+          }
+        }
+
+        if (json) {
+          Json.print(
+              uses.entrySet().stream()
+                  .map(each -> described(each.getKey(), each.getValue(), counted.isRecounting()))
+                  .toList());
+        } else if (uses.isEmpty()) {
+          System.out.println("no quotas at or below " + Printable.of(top));
+        } else {
+          print(uses, counted.isRecounting());
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(
+      name = "remove",
+      description = "Take its quota from a directory; those above and below it stay.")
+  static final class Remove extends QuotaAdminCommand {
+    @Parameters(index = "1", paramLabel = "PATH")
+    private String path;
+
+    @Override
+    public Integer call() throws IOException {
+      try (MetaClient meta = open("remove")) {
+        InodeId directory = directory(meta, path);
+        present(look(meta).uses().get(directory), path);
+        meta.quotas().set(directory, null);
+      }
+      System.out.println(Printable.of(shown(path)) + " has no quota any more");
+      return 0;
+    }
+  }
+}

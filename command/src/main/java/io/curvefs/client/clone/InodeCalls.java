@@ -1,0 +1,196 @@
+package io.curvefs.client.clone;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.text.RawText;
+import java.io.IOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.FileSystemException;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import jnr.ffi.LastError;
+import jnr.ffi.LibraryLoader;
+import jnr.ffi.Runtime;
+import jnr.ffi.annotations.In;
+import jnr.ffi.annotations.Out;
+
+/**
+ * The system calls of a clone that Java lacks. Names may be any bytes, and links are not followed.
+ * Thread-safe.
+ */
+final class InodeCalls {
+  private static final int EPERM = 1;
+  private static final int ENOENT = 2;
+  private static final int EACCES = 13;
+  private static final int EEXIST = 17;
+  private static final int EINVAL = 22;
+  private static final int ENODATA = 61;
+  private static final int EOPNOTSUPP = 95;
+
+  private static final int O_NOFOLLOW =
+      System.getProperty("os.arch", "").equals("aarch64") ? 0x8000 : 0x20000;
+
+  /** With O_NONBLOCK and O_CLOEXEC: a pipe may have taken the place of the file. */
+  private static final int READ = O_NOFOLLOW | 0x80800;
+
+  /** O_WRONLY, O_CREAT, O_EXCL and O_CLOEXEC. */
+  private static final int CREATE = 0x800c1;
+
+  private static final int AT_FDCWD = -100;
+  private static final int AT_SYMLINK_NOFOLLOW = 0x100;
+  private static final long CALL_BYTES_MAX = 1L << 30;
+
+  /** Of the value of an extended attribute, and of all names; see xattr(7). */
+  private static final int XATTR_BYTES_MAX = 64 << 10;
+
+  private static final LibC LIBC = LibraryLoader.create(LibC.class).load("c");
+  private static final ThreadLocal<byte[]> BUFFER =
+      ThreadLocal.withInitial(() -> new byte[XATTR_BYTES_MAX]);
+
+  private InodeCalls() {}
+
+  /** See the manual pages of these names. */
+  public interface LibC {
+    int open(@In byte[] path, int flags, int mode);
+
+    int close(int descriptor);
+
+    int fsync(int descriptor);
+
+    /** With six plain numbers, as for null offsets, the call through jnr-ffi ends in EINVAL. */
+    long copy_file_range(
+        int from, @In long[] fromOffset, int to, @In long[] toOffset, long bytes, int flags);
+
+    int mknod(@In byte[] path, int mode, long device);
+
+    int chmod(@In byte[] path, int mode);
+
+    int lchown(@In byte[] path, int uid, int gid);
+
+    int utimensat(int directory, @In byte[] path, @In long[] times, int flags);
+
+    long llistxattr(@In byte[] path, @Out byte[] names, long size);
+
+    long lgetxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
+
+    int lsetxattr(@In byte[] path, @In byte[] name, @In byte[] value, long size, int flags);
+
+    int lremovexattr(@In byte[] path, @In byte[] name);
+
+    String strerror(int errno);
+  }
+
+  /**
+   * Makes a file with the content of another.
+   *
+   * @return its length
+   */
+  static long cloneFile(Path original, Path copy, int mode) throws IOException {
+    int from = (int) require(LIBC.open(text(original), READ, 0), original);
+    try {
+      int to = (int) require(LIBC.open(text(copy), CREATE, mode), copy);
+      long length = 0;
+      try {
+        require(LIBC.fsync(from), original); // only what is committed can be shared
+        long bytes;
+        do {
+          long[] offset = {length};
+          bytes = require(LIBC.copy_file_range(from, offset, to, offset, CALL_BYTES_MAX, 0), copy);
+          length += bytes;
+        } while (bytes > 0);
+      } catch (IOException e) {
+        LIBC.close(to);
+        throw e;
+      }
+      require(LIBC.close(to), copy);
+      return length;
+    } finally {
+      LIBC.close(from);
+    }
+  }
+
+  static void makeNode(Path path, int typeAndMode, long device) throws IOException {
+    require(LIBC.mknod(text(path), typeAndMode, device), path);
+  }
+
+  /** Not for links. */
+  static void setMode(Path path, int mode) throws IOException {
+    require(LIBC.chmod(text(path), mode), path);
+  }
+
+  /**
+   * @param uid -1: it stays
+   * @return false: not permitted
+   */
+  static boolean setOwner(Path path, int uid, int gid) throws IOException {
+    return isDone(LIBC.lchown(text(path), uid, gid), path, EPERM, EINVAL);
+  }
+
+  static void setTimes(Path path, Instant accessed, Instant modified) throws IOException {
+    long[] times = {
+      accessed.getEpochSecond(), accessed.getNano(), modified.getEpochSecond(), modified.getNano()
+    };
+    require(LIBC.utimensat(AT_FDCWD, text(path), times, AT_SYMLINK_NOFOLLOW), path);
+  }
+
+  static List<String> attributeNames(Path path) throws IOException {
+    byte[] names = BUFFER.get();
+    long length = LIBC.llistxattr(text(path), names, names.length);
+    List<String> all = new ArrayList<>();
+    if (isDone(length, path, EOPNOTSUPP) && length > 0) {
+      all.addAll(List.of(RawText.of(Arrays.copyOf(names, (int) length - 1)).split("\0", -1)));
+    }
+    return all;
+  }
+
+  /** Returns false where that is not permitted. */
+  static boolean copyAttribute(Path original, Path copy, String name) throws IOException {
+    byte[] value = BUFFER.get();
+    long length = LIBC.lgetxattr(text(original), text(name), value, value.length);
+    return isDone(length, original, ENODATA, EPERM, EOPNOTSUPP)
+        && isDone(
+            LIBC.lsetxattr(text(copy), text(name), value, length, 0), copy, EPERM, EOPNOTSUPP);
+  }
+
+  /** Also where it has none of that name. */
+  static void removeAttribute(Path path, String name) throws IOException {
+    isDone(LIBC.lremovexattr(text(path), text(name)), path, ENODATA, EOPNOTSUPP);
+  }
+
+  private static byte[] text(Path path) {
+    return text(RawText.of(path));
+  }
+
+  private static byte[] text(String text) {
+    return RawText.bytes(text + "\0");
+  }
+
+  @CanIgnoreReturnValue
+  private static long require(long result, Path path) throws IOException {
+    isDone(result, path);
+    return result;
+  }
+
+  /** False for the tolerated errors; throws the others. */
+  @CanIgnoreReturnValue
+  private static boolean isDone(long result, Path path, int... tolerated) throws IOException {
+    if (result >= 0) {
+      return true;
+    }
+    int errno = LastError.getLastError(Runtime.getSystemRuntime());
+    if (Arrays.stream(tolerated).anyMatch(one -> one == errno)) {
+      return false;
+    }
+    String file = RawText.of(path);
+    throw switch (errno) {
+      case EPERM, EACCES -> new AccessDeniedException(file);
+      case ENOENT -> new NoSuchFileException(file);
+      case EEXIST -> new FileAlreadyExistsException(file);
+      default -> new FileSystemException(file, null, LIBC.strerror(errno));
+    };
+  }
+}

@@ -1,0 +1,229 @@
+package io.curvefs.client.clone;
+
+import io.curvefs.client.text.RawText;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.DirectoryIteratorException;
+import java.nio.file.DirectoryStream;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Copies a file or a tree within one file system by copy_file_range(2). The calling thread walks
+ * and makes directories; others make the rest, and whoever ends last in a directory gives it its
+ * attributes. What may not be read, or is gone meanwhile, is left out; any other failure ends all.
+ * To be run once.
+ */
+public final class TreeClone {
+  private static final int WAITING_MAX = 1024;
+  private static final long TELL_MILLIS = 200;
+
+  private final InodeCopies copies = new InodeCopies();
+  private final ThreadPoolExecutor workers;
+  private final Listener listener;
+  private final Queue<IOException> leftOut = new ConcurrentLinkedQueue<>();
+  private final AtomicReference<@Nullable Exception> failure = new AtomicReference<>();
+
+  /** By the inode of an original with several names, the name of its copy; null: it has none. */
+  private final Map<Long, CompletableFuture<@Nullable Path>> linked = new ConcurrentHashMap<>();
+
+  /**
+   * What was made.
+   *
+   * @param others symbolic links, further names of files, special files
+   * @param ownersLost inodes whose owner or group the caller may not give
+   * @param attributesLost extended attributes that the caller may not read or set
+   */
+  public record Cloned(
+      long files, long bytes, long directories, long others, long ownersLost, long attributesLost) {
+    public long names() {
+      return files + directories + others;
+    }
+  }
+
+  /** Is called by the thread that runs the clone. */
+  public interface Listener {
+    void progressed(Cloned soFar);
+
+    void leftOut(IOException reason);
+  }
+
+  @FunctionalInterface
+  private interface Step {
+    void run() throws IOException;
+  }
+
+  /** A directory that is being filled. */
+  private final class Filling {
+    final Path original;
+    final InodeStatus status;
+    final Path copy;
+    final @Nullable Filling parent;
+
+    /** Entries under way, and one while it is listed. */
+    final AtomicInteger unfinished = new AtomicInteger(1);
+
+    Filling(Path original, InodeStatus status, Path copy, @Nullable Filling parent) {
+      this.original = original;
+      this.status = status;
+      this.copy = copy;
+      this.parent = parent;
+    }
+
+    void oneEnded() {
+      if (unfinished.decrementAndGet() == 0) {
+        attempt(() -> copies.finish(original, status, copy));
+        if (parent != null) {
+          parent.oneEnded();
+        }
+      }
+    }
+  }
+
+  public TreeClone(int threads, Listener listener) {
+    this.listener = listener;
+    this.workers =
+        new ThreadPoolExecutor(
+            threads,
+            threads,
+            0,
+            TimeUnit.SECONDS,
+            new ArrayBlockingQueue<>(WAITING_MAX),
+            new ThreadPoolExecutor.CallerRunsPolicy());
+  }
+
+  /**
+   * @param copy does not exist; after a failure, what was made of it stays
+   */
+  public Cloned run(Path original, Path copy) throws IOException {
+    InodeStatus status = InodeStatus.of(original);
+    if (!status.isDirectory()) {
+      copies.make(original, status, copy, false);
+      copies.disinherit(copy);
+      copies.finish(original, status, copy);
+      return copies.counts();
+    }
+
+    copies.makeDirectory(copy);
+    copies.disinherit(copy);
+    try {
+      fill(new Filling(original, status, copy, null), InodeStatus.of(copy));
+    } finally {
+      awaitWorkers();
+    }
+    Exception failed = failure.get();
+    if (failed instanceof IOException expected) {
+      throw expected;
+    }
+    if (failed != null) {
+      throw new IllegalStateException(failed);
+    }
+    return copies.counts();
+  }
+
+  private void fill(Filling directory, InodeStatus top) {
+    attempt(
+        () -> {
+          try (DirectoryStream<Path> entries = Files.newDirectoryStream(directory.original)) {
+            for (Path entry : entries) {
+              if (failure.get() != null) {
+                return;
+              }
+              attempt(() -> begin(directory, entry, top));
+              tell();
+            }
+          } catch (DirectoryIteratorException e) {
+            throw new IOException(RawText.of(directory.original) + ": " + e.getMessage(), e);
+          }
+        });
+    directory.oneEnded();
+  }
+
+  private void begin(Filling directory, Path original, InodeStatus top) throws IOException {
+    InodeStatus status = InodeStatus.of(original);
+    Path copy = directory.copy.resolve(original.getFileName());
+    if (status.device() != top.device()) {
+      leftOut.add(
+          new FileSystemException(
+              RawText.of(original), null, "another file system is mounted there"));
+    } else if (status.inode() == top.inode()) { // by a bind mount, or moved there meanwhile
+      throw new FileSystemException(RawText.of(original), null, "the copy lies in the original");
+    } else if (status.isDirectory()) {
+      copies.makeDirectory(copy);
+      directory.unfinished.incrementAndGet();
+      fill(new Filling(original, status, copy, directory), top);
+    } else {
+      directory.unfinished.incrementAndGet();
+      workers.execute(
+          () -> {
+            attempt(() -> makeOrLink(original, status, copy));
+            directory.oneEnded();
+          });
+    }
+  }
+
+  private void makeOrLink(Path original, InodeStatus status, Path copy) throws IOException {
+    CompletableFuture<@Nullable Path> made = new CompletableFuture<>();
+    CompletableFuture<@Nullable Path> earlier =
+        status.links() < 2 ? null : linked.putIfAbsent(status.inode(), made);
+    Path first = earlier == null ? null : earlier.join();
+    if (first != null) {
+      copies.link(first, copy);
+      return;
+    }
+    try {
+      copies.make(original, status, copy, true);
+      copies.finish(original, status, copy);
+      made.complete(copy);
+    } finally {
+      made.complete(null);
+    }
+  }
+
+  private void attempt(Step step) {
+    try {
+      if (failure.get() == null) {
+        step.run();
+      }
+    } catch (AccessDeniedException | NoSuchFileException e) {
+      leftOut.add(e);
+    } catch (IOException | RuntimeException e) {
+      failure.compareAndSet(null, e);
+    }
+  }
+
+  private void awaitWorkers() throws InterruptedIOException {
+    workers.shutdown();
+    try {
+      while (!workers.awaitTermination(TELL_MILLIS, TimeUnit.MILLISECONDS)) {
+        tell();
+      }
+    } catch (InterruptedException e) {
+      workers.shutdownNow();
+      Thread.currentThread().interrupt();
+      throw new InterruptedIOException("interrupted");
+    }
+    tell();
+  }
+
+  private void tell() {
+    for (IOException reason = leftOut.poll(); reason != null; reason = leftOut.poll()) {
+      listener.leftOut(reason);
+    }
+    listener.progressed(copies.counts());
+  }
+}
