@@ -2,6 +2,7 @@ package io.curvefs.client.content;
 
 import io.curvefs.client.siblings.SiblingReadAhead;
 import io.curvefs.id.InodeId;
+import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -28,6 +29,9 @@ public interface Contents extends AutoCloseable {
    * @return what could not be written, one line each
    */
   List<String> flushAll();
+
+  /** Returns once others can see all that was closed or flushed here; mostly they can already. */
+  default void awaitSeen() throws IOException {}
 
   default Backlog backlog() {
     return Backlog.NONE;

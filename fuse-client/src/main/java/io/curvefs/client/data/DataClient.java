@@ -18,6 +18,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.slice.Layout;
 import io.curvefs.time.WallClock;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
@@ -136,6 +137,15 @@ public final class DataClient implements Contents {
   @Override
   public List<String> flushAll() {
     return files.flushAll();
+  }
+
+  @Override
+  public void awaitSeen() throws IOException {
+    if (places.staged().map(usage -> usage.blocks() > 0).orElse(false)) {
+      for (FileData file : files.all()) {
+        file.awaitSeen();
+      }
+    }
   }
 
   @Override

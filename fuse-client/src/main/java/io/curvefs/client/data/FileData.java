@@ -219,6 +219,17 @@ public final class FileData implements FileContent {
             uncommitted.attributes());
   }
 
+  /** Waits for the commit of what is frozen. What is lost instead is told to its writers alone. */
+  void awaitSeen() throws IOException {
+    try {
+      commits.awaitCommitted();
+    } catch (IOException e) {
+      if (written.hasPending()) {
+        throw e;
+      }
+    }
+  }
+
   /** Whether it has to be kept although nobody has it open. */
   boolean hasPending() {
     return written.hasPending();

@@ -125,6 +125,11 @@ final class LockedFile {
     IOException dropped = null;
     if (held.stream().anyMatch(other -> isWeakened(other, lock))) {
       dropped = commitOrDrop();
+      if (held.stream()
+          .anyMatch(
+              other -> other.getType() == FileLock.Type.EXCLUSIVE && isWeakened(other, lock))) {
+        files.awaitSeen(); // a lock file stands for others
+      }
     } else if (lock.getType() == FileLock.Type.EXCLUSIVE && fencedIn() == null) {
       files.drain(inode); // what was written before the lock is not to be lost with it
     }

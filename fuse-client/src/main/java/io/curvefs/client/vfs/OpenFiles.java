@@ -218,6 +218,11 @@ final class OpenFiles {
     }
   }
 
+  /** See {@link Contents#awaitSeen}. */
+  void awaitSeen() throws IOException {
+    data.awaitSeen();
+  }
+
   /** Does something to a file's bytes, be it open or not. */
   <T> T withContent(InodeId inode, ContentWork<T> work) throws IOException {
     FileContent file = data.open(inode);

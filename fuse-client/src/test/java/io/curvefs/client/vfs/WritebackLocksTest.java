@@ -1,0 +1,69 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.FileLock;
+import java.io.IOException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+/** Locks of a mount whose journal has what others cannot see yet. */
+class WritebackLocksTest extends WritebackFixture {
+  private void lock(long handle, FileLock.Type type) throws IOException {
+    CompletableFuture<Boolean> answer = new CompletableFuture<>();
+    FileLock lock =
+        FileLock.newBuilder().setFlock(true).setType(type).setLast(LockList.END).build();
+    mount
+        .vfs
+        .locks()
+        .set(
+            handle,
+            lock,
+            new FileLocks.Waiter() {
+              @Override
+              public boolean isInterrupted() {
+                return false;
+              }
+
+              @Override
+              public void granted() {
+                answer.complete(true);
+              }
+
+              @Override
+              public void failed(Exception why) {
+                answer.completeExceptionally(why);
+              }
+            });
+    answer.join();
+  }
+
+  @Test
+  void a_lock_file_is_let_go_of_when_others_see_the_files_that_were_closed_under_it()
+      throws Exception {
+    long handle = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("lock"), 0644).handle();
+    lock(handle, FileLock.Type.EXCLUSIVE);
+    objects.hold(Operation.PUT);
+    InodeId guarded = write("guarded", random(1, 1000));
+    FutureTask<Void> unlock =
+        new FutureTask<>(
+            () -> {
+              lock(handle, FileLock.Type.NONE);
+              return null;
+            });
+    Thread unlocking = new Thread(unlock);
+    unlocking.start();
+
+    awaitThat("the unlock to wait", () -> unlock.isDone() || isIn(unlocking, "awaitSeen"));
+    assertThat(unlock.isDone()).as("unlocked before the upload").isFalse();
+    objects.release(Operation.PUT);
+    unlock.get(LONG.toSeconds(), TimeUnit.SECONDS);
+    assertThat(read(other, guarded)).isEqualTo(random(1, 1000));
+    mount.vfs.release(handle);
+  }
+}
