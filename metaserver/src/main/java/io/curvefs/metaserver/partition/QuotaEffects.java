@@ -64,7 +64,7 @@ final class QuotaEffects {
       return inode.getParent() == set.getParent();
     }
     if (set.getName().isEmpty()) {
-      return true;
+      return set.getVersion() == 0 || set.getVersion() == inode.getVersion();
     }
     Dentry dentry = namespace.dentry(new InodeId(set.getParent()), set.getName());
     return dentry != null && dentry.getChild() == inode.getId();

@@ -7,23 +7,29 @@ import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.partition.Locks;
 import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.transaction.GroupPort;
+import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.LookAt;
 import io.curvefs.proto.MoveIntoTrees;
 import io.curvefs.proto.Mutation;
+import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Recount;
 import io.curvefs.proto.SetTrees;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Hands the quotas of a directory down to what it has, when it got one, lost one, or was moved into
@@ -51,19 +57,22 @@ final class Recounts {
         group.rows().scan(Keys.recounts(fileSystem.getId()), null, DIRECTORIES_PER_STEP);
     Namespace namespace = new Namespace(group.rows(), fileSystem.getId());
     Mutation.Builder done = Mutation.newBuilder().setFileSystem(fileSystem.getId());
-    Batch batch = new Batch(fileSystem);
+    Batch batch = new Batch(group, fileSystem);
     for (View.Row row : rows) {
       Recount recount = View.parse(row.value(), Recount.parser());
       InodeId id = new InodeId(recount.getDirectory());
       Inode directory = namespace.inode(id);
       List<DirectoryEntry> names = namespace.list(id, ByteString.EMPTY, NAMES_PER_ENTRY);
+      boolean isDone = true;
       while (directory != null && !names.isEmpty()) {
         for (DirectoryEntry name : names) {
-          batch.add(directory, name);
+          isDone &= batch.add(directory, name);
         }
         names = namespace.list(id, names.get(names.size() - 1).getName(), NAMES_PER_ENTRY);
       }
-      done.addEffectsBuilder().setRecount(recount);
+      if (isDone) {
+        done.addEffectsBuilder().setRecount(recount);
+      }
     }
     if (rows.isEmpty()) {
       return false;
@@ -75,16 +84,25 @@ final class Recounts {
 
   /** Inodes that are to get other trees, by their groups. */
   private final class Batch {
+    private final DataGroup home;
     private final FileSystem fileSystem;
     private final Map<GroupId, MoveIntoTrees.Builder> moves = new HashMap<>();
     private int count;
 
-    Batch(FileSystem fileSystem) {
+    Batch(DataGroup home, FileSystem fileSystem) {
+      this.home = home;
       this.fileSystem = fileSystem;
     }
 
-    void add(Inode directory, DirectoryEntry name) throws RefusedException {
+    /**
+     * @return false: it may be passed over, and has to be looked at again
+     */
+    boolean add(Inode directory, DirectoryEntry name) throws RefusedException {
       InodeId child = new InodeId(name.getDentry().getChild());
+      if (child.partition() >= fileSystem.getPartitionGroupsCount()) {
+        throw new RefusedException(Refusal.BUSY, "the file system has grown");
+      }
+      GroupId group = new GroupId(fileSystem.getPartitionGroups(child.partition()));
       List<Long> trees = directory.getExtras().getTreesList();
       SetTrees.Builder set =
           SetTrees.newBuilder()
@@ -92,23 +110,48 @@ final class Recounts {
               .addAllTrees(trees)
               .setParent(directory.getId());
       if (!name.getInode().isEmpty()) {
-        InodeExtras has = View.parse(name.getInode().toByteArray(), Inode.parser()).getExtras();
-        if (!has.hasQuota() && has.getTreesList().equals(trees)) {
-          return;
+        if (has(View.parse(name.getInode().toByteArray(), Inode.parser()), trees)) {
+          return true;
         }
         set.setName(name.getName());
-      }
-      if (child.partition() >= fileSystem.getPartitionGroupsCount()) {
-        throw new RefusedException(Refusal.BUSY, "the file system has grown");
+      } else if (name.getDentry().getType() != FileType.DIRECTORY) {
+        // Its group cannot tell where it is. It was here at this version if it is here afterwards.
+        Inode seen = lookAt(group, child);
+        if (seen == null || has(seen, trees)) {
+          return true;
+        }
+        if (!isStillThere(directory, name)) {
+          return false;
+        }
+        set.setVersion(seen.getVersion());
       }
       moves
           .computeIfAbsent(
-              new GroupId(fileSystem.getPartitionGroups(child.partition())),
-              group -> MoveIntoTrees.newBuilder().setFileSystem(fileSystem.getId()))
+              group, absent -> MoveIntoTrees.newBuilder().setFileSystem(fileSystem.getId()))
           .addInodes(set);
       if (++count == NAMES_PER_ENTRY) {
         send();
       }
+      return set.getVersion() == 0;
+    }
+
+    private static boolean has(Inode inode, List<Long> trees) {
+      return !inode.getExtras().hasQuota() && inode.getExtras().getTreesList().equals(trees);
+    }
+
+    private @Nullable Inode lookAt(GroupId group, InodeId inode) throws RefusedException {
+      LookAt.Builder look =
+          LookAt.newBuilder().setFileSystem(fileSystem.getId()).setInode(inode.value());
+      ParticipateRequest request = ParticipateRequest.newBuilder().setLookAt(look).build();
+      ParticipateReply seen =
+          Objects.requireNonNull(Proposals.ask(groups, Map.of(group, request)).get(group));
+      return seen.hasInode() ? seen.getInode() : null;
+    }
+
+    private boolean isStillThere(Inode directory, DirectoryEntry name) {
+      byte[] key = Keys.dentry(fileSystem.getId(), directory.getId(), name.getName().toByteArray());
+      return !Locks.isHeld(home.rows(), key)
+          && name.getDentry().equals(home.rows().get(key, Dentry.parser()));
     }
 
     void send() throws RefusedException {
