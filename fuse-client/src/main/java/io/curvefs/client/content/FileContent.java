@@ -92,6 +92,9 @@ public interface FileContent {
     return false;
   }
 
+  /** The file is about to get longer without a write: others see zeros until there is one. */
+  default void lengthening() {}
+
   /** The file's bytes were changed by something else than writes: a truncate, another mount. */
   void changed();
 

@@ -197,6 +197,11 @@ public final class FileData implements FileContent {
   }
 
   @Override
+  public void lengthening() {
+    commits.lengthening();
+  }
+
+  @Override
   public void changed() {
     chunks.forget();
   }

@@ -117,14 +117,18 @@ public final class FileSpace {
   private void promise(FileContent file, long begin, long end, Promise.Kind kind)
       throws IOException {
     file.drain();
-    long lengthBefore = namespace.lastKnown(file.inode()).length();
+    boolean lengthens =
+        kind == Promise.Kind.LENGTHEN && end > namespace.lastKnown(file.inode()).length();
+    if (lengthens) {
+      file.lengthening();
+    }
     Attributes after =
         namespace.promise(
             Promise.newBuilder()
                 .setInode(file.inode().value())
                 .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
                 .setKind(kind));
-    if (kind == Promise.Kind.LENGTHEN && end > lengthBefore && after.length() == end) {
+    if (lengthens && after.length() == end) {
       seen.changedHere(file.inode(), after.dataVersion());
       file.changed();
     }

@@ -494,8 +494,11 @@ public final class Vfs {
   }
 
   public void release(long handle) throws IOException {
-    locks.released(files.use(handle).data.inode(), handle);
-    files.release(handle);
+    try {
+      locks.released(files.use(handle).data.inode(), handle);
+    } finally {
+      files.release(handle);
+    }
   }
 
   // ---- the rest ----

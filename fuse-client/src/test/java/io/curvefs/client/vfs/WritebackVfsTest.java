@@ -24,6 +24,8 @@ import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What programs and other mounts see of files in the journal, and what holds writers up. */
 class WritebackVfsTest extends WritebackFixture {
@@ -119,12 +121,18 @@ class WritebackVfsTest extends WritebackFixture {
     assertThat(other.vfs.attributes(file).length()).isEqualTo(((blocks - 1L) << 22) + 1000);
   }
 
-  @Test
-  void who_closes_a_file_that_others_see_with_zeros_waits_for_its_upload() throws Exception {
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void who_closes_a_file_that_others_see_with_zeros_waits_for_its_upload(boolean isAllocated)
+      throws Exception {
     byte[] content = random(1, 9_000_000);
     Vfs.Opened opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
     InodeId file = mount.vfs.inodeOf(opened.handle());
-    mount.vfs.setAttributes(set(file).setLength(content.length));
+    if (isAllocated) {
+      mount.vfs.space().allocate(opened.handle(), 0, content.length, false);
+    } else {
+      mount.vfs.setAttributes(set(file).setLength(content.length));
+    }
     objects.hold(Operation.PUT);
     mount.vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
     FutureTask<Void> close =
