@@ -162,6 +162,7 @@ public final class MountTable {
 
   static List<Entry> entries(Path mountInfo) throws IOException {
     return Stream.of(Files.readString(mountInfo, ISO_8859_1).split("\n"))
+        .filter(line -> !line.isEmpty()) // a process in a chroot may see no mount
         .map(MountTable::parse)
         .toList();
   }

@@ -27,4 +27,9 @@ class MountTableTest {
         .containsExactly("/mnt/caf\udce9", "/mnt/a b\udcff");
     assertThat(MountTable.entries(table).get(1).source()).isEqualTo("[::1]:6700/train");
   }
+
+  @Test
+  void a_process_that_sees_no_mount_has_an_empty_table(@TempDir Path proc) throws IOException {
+    assertThat(MountTable.entries(Files.createFile(proc.resolve("mountinfo")))).isEmpty();
+  }
 }
