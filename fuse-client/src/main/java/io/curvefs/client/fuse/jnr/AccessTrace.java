@@ -36,11 +36,13 @@ final class AccessTrace {
   Native traced(Place place, Native inner) {
     return (request, b, c, d, e, f) -> {
       errno.get()[0] = 0;
-      // Before the answer, with which libfuse frees the request. struct fuse_ctx: uid, gid, pid
+      // Before the answer, with which libfuse frees the request. struct fuse_ctx: uid, gid, pid,
+      // umask
       long context = libFuse.fuse_req_ctx(request);
       long uid = Integer.toUnsignedLong(Memory.getInt(context));
       long gid = Integer.toUnsignedLong(Memory.getInt(context + 4));
       long pid = Integer.toUnsignedLong(Memory.getInt(context + 8));
+      int umask = Memory.getInt(context + 12);
       Instant time = clock.instant();
       long begun = System.nanoTime();
       inner.call(request, b, c, d, e, f);
@@ -53,17 +55,17 @@ final class AccessTrace {
               pid,
               place.name().toLowerCase(Locale.ROOT),
               place == Place.SYMLINK ? c : b, // the only one whose directory does not come first
-              details(place, b, c, d, e),
+              details(place, umask, b, c, d, e),
               code == 0 ? AccessRecord.OK : Refusal.ofCode(code).name(),
               (System.nanoTime() - begun) / 1000));
     };
   }
 
   /** From the arguments behind the request, whose memory is there until we return. */
-  private static String details(Place place, long b, long c, long d, long e) {
+  private static String details(Place place, int umask, long b, long c, long d, long e) {
     return switch (place) {
       case LOOKUP, UNLINK, RMDIR, GETXATTR, REMOVEXATTR -> name(c);
-      case MKNOD, MKDIR, CREATE -> name(c) + ", mode " + Integer.toOctalString((int) d);
+      case MKNOD, MKDIR, CREATE -> name(c) + ", mode " + Integer.toOctalString((int) d & ~umask);
       case RENAME -> name(c) + " to inode " + d + ", " + name(e);
       case LINK -> "to inode " + c + ", " + name(d);
       case READ, READDIR -> c + " B at " + d;
