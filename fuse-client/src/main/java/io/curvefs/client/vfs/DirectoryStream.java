@@ -66,6 +66,10 @@ final class DirectoryStream {
   @GuardedBy("this")
   private long changesWhenSought;
 
+  /** Where the last answer has ended. */
+  @GuardedBy("this")
+  private long readTo;
+
   /** Names that were asked for. */
   private static final class Names {
     /** Where they have their numbers. */
@@ -100,7 +104,12 @@ final class DirectoryStream {
     begun = now;
   }
 
-  synchronized void read(long offset, OpenDirectories.NameVisitor visitor) throws RefusedException {
+  /**
+   * @param soughtMax names at most, unless it goes on where the last read has ended
+   */
+  synchronized void read(long offset, int soughtMax, OpenDirectories.NameVisitor visitor)
+      throws RefusedException {
+    int left = offset == 0 || offset == readTo ? Integer.MAX_VALUE : soughtMax;
     long at = offset;
     if (at == 0) {
       boolean isNew =
@@ -126,6 +135,10 @@ final class DirectoryStream {
       if (entry != null) {
         InodeId child = new InodeId(entry.getDentry().getChild());
         if (!visitor.visit(entry.getName(), child, entry.getDentry().getType(), at)) {
+          return;
+        }
+        readTo = at;
+        if (--left == 0) {
           return;
         }
       }

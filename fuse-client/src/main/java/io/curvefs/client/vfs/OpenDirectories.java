@@ -13,6 +13,11 @@ import org.jspecify.annotations.Nullable;
 
 /** Open directories and their handles. Thread-safe. */
 public final class OpenDirectories {
+  /**
+   * Names with attributes behind a seek: mostly one is wanted, and each costs the kernel an inode.
+   */
+  private static final int SOUGHT_NAMES = 4;
+
   private final Handles<DirectoryStream> streams = new Handles<>();
   private final NamespaceClient namespace;
   private final SiblingReadAhead siblings;
@@ -61,7 +66,7 @@ public final class OpenDirectories {
    * @param offset 0 to begin (anew), else what a name brought as {@code next}
    */
   public void read(long handle, long offset, NameVisitor visitor) throws RefusedException {
-    streams.get(handle).read(offset, visitor);
+    streams.get(handle).read(offset, Integer.MAX_VALUE, visitor);
   }
 
   /** Takes names with their attributes until it is full. */
@@ -82,6 +87,7 @@ public final class OpenDirectories {
     DirectoryStream stream = streams.get(handle);
     stream.read(
         offset,
+        SOUGHT_NAMES,
         (name, inode, type, next) -> {
           Attributes attributes = attributes(stream, name, inode);
           boolean taken = visitor.visit(name, inode, type, next, attributes);

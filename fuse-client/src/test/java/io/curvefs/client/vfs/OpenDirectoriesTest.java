@@ -188,4 +188,20 @@ class OpenDirectoriesTest extends OnLocalMount {
     vfs.directories().release(handle);
     assertThat(names).containsExactly(".", "..");
   }
+
+  @Test
+  void a_seek_brings_few_names_with_attributes_and_reading_on_all_others() throws Exception {
+    makeNumbered(50);
+    long handle = vfs.directories().open(root);
+    listAll(handle);
+    List<Long> offsets = new ArrayList<>();
+
+    vfs.directories()
+        .readWithAttributes(handle, 10, (name, inode, type, next, known) -> offsets.add(next));
+    assertThat(offsets).containsExactly(11L, 12L, 13L, 14L);
+    vfs.directories()
+        .readWithAttributes(handle, 14, (name, inode, type, next, known) -> offsets.add(next));
+    assertThat(offsets).hasSize(42).doesNotHaveDuplicates();
+    vfs.directories().release(handle);
+  }
 }
