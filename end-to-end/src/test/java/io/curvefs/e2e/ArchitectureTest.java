@@ -72,8 +72,13 @@ class ArchitectureTest {
     "io.curvefs.client.bench..",
     "io.curvefs.client.cli..",
     "io.curvefs.client.clone..",
+    "io.curvefs.client.csi..",
     "io.curvefs.client.defrag..",
+    "io.curvefs.client.dump..",
+    "io.curvefs.client.inspect..",
     "io.curvefs.client.installation..",
+    "io.curvefs.client.manual..",
+    "io.curvefs.client.objects..",
     "io.curvefs.client.paths..",
     "io.curvefs.client.profile..",
     "io.curvefs.client.quickstart..",
@@ -436,7 +441,11 @@ class ArchitectureTest {
 
   @ArchTest
   static final ArchRule optionsOfCommandsStayInTheCommands =
-      only("picocli..", "io.curvefs.client.cli..", "io.curvefs.bench..");
+      only(
+          "picocli..",
+          "io.curvefs.client.cli..",
+          "io.curvefs.client.manual..",
+          "io.curvefs.bench..");
 
   @ArchTest
   static final ArchRule metaserverPackagesFormNoCycle =
