@@ -4,18 +4,17 @@ import io.curvefs.cache.BlockId;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.UUID;
 
 /**
  * One part that a server is asked for, and what came of it. Filled by one thread, examined by
  * another once the first is done.
  */
 final class IncomingPart {
-  private final UUID namespace;
+  private final PartFormat format;
   private final BlockId id;
   private final int part;
   private final String key;
-  private final ByteBuffer header = ByteBuffer.allocate(PartFormat.HEADER_BYTES);
+  private final ByteBuffer header;
   private final List<ByteBuffer> content;
   private boolean present;
 
@@ -23,11 +22,12 @@ final class IncomingPart {
    * @param content where the content goes: as many bytes as the part has, from position to limit of
    *     each buffer
    */
-  IncomingPart(UUID namespace, BlockId id, int part, List<ByteBuffer> content) {
-    this.namespace = namespace;
+  IncomingPart(PartFormat format, BlockId id, int part, List<ByteBuffer> content) {
+    this.format = format;
+    this.header = ByteBuffer.allocate(format.headerBytes());
     this.id = id;
     this.part = part;
-    this.key = PartLayout.key(namespace, id, part);
+    this.key = format.key(id, part);
     this.content = content.stream().map(ByteBuffer::slice).toList();
   }
 
@@ -43,7 +43,7 @@ final class IncomingPart {
   boolean begin(long valueBytes) {
     boolean first = !present;
     present = true;
-    return first && valueBytes == PartFormat.valueBytes(id, part);
+    return first && valueBytes == format.valueBytes(id, part);
   }
 
   /** Takes the next bytes of the value, as many as {@code bytes} has. */
@@ -74,6 +74,6 @@ final class IncomingPart {
       whole &= !piece.hasRemaining();
       taken.add(piece.duplicate().flip());
     }
-    return whole && PartFormat.isPart(namespace, id, part, header, taken);
+    return whole && format.isPart(id, part, header, taken);
   }
 }

@@ -5,7 +5,6 @@ import io.curvefs.cache.BlockId;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
-import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
 import net.rubyeye.xmemcached.command.Command;
 import net.rubyeye.xmemcached.command.CommandType;
@@ -29,17 +28,17 @@ final class LineCommand extends Command {
 
   /** {@code set} of a part that never expires; answered by STORED. */
   static LineCommand set(
-      UUID namespace,
+      PartFormat format,
       BlockId id,
       int part,
       List<ByteBuffer> content,
       CountDownLatch answered,
       Runnable onBytes) {
-    String key = PartLayout.key(namespace, id, part);
-    int bytes = PartFormat.valueBytes(id, part);
+    String key = format.key(id, part);
+    int bytes = format.valueBytes(id, part);
     byte[] line = ascii("set " + key + " 0 0 " + bytes + "\r\n");
     ByteBuffer request = ByteBuffer.allocate(line.length + bytes + 2).put(line);
-    PartFormat.putHeader(request, namespace, id, part, content);
+    format.putHeader(request, id, part, content);
     for (ByteBuffer piece : content) {
       request.put(piece.duplicate());
     }

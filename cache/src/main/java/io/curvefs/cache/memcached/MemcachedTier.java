@@ -30,7 +30,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Blocks on memcached servers that all hosts of a file system share. Thread-safe. A block is kept
  * in {@linkplain PartLayout parts}, all of them on one server; each part says whose it is and
- * carries a checksum, so that a wrong, damaged or missing one is a miss.
+ * carries a checksum, so that a wrong, damaged or missing one is a miss; {@linkplain #signWith with
+ * a key} a forged one too.
  *
  * <p>Without servers the tier is off and answers at once. A server that does not answer costs
  * whoever waits for it one bounded wait; then its blocks are looked for on, and go to, the next one
@@ -59,6 +60,8 @@ public final class MemcachedTier implements AutoCloseable {
   /** Bytes of blocks that may still be copied to the heap to be stored. */
   private final Semaphore storeBytes;
 
+  private volatile PartFormat format;
+
   private final WarmedBytes warmed = new WarmedBytes();
   private final TierCounters counters = new TierCounters();
 
@@ -70,6 +73,7 @@ public final class MemcachedTier implements AutoCloseable {
   public MemcachedTier(MemcachedOptions options, PagePool pool) {
     this.options = options;
     this.namespace = options.namespace();
+    this.format = PartFormat.unsigned(namespace);
     this.pool = pool;
     this.storeBytes = new Semaphore(options.storeBytesMax(), true);
     this.fill =
@@ -86,6 +90,19 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public void use(Collection<MemcachedServer> wanted) {
     servers.use(Set.copyOf(wanted));
+  }
+
+  /**
+   * From now on signs what it stores, and takes only what was signed with this key. What the
+   * servers have without it is not looked at any more. There is no way back.
+   *
+   * @param key 32 bytes that all hosts of the file system have, and no stranger
+   */
+  public void signWith(byte[] key) {
+    PartFormat signed = PartFormat.signed(namespace, new KeyedSeal(key));
+    if (!signed.namesAs(format)) {
+      format = signed;
+    }
   }
 
   /** Whether there are servers, be they in service or not. */
@@ -176,9 +193,10 @@ public final class MemcachedTier implements AutoCloseable {
 
   private void fetch(ServerNode node, BlockId id, int first, int last, List<ByteBuffer> pages)
       throws IOException {
+    PartFormat expected = format;
     List<IncomingPart> parts = new ArrayList<>();
     for (int part = first; part <= last; part++) {
-      parts.add(new IncomingPart(namespace, id, part, PartLayout.pagesOf(pages, part - first)));
+      parts.add(new IncomingPart(expected, id, part, PartLayout.pagesOf(pages, part - first)));
     }
     node.get(parts);
     List<String> damaged = new ArrayList<>();
@@ -289,11 +307,11 @@ public final class MemcachedTier implements AutoCloseable {
 
   /**
    * Another number once a server was lost or has returned, which is when blocks belong on others,
-   * or once others are used.
+   * or once others are used, or a key.
    */
   public long generation() {
     List<ServerNode> all = servers.all();
-    return 31L * all.hashCode() + all.stream().mapToLong(ServerNode::changes).sum();
+    return 31L * Objects.hash(all, format) + all.stream().mapToLong(ServerNode::changes).sum();
   }
 
   /** Ends a warmup job. */
@@ -304,7 +322,7 @@ public final class MemcachedTier implements AutoCloseable {
   private void store(ServerNode node, BlockId id, PagedBytes content) throws IOException {
     await(id.length());
     try {
-      node.store(namespace, id, content);
+      node.store(format, id, content);
       counters.bytesStored.add(id.length());
     } finally {
       storeBytes.release(id.length());
@@ -375,9 +393,7 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   private List<String> keys(BlockId id) {
-    return IntStream.range(0, PartLayout.count(id))
-        .mapToObj(part -> PartLayout.key(namespace, id, part))
-        .toList();
+    return IntStream.range(0, PartLayout.count(id)).mapToObj(part -> format.key(id, part)).toList();
   }
 
   /**

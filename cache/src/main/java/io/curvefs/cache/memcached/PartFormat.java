@@ -4,73 +4,106 @@ import io.curvefs.cache.BlockId;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
-import java.util.zip.CRC32C;
 
 /**
- * The bytes of a part on a server, version 1, all integers big-endian:
+ * The name and the bytes of a part on a server, all integers big-endian:
  *
  * <pre>
  *   magic                   8 bytes "CurvePrt"
- *   version                 int, 1
+ *   version                 int, 1 or 2
  *   namespace               2 longs, the UUID of the file system
  *   slice, index, length    long, int, int: the block
  *   part, bytes             int, int: which part, and the bytes of content that follow the header
- *   checksum                CRC32C (int) of all of the above and the content
+ *   seal                    of all of the above and the content; 1: {@link CrcSeal}, 2: {@link KeyedSeal}
  *   content
  * </pre>
  *
  * The header proves whose bytes these are, so that what stands under a wrong key is as bad as a
- * flipped bit. Pure.
+ * flipped bit. Immutable.
  */
 final class PartFormat {
   private static final long MAGIC = 0x4375727665507274L; // CurvePrt
-  private static final int VERSION = 1;
   private static final int IDENTITY_BYTES = 8 + 4 + 16 + 8 + 4 + 4 + 4 + 4;
 
-  /** Bytes before the content. */
-  static final int HEADER_BYTES = IDENTITY_BYTES + 4;
+  private final int version;
+  private final UUID namespace;
+  private final PartSeal seal;
+  private final String keyPrefix;
 
-  private PartFormat() {}
+  private PartFormat(int version, UUID namespace, PartSeal seal, String ofKey) {
+    this.version = version;
+    this.namespace = namespace;
+    this.seal = seal;
+    this.keyPrefix =
+        "cfs%d:%016x%016x:%s"
+            .formatted(
+                version,
+                namespace.getMostSignificantBits(),
+                namespace.getLeastSignificantBits(),
+                ofKey);
+  }
+
+  /** Version 1, which shows damage; anybody can make such values. */
+  static PartFormat unsigned(UUID namespace) {
+    return new PartFormat(1, namespace, new CrcSeal(), "");
+  }
+
+  /**
+   * Version 2, which only holders of the key can make. Its names tell the key, so that mounts with
+   * another one, or none, do not delete these values as damaged.
+   */
+  static PartFormat signed(UUID namespace, KeyedSeal seal) {
+    return new PartFormat(2, namespace, seal, seal.fingerprint() + ":");
+  }
+
+  /**
+   * The name of one part: {@code cfs1:<file system, 32 hex digits>:<block>:<part>}, or {@code
+   * cfs2:<file system>:<fingerprint>:<block>:<part>}; at most 250 bytes of ASCII without blanks, as
+   * memcached wants.
+   */
+  String key(BlockId id, int part) {
+    return keyPrefix + id + ":" + part;
+  }
+
+  /** Whether both give parts the same names. */
+  boolean namesAs(PartFormat other) {
+    return keyPrefix.equals(other.keyPrefix);
+  }
+
+  /** Bytes before the content. */
+  int headerBytes() {
+    return IDENTITY_BYTES + seal.bytes();
+  }
 
   /** Bytes of the whole value. */
-  static int valueBytes(BlockId id, int part) {
-    return HEADER_BYTES + PartLayout.length(id, part);
+  int valueBytes(BlockId id, int part) {
+    return headerBytes() + PartLayout.length(id, part);
   }
 
   /** Appends a header for this content to {@code value}. */
-  static void putHeader(
-      ByteBuffer value, UUID namespace, BlockId id, int part, List<ByteBuffer> content) {
-    ByteBuffer identity = identity(namespace, id, part);
-    value.put(identity.duplicate()).putInt(checksum(identity, content));
+  void putHeader(ByteBuffer value, BlockId id, int part, List<ByteBuffer> content) {
+    ByteBuffer identity = identity(id, part);
+    value.put(identity.duplicate()).put(seal.of(identity, content));
   }
 
   /**
    * Whether header and content are those of the part.
    *
-   * @param header of {@link #HEADER_BYTES}
+   * @param header of {@link #headerBytes}
    * @param content as long as the part, from position to limit of each buffer
    */
-  static boolean isPart(
-      UUID namespace, BlockId id, int part, ByteBuffer header, List<ByteBuffer> content) {
-    ByteBuffer identity = identity(namespace, id, part);
-    return identity.equals(header.slice(0, IDENTITY_BYTES))
-        && header.getInt(IDENTITY_BYTES) == checksum(identity, content);
+  boolean isPart(BlockId id, int part, ByteBuffer header, List<ByteBuffer> content) {
+    ByteBuffer identity = identity(id, part);
+    byte[] found = new byte[seal.bytes()];
+    header.get(IDENTITY_BYTES, found);
+    return identity.equals(header.slice(0, IDENTITY_BYTES)) && seal.fits(found, identity, content);
   }
 
-  private static ByteBuffer identity(UUID namespace, BlockId id, int part) {
-    ByteBuffer identity = ByteBuffer.allocate(IDENTITY_BYTES).putLong(MAGIC).putInt(VERSION);
+  private ByteBuffer identity(BlockId id, int part) {
+    ByteBuffer identity = ByteBuffer.allocate(IDENTITY_BYTES).putLong(MAGIC).putInt(version);
     identity.putLong(namespace.getMostSignificantBits());
     identity.putLong(namespace.getLeastSignificantBits());
     identity.putLong(id.slice()).putInt(id.index()).putInt(id.length());
     return identity.putInt(part).putInt(PartLayout.length(id, part)).flip();
-  }
-
-  private static int checksum(ByteBuffer identity, List<ByteBuffer> content) {
-    CRC32C checksum = new CRC32C();
-    checksum.update(identity.duplicate());
-    for (ByteBuffer bytes : content) {
-      checksum.update(bytes.duplicate());
-    }
-    return (int) checksum.getValue();
   }
 }

@@ -6,8 +6,8 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * How a block is cut into parts, and under which names they are on the servers. All parts are
- * {@link #BYTES} long but the last. Pure.
+ * How a block is cut into parts, and on which server they belong. All parts are {@link #BYTES} long
+ * but the last. Pure.
  */
 final class PartLayout {
   /** Content bytes of a part. Whole pages, so that a part starts where a page starts. */
@@ -41,16 +41,6 @@ final class PartLayout {
   static <T> List<T> pagesOf(List<T> pages, int part) {
     int from = part * PAGES;
     return pages.subList(from, Math.min(pages.size(), from + PAGES));
-  }
-
-  /**
-   * The name of one part: {@code cfs1:<file system, 32 hex digits>:<block>:<part>}, at most 250
-   * bytes of ASCII without blanks, as memcached wants.
-   */
-  static String key(UUID namespace, BlockId id, int part) {
-    return "cfs1:%016x%016x:%s:%d"
-        .formatted(
-            namespace.getMostSignificantBits(), namespace.getLeastSignificantBits(), id, part);
   }
 
   /** Where on the {@linkplain HashRing ring} the block, with all its parts, belongs. */

@@ -171,14 +171,14 @@ final class ServerConnection extends XMemcachedClient {
    *
    * @throws IOException if the server refuses one, with what it said
    */
-  void store(UUID namespace, BlockId id, PagedBytes content) throws IOException {
+  void store(PartFormat format, BlockId id, PagedBytes content) throws IOException {
     int count = PartLayout.count(id);
     CountDownLatch answered = new CountDownLatch(count);
     List<LineCommand> commands = new ArrayList<>();
     List<ByteBuffer> pages = content.buffers();
     for (int part = 0; part < count; part++) {
       List<ByteBuffer> piece = PartLayout.pagesOf(pages, part);
-      commands.add(LineCommand.set(namespace, id, part, piece, answered, this::heard));
+      commands.add(LineCommand.set(format, id, part, piece, answered, this::heard));
     }
     for (String answer : ask(commands, answered)) {
       if (!answer.equals("STORED")) {
@@ -196,17 +196,18 @@ final class ServerConnection extends XMemcachedClient {
    * @throws ServerLostException also if parts are too large for the server
    */
   long tryPart(UUID namespace) throws IOException {
+    PartFormat format = PartFormat.unsigned(namespace); // nobody looks at what comes back
     int any = ThreadLocalRandom.current().nextInt(Integer.MAX_VALUE); // others try it too
     BlockId id = new BlockId(0, any, PartLayout.BYTES);
     List<ByteBuffer> content = List.of(ByteBuffer.allocate(PartLayout.BYTES));
     CountDownLatch answered = new CountDownLatch(1);
-    LineCommand set = LineCommand.set(namespace, id, 0, content, answered, this::heard);
+    LineCommand set = LineCommand.set(format, id, 0, content, answered, this::heard);
     // A full server that evicts nothing refuses it too, and is as good as before.
     if (ask(List.of(set), answered).contains(TOO_LARGE)) {
       throw new ServerLostException(
           server, "parts of blocks are too large for it: start it with '-I 1m' or more");
     }
-    IncomingPart part = new IncomingPart(namespace, id, 0, content);
+    IncomingPart part = new IncomingPart(format, id, 0, content);
     long asked = System.nanoTime();
     get(List.of(part));
     long nanos = System.nanoTime() - asked;

@@ -9,7 +9,6 @@ import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
@@ -195,12 +194,12 @@ final class ServerNode {
    * @throws ServerLostException if it is out of service, or is now
    * @throws IOException if the server refuses it, with what it said
    */
-  void store(UUID namespace, BlockId id, PagedBytes content) throws IOException {
+  void store(PartFormat format, BlockId id, PagedBytes content) throws IOException {
     storing.addAndGet(id.length());
     try {
       use(
           connection -> {
-            connection.store(namespace, id, content);
+            connection.store(format, id, content);
             return id;
           });
     } finally {

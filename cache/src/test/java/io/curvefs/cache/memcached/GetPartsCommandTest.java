@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 
 /** The parser of answers, fed by hand. */
 class GetPartsCommandTest {
-  private static final UUID NAMESPACE = new UUID(7, 7);
+  private static final PartFormat FORMAT = PartFormat.unsigned(new UUID(7, 7));
   private static final BlockId ID = new BlockId(3, 1, 2 * PartLayout.BYTES + 77_000);
 
   private final byte[] bytes = TestBlocks.bytesOf(ID);
@@ -33,7 +33,7 @@ class GetPartsCommandTest {
     for (int part = 0; part < 3; part++) {
       ByteBuffer into =
           ByteBuffer.wrap(received, part * PartLayout.BYTES, PartLayout.length(ID, part));
-      parts.add(new IncomingPart(NAMESPACE, ID, part, List.of(into)));
+      parts.add(new IncomingPart(FORMAT, ID, part, List.of(into)));
     }
     return new GetPartsCommand(parts, () -> heard++);
   }
@@ -41,8 +41,8 @@ class GetPartsCommandTest {
   private byte[] value(int part) {
     ByteBuffer content =
         ByteBuffer.wrap(bytes, part * PartLayout.BYTES, PartLayout.length(ID, part));
-    ByteBuffer value = ByteBuffer.allocate(PartFormat.valueBytes(ID, part));
-    PartFormat.putHeader(value, NAMESPACE, ID, part, List.of(content));
+    ByteBuffer value = ByteBuffer.allocate(FORMAT.valueBytes(ID, part));
+    FORMAT.putHeader(value, ID, part, List.of(content));
     return value.put(content).array();
   }
 

@@ -41,6 +41,9 @@ public class MemcachedTierBenchmark {
   @Param({"128", "4096"})
   public int blockKib;
 
+  @Param({"false", "true"})
+  public boolean signed;
+
   private MemcachedProcess server;
   private MemcachedTier tier;
   private PagedBytes content;
@@ -65,6 +68,9 @@ public class MemcachedTierBenchmark {
                 patient,
                 patient),
             pool);
+    if (signed) {
+      tier.signWith(new byte[KeyedSeal.KEY_BYTES]);
+    }
     tier.use(List.of(server.server()));
     content = TestBlocks.content(pool, block(0));
     for (int i = 0; i < BLOCKS; i++) {

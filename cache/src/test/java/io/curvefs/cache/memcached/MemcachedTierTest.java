@@ -64,7 +64,7 @@ class MemcachedTierTest {
   }
 
   private String key(BlockId id, int part) {
-    return PartLayout.key(namespace, id, part);
+    return PartFormat.unsigned(namespace).key(id, part);
   }
 
   private byte[] range(BlockId id, int offset, int length) throws IOException {
@@ -163,7 +163,7 @@ class MemcachedTierTest {
       stranger.store(BLOCK, content, 1);
       content.release();
     }
-    return server.get(PartLayout.key(other, BLOCK, 1));
+    return server.get(PartFormat.unsigned(other).key(BLOCK, 1));
   }
 
   @Test

@@ -14,6 +14,9 @@ import net.jqwik.api.constraints.LongRange;
 import org.junit.jupiter.api.Test;
 
 class PartLayoutTest {
+  private static final KeyedSeal SEAL = new KeyedSeal(new byte[KeyedSeal.KEY_BYTES]);
+  private static final PartFormat LONGEST = PartFormat.signed(new UUID(-1, -1), SEAL);
+
   /** What an item may have in a server that was started without options, key and all. */
   private static final int ITEM_BYTES_MAX = 1 << 20;
 
@@ -53,18 +56,20 @@ class PartLayoutTest {
       @ForAll @IntRange(min = 0) int index,
       @ForAll @IntRange(min = 1, max = BlockId.BYTES_MAX) int length) {
     BlockId id = new BlockId(slice, index, length);
-    String first = PartLayout.key(new UUID(-1, -1), id, 0);
+    String first = LONGEST.key(id, 0);
     assertThat(first.length()).isLessThanOrEqualTo(250);
     assertThat(first).matches("[!-~]+");
-    assertThat(PartLayout.key(new UUID(-1, -1), id, 1)).isNotEqualTo(first);
-    assertThat(PartLayout.key(new UUID(-1, -2), id, 0)).isNotEqualTo(first);
+    assertThat(LONGEST.key(id, 1)).isNotEqualTo(first);
+    assertThat(PartFormat.signed(new UUID(-1, -2), SEAL).key(id, 0)).isNotEqualTo(first);
   }
 
   @Test
   void the_largest_value_is_far_below_the_limit_of_a_server_without_options() {
     BlockId id = new BlockId(Long.MAX_VALUE, Integer.MAX_VALUE, BlockId.BYTES_MAX);
-    int item = PartLayout.key(new UUID(-1, -1), id, 7).length() + PartFormat.valueBytes(id, 0);
-    assertThat(item).isLessThan(ITEM_BYTES_MAX * 3 / 4);
+    int item = LONGEST.key(id, 7).length() + LONGEST.valueBytes(id, 0);
+    assertThat(item)
+        .isLessThan(ITEM_BYTES_MAX * 3 / 4)
+        .isLessThan(MemcachedTier.ITEM_BYTES_MIN - 512);
   }
 
   @Test

@@ -1,7 +1,9 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
 import io.curvefs.proto.CacheCluster;
+import io.curvefs.proto.Routing;
 import io.curvefs.rpc.HostPort;
 import java.util.List;
 import java.util.function.Consumer;
@@ -9,8 +11,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Which memcached servers the mounts of the file system share, as last heard, and who is to be told
- * of changes. Thread-safe.
+ * Which memcached servers the mounts of the file system share and the key with which they sign what
+ * they put there, as last heard, and who is to be told of changes. Thread-safe.
  */
 final class CacheServers {
   private static final Logger log = LoggerFactory.getLogger(CacheServers.class);
@@ -20,6 +22,32 @@ final class CacheServers {
 
   @GuardedBy("this")
   private Consumer<List<HostPort>> listener = servers -> {};
+
+  /** Empty: the cluster is open. */
+  @GuardedBy("this")
+  private ByteString key = ByteString.EMPTY;
+
+  @GuardedBy("this")
+  private Consumer<byte[]> keyListener = none -> {};
+
+  /**
+   * The listener hears of the key if there is one, now or later; before servers that come with it.
+   */
+  synchronized void listenForKey(Consumer<byte[]> newListener) {
+    keyListener = newListener;
+    if (!key.isEmpty()) {
+      newListener.accept(key.toByteArray());
+    }
+  }
+
+  /** A routing without a key takes none away: who signs goes on with it. */
+  synchronized void update(Routing routing) {
+    if (!routing.getCacheKey().isEmpty() && !routing.getCacheKey().equals(key)) {
+      key = routing.getCacheKey();
+      keyListener.accept(key.toByteArray());
+    }
+    update(routing.getCacheCluster());
+  }
 
   /** The listener hears of what is known now, then of each change, in order. */
   synchronized void listen(Consumer<List<HostPort>> newListener) {

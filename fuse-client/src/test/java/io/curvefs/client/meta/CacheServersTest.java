@@ -2,15 +2,18 @@ package io.curvefs.client.meta;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.PutCacheClusterRequest;
+import io.curvefs.proto.Routing;
 import io.curvefs.rpc.HostPort;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -93,6 +96,24 @@ class CacheServersTest {
     }
     assertThat(requests("GET_ROUTING")).isEqualTo(asked);
     assertThat(heard).isEmpty();
+  }
+
+  @Test
+  void a_key_is_told_once_before_the_servers_that_come_with_it_and_is_never_taken_back() {
+    List<String> told = new ArrayList<>();
+    CacheServers servers = new CacheServers();
+    servers.listenForKey(key -> told.add("key of " + key.length));
+    servers.listen(all -> told.add(all.size() + " servers"));
+    Routing.Builder closed = Routing.newBuilder().setCacheKey(ByteString.copyFrom(new byte[32]));
+    closed.getCacheClusterBuilder().addServersBuilder().setHost(ONE.host()).setPort(ONE.port());
+
+    servers.update(Routing.getDefaultInstance());
+    servers.update(closed.build());
+    servers.update(closed.build());
+    servers.update(closed.clearCacheKey().build());
+    servers.listenForKey(key -> told.add("later, key of " + key.length));
+
+    assertThat(told).containsExactly("0 servers", "key of 32", "1 servers", "later, key of 32");
   }
 
   @Test

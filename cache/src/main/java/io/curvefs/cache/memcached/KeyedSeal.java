@@ -1,0 +1,112 @@
+package io.curvefs.cache.memcached;
+
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.security.GeneralSecurityException;
+import java.security.MessageDigest;
+import java.security.SecureRandom;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.List;
+import javax.crypto.Cipher;
+import javax.crypto.Mac;
+import javax.crypto.spec.GCMParameterSpec;
+import javax.crypto.spec.SecretKeySpec;
+
+/**
+ * A message authentication code:
+ *
+ * <pre>
+ *   salt    16 random bytes
+ *   tag     16 bytes: that of AES-256-GCM over the content, with a nonce of 12 zeros and the key
+ *           HMAC-SHA256(key of the file system, identity + salt)
+ * </pre>
+ *
+ * GCM must never seal two contents with one key and nonce, and many hosts seal without knowing of
+ * each other: so each value has a key of its own.
+ *
+ * <p>The content is encrypted and the result thrown away. GMAC, which takes it as associated data,
+ * would do as well; but the JDK gathers such data on the heap, and takes it in one call, which is
+ * not compiled to the processor's instructions before gigabytes have passed.
+ */
+final class KeyedSeal implements PartSeal {
+  static final int KEY_BYTES = 32;
+
+  private static final int SALT_BYTES = 16;
+  private static final int TAG_BYTES = 16;
+  private static final int FINGERPRINT_BYTES = 8;
+  private static final String HMAC = "HmacSHA256";
+  private static final GCMParameterSpec NONCE = new GCMParameterSpec(TAG_BYTES * 8, new byte[12]);
+
+  /** Bytes for one call of the cipher. Few, so that it is called often and compiled soon. */
+  private static final int STEP_BYTES = 4 << 10;
+
+  private final SecretKeySpec key;
+  private final SecureRandom random = new SecureRandom();
+
+  /**
+   * @param key of {@link #KEY_BYTES}
+   */
+  KeyedSeal(byte[] key) {
+    if (key.length != KEY_BYTES) {
+      throw new IllegalArgumentException(
+          "a key for memcached has %d bytes, not %d".formatted(KEY_BYTES, key.length));
+    }
+    this.key = new SecretKeySpec(key, HMAC);
+  }
+
+  /** 16 hex digits that tell keys apart, and nothing of them. */
+  String fingerprint() {
+    ByteBuffer purpose = StandardCharsets.US_ASCII.encode("fingerprint");
+    return HexFormat.of().formatHex(derived(purpose, new byte[0]), 0, FINGERPRINT_BYTES);
+  }
+
+  @Override
+  public int bytes() {
+    return SALT_BYTES + TAG_BYTES;
+  }
+
+  @Override
+  public byte[] of(ByteBuffer identity, List<ByteBuffer> content) {
+    byte[] salt = new byte[SALT_BYTES];
+    random.nextBytes(salt);
+    return salted(salt, identity, content);
+  }
+
+  @Override
+  public boolean fits(byte[] seal, ByteBuffer identity, List<ByteBuffer> content) {
+    return MessageDigest.isEqual(seal, salted(Arrays.copyOf(seal, SALT_BYTES), identity, content));
+  }
+
+  private byte[] salted(byte[] salt, ByteBuffer identity, List<ByteBuffer> content) {
+    byte[] plain = new byte[STEP_BYTES];
+    byte[] unused = new byte[STEP_BYTES + 2 * TAG_BYTES];
+    try {
+      // A new one each time: one that is used again refuses the key and nonce that it had last.
+      Cipher cipher = Cipher.getInstance("AES/GCM/NoPadding");
+      cipher.init(Cipher.ENCRYPT_MODE, new SecretKeySpec(derived(identity, salt), "AES"), NONCE);
+      for (ByteBuffer piece : content) {
+        for (int at = piece.position(); at < piece.limit(); at += STEP_BYTES) {
+          int count = Math.min(STEP_BYTES, piece.limit() - at);
+          piece.get(at, plain, 0, count);
+          cipher.update(plain, 0, count, unused);
+        }
+      }
+      int end = cipher.doFinal(unused, 0);
+      return ByteBuffer.allocate(bytes()).put(salt).put(unused, end - TAG_BYTES, TAG_BYTES).array();
+    } catch (GeneralSecurityException e) {
+      throw new AssertionError("every Java has AES-GCM", e);
+    }
+  }
+
+  private byte[] derived(ByteBuffer purpose, byte[] salt) {
+    try {
+      Mac mac = Mac.getInstance(HMAC);
+      mac.init(key);
+      mac.update(purpose.duplicate());
+      return mac.doFinal(salt);
+    } catch (GeneralSecurityException e) {
+      throw new AssertionError("every Java has HMAC-SHA256", e);
+    }
+  }
+}
