@@ -1,13 +1,16 @@
-# Sourced by the commands beside it: finds a JDK and says how to run our classes. Not a command itself.
+# Sourced by the commands beside it: finds a Java and says how to run our classes. Not a command itself.
 
 # In another locale, as in containers and under cron, Java cannot name files that are not ASCII.
 if [ "$(locale charmap 2> /dev/null)" != UTF-8 ]; then
   export LC_ALL=C.UTF-8
 fi
 
-# The checkout, wherever the command was linked from.
+# The checkout or package, wherever the command was linked from.
 CURVEFS_HOME=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 # Our jars and those of others. The link is resolved once: a process keeps the build it began with.
+if [ -z "${CURVEFS_LIB:-}" ] && [ ! -e "$CURVEFS_HOME/dist/current" ] && [ -d "$CURVEFS_HOME/lib" ]; then
+  CURVEFS_LIB=$CURVEFS_HOME/lib # a package that was only unpacked
+fi
 CURVEFS_LIB=$(readlink -m "${CURVEFS_LIB:-$CURVEFS_HOME/dist/current}")
 
 # Prints the major version of a java; asks it only where its JDK does not say.
@@ -33,12 +36,13 @@ find_java() {
   return 1
 }
 
-# class_archive JAVA DIRECTORY : prints where the archive of the classes in a directory of jars is, for this very JDK;
-# others could not read it.
+# class_archive JAVA DIRECTORY : prints where the archive of the classes in a directory of jars is, for this very JDK
+# and this very path; with others it could not be read.
 class_archive() {
   local release
   release=$(readlink -f "$1")
-  release=$(cksum "${release%/bin/java}/release" 2> /dev/null) || release=0
+  read -r -d '' release 2> /dev/null < "${release%/bin/java}/release" || true
+  release=$(cksum <<< "$2 $release")
   echo "$2/classes/${release%% *}.jsa"
 }
 
@@ -90,7 +94,7 @@ curvefs_java() {
   local java heap=$1 flags archive
   shift
   if ! java=$(find_java); then
-    echo "curvefs: no Java 17 or later found: 'bin/curvefs quickstart' installs one, or set JAVA_HOME" >&2
+    echo "curvefs: no Java 17 or later found: install one (apt-get install default-jre-headless), or set JAVA_HOME" >&2
     exit 1
   fi
   if ! ls "$CURVEFS_LIB"/curvefs-*.jar > /dev/null 2>&1; then

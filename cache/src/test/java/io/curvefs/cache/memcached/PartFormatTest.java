@@ -75,7 +75,7 @@ class PartFormatTest {
             + "00002329"
             + "a0a1a2a3a4a5a6a7a8a9aaabacadaeaf" // salt
             + "759672099fd1d43d0f4bda7c9cf7cf5f"; // computed with OpenSSL, through Python's
-                                                  // cryptography
+    // cryptography
     List<ByteBuffer> pieces =
         List.of(ByteBuffer.wrap(content, 0, 7), ByteBuffer.wrap(content, 7, 8994));
 

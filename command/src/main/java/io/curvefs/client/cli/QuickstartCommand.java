@@ -19,8 +19,8 @@ import picocli.CommandLine.Option;
 @Command(
     name = "quickstart",
     description = {
-      "Install what is missing, build, start an S3 store and a metaserver on this machine, mount,",
-      "copy a small training set in and measure how it is read. Run it again to measure again and",
+      "Start an S3 store and a metaserver on this machine, mount, and measure a small training set.",
+      "In a checkout it first installs what is missing, and builds. Run it again to measure again and",
       "to start what has died; 'curvefs stop' ends it."
     })
 final class QuickstartCommand implements Callable<Integer> {

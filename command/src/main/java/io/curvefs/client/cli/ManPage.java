@@ -1,0 +1,130 @@
+package io.curvefs.client.cli;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.stream.Collectors;
+import picocli.CommandLine;
+import picocli.CommandLine.Help;
+import picocli.CommandLine.Model.ArgSpec;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Model.OptionSpec;
+
+/**
+ * The page of one command, in the macros of man(7). The generator of picocli writes AsciiDoc, which
+ * would take Ruby to make a page of.
+ *
+ * @param typed the words that run the command
+ */
+record ManPage(CommandLine command, String typed, int section) {
+  /** Such as {@code curvefs-fs-create}. */
+  static String name(CommandLine command) {
+    return command.getCommandSpec().qualifiedName("-");
+  }
+
+  /** Those that its help lists, each once. */
+  static List<CommandLine> subcommands(CommandLine command) {
+    return command.getSubcommands().values().stream()
+        .distinct()
+        .filter(below -> !below.getCommandSpec().usageMessage().hidden())
+        .toList();
+  }
+
+  String roff(String version, String date) {
+    CommandSpec spec = command.getCommandSpec();
+    spec.usageMessage().width(1000); // man breaks the lines
+    Help help = new Help(spec, Help.defaultColorScheme(Help.Ansi.OFF));
+    String name = typed.replace(' ', '-');
+    List<String> lines = new ArrayList<>();
+    lines.add(
+        ".TH %s %d %s \"curvefs %s\" CurveFS"
+            .formatted(name.toUpperCase(Locale.ROOT), section, date, version));
+    lines.addAll(List.of(".nh", ".ad l")); // options and paths are copied from it
+    lines.addAll(List.of(".SH NAME", escaped(name) + " \\- " + escaped(summary(command))));
+    String arguments = flowed(help.synopsis(0)).substring(spec.qualifiedName().length());
+    lines.addAll(List.of(".SH SYNOPSIS", bold(typed) + escaped(arguments)));
+    lines.addAll(List.of(".SH DESCRIPTION", escaped(description(command))));
+    addArguments(lines, help);
+    addSubcommands(lines);
+    addFooter(lines, help);
+    lines.add(".SH SEE ALSO");
+    CommandLine above = command.getParent();
+    lines.add(above == null ? bold("mount.curvefs") + "(8)" : bold(name(above)) + "(1)");
+    lines.addAll(List.of(".PP", "/usr/share/doc/curvefs/README.md"));
+    return String.join("\n", lines) + "\n";
+  }
+
+  private void addArguments(List<String> lines, Help help) {
+    List<ArgSpec> arguments = new ArrayList<>(command.getCommandSpec().positionalParameters());
+    arguments.addAll(command.getCommandSpec().options());
+    lines.add(".SH OPTIONS");
+    for (ArgSpec argument : arguments) {
+      if (!argument.hidden()) {
+        String names =
+            argument instanceof OptionSpec option ? bold(String.join(", ", option.names())) : "";
+        String label =
+            help.parameterLabelRenderer()
+                .renderParameterLabel(argument, Help.Ansi.OFF, List.of())
+                .toString();
+        String text = flowed(String.join(" ", argument.description()));
+        lines.addAll(List.of(".TP", names + escaped(label), escaped(text)));
+      }
+    }
+  }
+
+  private void addSubcommands(List<String> lines) {
+    if (!subcommands(command).isEmpty()) {
+      lines.add(".SH COMMANDS");
+    }
+    for (CommandLine below : subcommands(command)) {
+      lines.addAll(List.of(".TP", bold(name(below)) + "(1)", escaped(summary(below))));
+    }
+  }
+
+  /** It is laid out by hand, and stays so. */
+  private static void addFooter(List<String> lines, Help help) {
+    String footer = (help.footerHeading() + help.footer()).strip();
+    if (!footer.isEmpty()) {
+      lines.addAll(List.of(".SH NOTES", ".nf"));
+      lines.add(footer.lines().map(ManPage::escaped).collect(Collectors.joining("\n")));
+      lines.add(".fi");
+    }
+  }
+
+  private static String description(CommandLine command) {
+    return flowed(String.join(" ", command.getCommandSpec().usageMessage().description()));
+  }
+
+  /** The first sentence. */
+  private static String summary(CommandLine command) {
+    return description(command).replaceFirst("\\.( .*)?$", "");
+  }
+
+  /** As one line; picocli reads texts as formats. */
+  private static String flowed(String text) {
+    return text.replace("%n", " ").replace("%%", "%").replaceAll("\\s+", " ").strip();
+  }
+
+  private static String bold(String text) {
+    return "\\fB" + escaped(text) + "\\fR";
+  }
+
+  /** A line that is printed as it is, whatever it begins with. */
+  static String escaped(String line) {
+    StringBuilder roff = new StringBuilder(line.isEmpty() || line.startsWith(".") ? "\\&" : "");
+    line.codePoints()
+        .forEach(
+            c ->
+                roff.append(
+                    switch (c) {
+                      case '\\' -> "\\e";
+                      case '-' -> "\\-";
+                      case '\'' -> "\\(aq";
+                      case '`' -> "\\(ga";
+                      case '~' -> "\\(ti";
+                      case '^' -> "\\(ha";
+                      default -> c < 128 ? Character.toString(c) : "\\[u%04X]".formatted(c);
+                    }));
+    return roff.toString();
+  }
+}

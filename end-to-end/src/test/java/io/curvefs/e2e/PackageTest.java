@@ -1,0 +1,75 @@
+package io.curvefs.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.testing.Checkout;
+import io.curvefs.e2e.testing.Shell;
+import java.nio.file.Path;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** What is cheap to know of the packages; {@code packaging/trial} installs them. */
+class PackageTest {
+  /** Enters a directory with the scripts of a package, whose archive has next to no classes. */
+  private static final String UNPACKED =
+      """
+      mkdir -p 'a b/bin' && cd 'a b'
+      cp "$checkout"/bin/{curvefs,mount.curvefs,*.sh,*.json} "$checkout"/packaging/bin/* bin
+      echo java/lang/Object | gzip > bin/classes.gz
+      jars=$CURVEFS_LIB
+      unset CURVEFS_LIB
+      """;
+
+  @TempDir Path directory;
+
+  private Shell.Result run(String script) {
+    return Shell.tryBash(directory, "set -e; checkout='" + Checkout.HOME + "'\n" + script);
+  }
+
+  @Test
+  void the_licence_of_every_library_is_known() {
+    assertThat(run("\"$checkout\"/packaging/notices \"$CURVEFS_LIB\"").ok().out())
+        .contains("rocksdbjni-", "Licence: Apache-2.0", "==== MIT ====");
+  }
+
+  @Test
+  void a_library_of_an_unknown_licence_is_not_packaged() {
+    assertThat(run("touch strange-1.0.jar; \"$checkout\"/packaging/notices .").oneLineError())
+        .contains("strange-1.0.jar", "packaging/licences/libraries");
+  }
+
+  @Test
+  void an_unpacked_package_runs_through_a_link_and_builds_nothing() {
+    String script =
+        """
+        ln -s "$jars" lib
+        ln -s "$PWD/bin/curvefs" ../curvefs
+        ../curvefs --version
+        CURVEFS_LAUNCHER=echo ../curvefs quickstart
+        """;
+    assertThat(run(UNPACKED + script).ok().out().lines())
+        .satisfiesExactly(
+            version -> assertThat(version).startsWith("curvefs "),
+            java -> assertThat(java).endsWith("cli.Curvefs quickstart"));
+  }
+
+  @Test
+  void an_upgrade_leaves_the_jars_of_a_process_until_it_has_ended() {
+    String script =
+        """
+        mkdir lib
+        echo old > lib/curvefs-a.jar
+        bin/activate
+        old=$(readlink -f dist/current)
+        exec 5< "$old/curvefs-a.jar"
+        echo new > replacement && mv replacement lib/curvefs-a.jar
+        bin/activate
+        cat "$old/curvefs-a.jar" dist/current/curvefs-a.jar
+        exec 5<&-
+        bin/activate --off
+        ls
+        """;
+    assertThat(run(UNPACKED + script).ok().out().lines())
+        .containsExactly("old", "new", "bin", "lib");
+  }
+}
