@@ -36,6 +36,8 @@
     <rocksdbjni.version>11.8.1</rocksdbjni.version>
     <netty.version>4.1.138.Final</netty.version>
     <protobuf.version>3.25.9</protobuf.version>
+    <grpc.version>1.86.0</grpc.version>
+    <guava.version>33.7.1-jre</guava.version>
     <caffeine.version>3.3.1</caffeine.version>
     <xmemcached.version>2.4.9</xmemcached.version>
     <micrometer.version>1.17.0</micrometer.version>
@@ -95,6 +97,22 @@
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-bench</artifactId><version>${project.version}</version></dependency>
 
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
+      <!-- With a Netty of its own under other names, and without protobuf: the versions of both stay ours. -->
+      <dependency>
+        <groupId>io.grpc</groupId><artifactId>grpc-netty-shaded</artifactId><version>${grpc.version}</version>
+        <exclusions>
+          <exclusion><groupId>com.google.android</groupId><artifactId>annotations</artifactId></exclusion>
+          <exclusion><groupId>org.codehaus.mojo</groupId><artifactId>animal-sniffer-annotations</artifactId></exclusion>
+        </exclusions>
+      </dependency>
+      <dependency>
+        <groupId>io.grpc</groupId><artifactId>grpc-stub</artifactId><version>${grpc.version}</version>
+        <exclusions>
+          <exclusion><groupId>org.codehaus.mojo</groupId><artifactId>animal-sniffer-annotations</artifactId></exclusion>
+        </exclusions>
+      </dependency>
+      <!-- gRPC asks for the flavour for Android, which lacks methods that s3proxy may call. -->
+      <dependency><groupId>com.google.guava</groupId><artifactId>guava</artifactId><version>${guava.version}</version></dependency>
       <dependency><groupId>com.github.serceman</groupId><artifactId>jnr-fuse</artifactId><version>${jnr-fuse.version}</version></dependency>
       <dependency><groupId>com.github.jnr</groupId><artifactId>jnr-ffi</artifactId><version>${jnr-ffi.version}</version></dependency>
       <dependency><groupId>org.rocksdb</groupId><artifactId>rocksdbjni</artifactId><version>${rocksdbjni.version}</version></dependency>

@@ -1,0 +1,54 @@
+package io.curvefs.client.csi;
+
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.grpc.Status;
+import java.io.IOException;
+import java.io.Serial;
+import java.nio.file.FileSystemException;
+
+/** A call's failure with the status code that the specification wants for it. */
+final class CsiRefusal extends IOException {
+  @Serial private static final long serialVersionUID = 1;
+
+  private final Status.Code code;
+
+  CsiRefusal(Status.Code code, String text) {
+    super(text);
+    this.code = code;
+  }
+
+  static CsiRefusal invalid(String text) {
+    return new CsiRefusal(Status.Code.INVALID_ARGUMENT, text);
+  }
+
+  static void require(boolean isGiven, String field) throws CsiRefusal {
+    if (!isGiven) {
+      throw invalid(field + " is missing");
+    }
+  }
+
+  /** The status of any failure. */
+  static Status status(IOException failure) {
+    Status.Code code = Status.Code.INTERNAL;
+    if (failure instanceof CsiRefusal refusal) {
+      code = refusal.code;
+    } else if (failure instanceof RefusedException refused) {
+      code = code(refused.refusal());
+    }
+    boolean namesOnlyAFile =
+        failure instanceof FileSystemException file && file.getReason() == null;
+    return code.toStatus()
+        .withDescription(namesOnlyAFile ? failure.toString() : failure.getMessage());
+  }
+
+  private static Status.Code code(Refusal refusal) {
+    return switch (refusal) {
+      case NO_SUCH_FILE_SYSTEM, ENOENT -> Status.Code.NOT_FOUND;
+      case EACCES, EPERM, EROFS -> Status.Code.PERMISSION_DENIED;
+      case ENOSPC, EDQUOT -> Status.Code.RESOURCE_EXHAUSTED;
+      case TIMED_OUT, UNREACHABLE, BUSY, WRONG_STATE -> Status.Code.UNAVAILABLE;
+      default -> Status.Code.INTERNAL;
+    };
+  }
+}

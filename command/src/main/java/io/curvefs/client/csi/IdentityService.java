@@ -1,0 +1,40 @@
+package io.curvefs.client.csi;
+
+import io.curvefs.proto.Csi.GetPluginCapabilitiesResponse;
+import io.curvefs.proto.Csi.GetPluginInfoResponse;
+import io.curvefs.proto.Csi.PluginCapability;
+import io.grpc.ServerServiceDefinition;
+import java.util.regex.Pattern;
+
+/**
+ * Who the driver is. Its probe asks no metaserver: a restart of the driver would not bring one
+ * back.
+ */
+public final class IdentityService {
+  private static final Pattern NAME = Pattern.compile("[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?");
+
+  private IdentityService() {}
+
+  /** Capabilities are those of the whole driver, whichever part of it this process is. */
+  public static ServerServiceDefinition of(String name, String version) {
+    if (!NAME.matcher(name).matches()) {
+      throw new IllegalArgumentException(
+          "option --name must be like a domain name, of up to 63 characters: " + name);
+    }
+    GetPluginInfoResponse info =
+        GetPluginInfoResponse.newBuilder().setName(name).setVendorVersion(version).build();
+    GetPluginCapabilitiesResponse.Builder can = GetPluginCapabilitiesResponse.newBuilder();
+    can.addCapabilitiesBuilder()
+        .getServiceBuilder()
+        .setType(PluginCapability.Service.Type.CONTROLLER_SERVICE);
+    can.addCapabilitiesBuilder()
+        .getVolumeExpansionBuilder()
+        .setType(PluginCapability.VolumeExpansion.Type.ONLINE);
+    GetPluginCapabilitiesResponse capabilities = can.build();
+    return new CsiService("Identity")
+        .answers(CsiMethods.PLUGIN_INFO, request -> info)
+        .answers(CsiMethods.PLUGIN_CAPABILITIES, request -> capabilities)
+        .answers(CsiMethods.PROBE, request -> CsiMethods.NOTHING)
+        .build();
+  }
+}

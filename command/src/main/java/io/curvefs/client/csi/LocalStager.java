@@ -1,0 +1,214 @@
+package io.curvefs.client.csi;
+
+import io.curvefs.client.installation.Trees;
+import io.curvefs.client.mount.MountSpec;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.staging.SegmentDirectory;
+import io.curvefs.proto.Csi.NodeStageVolumeRequest;
+import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
+import io.curvefs.rpc.HostPort;
+import io.grpc.Status;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Mounts with {@code mount.curvefs} below this process. All that it knows is in the mount table and
+ * in its state directory, so it may be restarted while the mounts go on:
+ *
+ * <ul>
+ *   <li>{@code staged/PATH}: which volume was last mounted at a staging path, and how;
+ *   <li>{@code logs/VOLUME/}: the mount's log, kept unless it ended in order;
+ *   <li>{@code journals/VOLUME/}: its write-back journal, since mounts cannot share one.
+ * </ul>
+ */
+public final class LocalStager implements Stager {
+  private static final Logger log = LoggerFactory.getLogger(LocalStager.class);
+
+  /** Both commands have bounds of their own, but for the reading of a large journal. */
+  static final Duration BOUND = Duration.ofMinutes(11);
+
+  /** Of the options that are the driver's to set. */
+  private static final List<String> OWN =
+      List.of("subdir", "log_file", "writeback_dir", "remount", "ro");
+
+  private final Settings settings;
+  private final CsiSessions sessions;
+  private final CallTurns turns = new CallTurns();
+
+  /**
+   * @param commands the directory of {@code curvefs} and {@code mount.curvefs}
+   * @param state outlives the container
+   * @param options of every mount, unless its volume says otherwise
+   */
+  public record Settings(
+      List<HostPort> metaservers, Path commands, Path state, List<String> options) {
+    public Settings {
+      options = VolumeAccess.split(options);
+      for (String option : options) {
+        if (OWN.contains(option.split("=", 2)[0])) {
+          throw new IllegalArgumentException(
+              "the driver sets mount option " + option + " for each volume: leave it out");
+        }
+      }
+      VolumeAccess.check(options);
+      if (state.toString().contains(",")) {
+        throw new IllegalArgumentException("option --state-dir cannot have a comma");
+      }
+    }
+  }
+
+  public LocalStager(Settings settings, CsiSessions sessions) {
+    this.settings = settings;
+    this.sessions = sessions;
+  }
+
+  @Override
+  public void stage(NodeStageVolumeRequest request) throws IOException {
+    Path staging = NodeMounts.path(request.getStagingTargetPath(), "staging_target_path");
+    VolumeAccess access = VolumeAccess.of(request.getVolumeCapability());
+    VolumeHandle handle = VolumeHandle.parse(request.getVolumeId());
+    turns.run(staging, () -> stage(handle, staging, access, request.getSecretsMap()));
+  }
+
+  private void stage(
+      VolumeHandle handle, Path staging, VolumeAccess access, Map<String, String> secrets)
+      throws IOException {
+    String wanted = handle + "\n" + (access.readOnly() ? "ro" : "rw") + "\n";
+    MountTable.Entry mounted = NodeMounts.at(staging, handle, Status.Code.ALREADY_EXISTS);
+    if (mounted != null && !NodeMounts.isDead(mounted)) {
+      String staged = noted(staging);
+      if (!staged.equals(wanted)) {
+        throw new CsiRefusal(
+            Status.Code.ALREADY_EXISTS,
+            "%s is staged otherwise (%s): give each PersistentVolume a volumeHandle of its own, LABEL:FSNAME/PATH"
+                .formatted(staging, staged.strip().replace("\n", ", ")));
+      }
+      return;
+    }
+    try (VolumeDirectory directory = new VolumeDirectory(sessions, handle, secrets)) {
+      directory.require(); // says with a code what the mount would say in words
+    }
+    if (mounted != null) {
+      log.warn(
+          "the mount of {} at {} is dead: staging it anew; its log is in {}",
+          handle,
+          staging,
+          logs(handle));
+      NodeMounts.detach(mounted);
+    }
+    if (!Files.isDirectory(staging)) {
+      throw new CsiRefusal(
+          Status.Code.FAILED_PRECONDITION,
+          "the staging path " + staging + " is no directory: the caller makes it");
+    }
+    Files.createDirectories(settings.state().resolve("staged"));
+    Files.writeString(note(staging), wanted);
+    mount(handle, staging, access, CsiSessions.token(secrets));
+    log.info("{} is staged at {}", handle, staging);
+  }
+
+  private void mount(VolumeHandle handle, Path staging, VolumeAccess access, String token)
+      throws IOException {
+    List<String> options = new ArrayList<>();
+    options.add("subdir=" + handle.path());
+    options.add("log_file=" + logs(handle).resolve("mount.log"));
+    options.add("writeback_dir=" + journals(handle));
+    options.addAll(access.after(settings.options()));
+    ProcessBuilder mount =
+        NodePrograms.command(
+            settings.commands().resolve("mount.curvefs"),
+            new MountSpec(settings.metaservers(), handle.fileSystem()).display(),
+            staging,
+            "-o",
+            String.join(",", options));
+    if (!token.isEmpty()) {
+      mount.environment().put("CURVEFS_TOKEN", token); // arguments are for all to read
+    }
+    // What bin/curvefs has put in front for this process would slow a mount down.
+    mount
+        .environment()
+        .computeIfPresent(
+            "CURVEFS_JAVA_FLAGS",
+            (name, flags) -> flags.replaceFirst("^-XX:TieredStopAtLevel=1 ", ""));
+    tell(handle, NodePrograms.run(mount, BOUND));
+  }
+
+  @Override
+  public void unstage(NodeUnstageVolumeRequest request) throws IOException {
+    Path staging = NodeMounts.path(request.getStagingTargetPath(), "staging_target_path");
+    VolumeHandle handle = VolumeHandle.parse(request.getVolumeId());
+    turns.run(staging, () -> unstage(handle, staging));
+  }
+
+  private void unstage(VolumeHandle handle, Path staging) throws IOException {
+    String staged = noted(staging);
+    if (!staged.isEmpty() && !staged.startsWith(handle + "\n")) {
+      return; // this volume is not staged there
+    }
+    MountTable.Entry mounted = NodeMounts.at(staging, handle, Status.Code.FAILED_PRECONDITION);
+    if (mounted != null && NodeMounts.isDead(mounted)) {
+      NodeMounts.detach(mounted);
+      log.warn("the mount of {} was dead; its log is in {}", handle, logs(handle));
+    } else if (mounted != null) {
+      tell(
+          handle,
+          NodePrograms.run(
+              NodePrograms.command(settings.commands().resolve("curvefs"), "umount", staging),
+              BOUND));
+      Trees.remove(logs(handle));
+    }
+    if (Files.deleteIfExists(note(staging))) {
+      warnOfJournal(handle);
+      log.info("{} is unstaged from {}", handle, staging);
+    }
+  }
+
+  private void warnOfJournal(VolumeHandle handle) throws IOException {
+    if (!Files.isDirectory(journals(handle))) {
+      return;
+    }
+    try (Stream<Path> ofFileSystems = Files.list(journals(handle))) {
+      for (Path journal : ofFileSystems.toList()) {
+        long bytes = SegmentDirectory.bytesIn(journal);
+        if (bytes > 0) {
+          log.warn(
+              "up to {} bytes of {} stay in {}: start a pod with this volume on this node to upload them",
+              bytes,
+              handle,
+              journal);
+        }
+      }
+    }
+  }
+
+  private static void tell(VolumeHandle handle, String warnings) {
+    if (!warnings.isEmpty()) {
+      log.warn("{}: {}", handle, warnings);
+    }
+  }
+
+  /** Empty: nothing was staged there. */
+  private String noted(Path staging) throws IOException {
+    return Files.exists(note(staging)) ? Files.readString(note(staging)) : "";
+  }
+
+  private Path note(Path staging) {
+    return settings.state().resolve("staged").resolve(VolumeHandle.shortened(staging.toString()));
+  }
+
+  private Path logs(VolumeHandle handle) {
+    return settings.state().resolve("logs").resolve(handle.fileName());
+  }
+
+  private Path journals(VolumeHandle handle) {
+    return settings.state().resolve("journals").resolve(handle.fileName());
+  }
+}

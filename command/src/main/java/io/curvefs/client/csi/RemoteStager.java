@@ -1,0 +1,52 @@
+package io.curvefs.client.csi;
+
+import io.curvefs.proto.Csi.NodeStageVolumeRequest;
+import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
+import io.curvefs.proto.Csi.Nothing;
+import io.grpc.MethodDescriptor;
+import io.grpc.Status;
+import io.grpc.StatusRuntimeException;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+
+/**
+ * The mounter in its own pod. It is asked with the specification's messages, so it may be of
+ * another version than the driver.
+ */
+public final class RemoteStager implements Stager {
+  private static final Duration BOUND = LocalStager.BOUND.plusMinutes(2);
+
+  private final Path socket;
+  private final CsiClient mounter;
+
+  public RemoteStager(Path socket) {
+    this.socket = socket;
+    this.mounter = new CsiClient(socket);
+  }
+
+  @Override
+  public void stage(NodeStageVolumeRequest request) throws IOException {
+    call(CsiMethods.STAGE, request);
+  }
+
+  @Override
+  public void unstage(NodeUnstageVolumeRequest request) throws IOException {
+    call(CsiMethods.UNSTAGE, request);
+  }
+
+  private <Q> void call(MethodDescriptor<Q, Nothing> method, Q request) throws CsiRefusal {
+    try {
+      mounter.call(method, request, BOUND);
+    } catch (StatusRuntimeException e) {
+      Status status = e.getStatus();
+      boolean isUnanswered =
+          status.getCode() == Status.Code.UNAVAILABLE && status.getCause() != null;
+      throw new CsiRefusal(
+          status.getCode(),
+          isUnanswered
+              ? "no mounter answers at " + socket + ": see whether its pod runs on this node"
+              : String.valueOf(status.getDescription()));
+    }
+  }
+}

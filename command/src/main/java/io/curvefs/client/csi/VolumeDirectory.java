@@ -1,0 +1,184 @@
+package io.curvefs.client.csi;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.paths.DirectoryPaths;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Quota;
+import io.curvefs.proto.SetXattr;
+import io.grpc.Status;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The directory of a volume, through a session of its own. That of a dynamic volume bears a mark,
+ * an extended attribute with the volume's id, from the moment it has its name: nothing without the
+ * mark is handed out as a new volume, resized or deleted. Links are never followed.
+ */
+final class VolumeDirectory implements AutoCloseable {
+  private static final ByteString MARK = ByteString.copyFromUtf8("trusted.csi.volume");
+  private static final int PARENT_MODE = 0755;
+
+  private final VolumeHandle handle;
+  private final MetaClient meta;
+  private final NamespaceClient namespace;
+
+  VolumeDirectory(CsiSessions sessions, VolumeHandle handle, Map<String, String> secrets)
+      throws IOException {
+    this.handle = handle;
+    this.meta = sessions.open(handle.fileSystem(), CsiSessions.token(secrets));
+    this.namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
+  }
+
+  /** Null: there is no such directory. */
+  private @Nullable InodeId find() throws RefusedException {
+    try {
+      return new DirectoryPaths(namespace).find(ByteString.copyFromUtf8(handle.path()));
+    } catch (RefusedException e) {
+      if (List.of(Refusal.ENOENT, Refusal.ENOTDIR, Refusal.ESTALE, Refusal.ENAMETOOLONG)
+          .contains(e.refusal())) {
+        return null;
+      }
+      throw e;
+    }
+  }
+
+  /**
+   * @throws CsiRefusal NOT_FOUND
+   */
+  @CanIgnoreReturnValue
+  InodeId require() throws IOException {
+    InodeId directory = find();
+    if (directory == null) {
+      throw new CsiRefusal(
+          Status.Code.NOT_FOUND,
+          "%s is no directory of '%s': make it, or correct the volumeHandle; links are not followed"
+              .formatted(handle.path(), handle.fileSystem()));
+    }
+    return directory;
+  }
+
+  /**
+   * Makes the volume unless it is there. It is built under a hidden name, where a repeated call
+   * goes on.
+   *
+   * @param bytesMax 0: no limit
+   * @return the limit that it has
+   */
+  long create(VolumeParameters parameters, long bytesMax) throws IOException {
+    InodeId existing = find();
+    if (existing != null) {
+      requireMark(existing, Status.Code.ALREADY_EXISTS);
+      return quota(existing).getBytesMax();
+    }
+    if (!meta.actsAsOneHost()) {
+      throw new CsiRefusal(
+          Status.Code.FAILED_PRECONDITION,
+          "some metaservers are of an earlier version without quotas: upgrade all of them");
+    }
+    InodeId parent = InodeId.ROOT;
+    for (String name : handle.names().subList(0, handle.names().size() - 1)) {
+      parent = made(parent, name, Create.newBuilder().setMode(PARENT_MODE));
+    }
+    String hidden = "." + name().toStringUtf8() + ".new";
+    InodeId directory =
+        made(
+            parent,
+            hidden,
+            Create.newBuilder()
+                .setMode(parameters.mode())
+                .setUid(parameters.uid())
+                .setGid(parameters.gid()));
+    meta.quotas()
+        .set(
+            directory,
+            Quota.newBuilder().setBytesMax(bytesMax).setInodesMax(parameters.inodesMax()).build());
+    namespace.setXattr(
+        SetXattr.newBuilder().setInode(directory.value()).setName(MARK).setValue(mark()));
+    namespace.names().renameToNew(parent, ByteString.copyFromUtf8(hidden), parent, name());
+    return bytesMax;
+  }
+
+  private InodeId made(InodeId parent, String name, Create.Builder create) throws IOException {
+    ByteString bytes = ByteString.copyFromUtf8(name);
+    try {
+      return namespace
+          .names()
+          .create(create.setParent(parent.value()).setName(bytes).setType(FileType.DIRECTORY))
+          .id();
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.EEXIST) {
+        throw e;
+      }
+    }
+    InodeId existing = namespace.ask(parent, bytes);
+    if (!namespace.attributes(existing).isDirectory()) {
+      throw CsiRefusal.invalid(
+          "'%s' on the way to %s is no directory: choose another; links are not followed"
+              .formatted(name, handle));
+    }
+    return existing;
+  }
+
+  /**
+   * Raises the limit; never lowers it, and sets none where there is none.
+   *
+   * @return the bytes that the volume can hold at least
+   */
+  long expand(long bytesMax) throws IOException {
+    InodeId directory = require();
+    requireMark(directory, Status.Code.FAILED_PRECONDITION);
+    Quota quota = quota(directory);
+    if (quota.getBytesMax() != 0 && quota.getBytesMax() < bytesMax) {
+      meta.quotas().set(directory, quota.toBuilder().setBytesMax(bytesMax).build());
+    }
+    return Math.max(bytesMax, quota.getBytesMax());
+  }
+
+  /** Removes the volume with all in it, if it is there. The mark goes last. */
+  void delete() throws IOException {
+    InodeId directory = find();
+    if (directory != null) {
+      requireMark(directory, Status.Code.FAILED_PRECONDITION);
+      InodeId parent = new InodeId(namespace.attributes(directory).parent());
+      TreeRemoval.remove(namespace, parent, name(), directory);
+    }
+  }
+
+  private void requireMark(InodeId directory, Status.Code otherwise) throws IOException {
+    if (!handle.isDynamic()
+        || !meta.xattrNames(directory).contains(MARK)
+        || !meta.xattr(directory, MARK).equals(mark())) {
+      throw new CsiRefusal(
+          otherwise,
+          "the driver has not made %s of '%s', and leaves it alone: move it away, or use it as a static volume"
+              .formatted(handle.path(), handle.fileSystem()));
+    }
+  }
+
+  private Quota quota(InodeId directory) throws RefusedException {
+    return namespace.freshAttributes(directory).extras().getQuota();
+  }
+
+  private ByteString mark() {
+    return ByteString.copyFromUtf8(handle.toString());
+  }
+
+  private ByteString name() {
+    return ByteString.copyFromUtf8(handle.names().get(handle.names().size() - 1));
+  }
+
+  @Override
+  public void close() {
+    meta.close();
+  }
+}

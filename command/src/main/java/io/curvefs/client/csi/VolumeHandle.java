@@ -1,0 +1,126 @@
+package io.curvefs.client.csi;
+
+import io.grpc.Status;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+
+/**
+ * A volume's id, {@code [LABEL:]FSNAME/PATH}. It names no metaserver, and its path cannot lead
+ * upward or end a mount option.
+ *
+ * @param label tells volumes of one directory apart; empty: none
+ * @param names from the root of the file system down; none: the root
+ */
+record VolumeHandle(String label, String fileSystem, List<String> names) {
+  /** The label of the volumes that the driver makes, and may delete. */
+  static final String DYNAMIC = "dynamic";
+
+  /** What the specification allows strings. */
+  static final int BYTES_MAX = 128;
+
+  private static final Pattern WORD = Pattern.compile("[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?");
+  private static final Pattern FORM = Pattern.compile("(?:([^:/]+):)?([^:/]+)/(.*)");
+  private static final Pattern NAME = Pattern.compile("(?!\\.\\.?$)[^/,\\p{Cc}]+");
+  private static final Pattern PLAIN = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{0,47}");
+  private static final int KEPT_CHARACTERS = 15;
+
+  VolumeHandle {
+    names = List.copyOf(names);
+    if (!WORD.matcher(fileSystem).matches()
+        || !(label.isEmpty() || WORD.matcher(label).matches())) {
+      throw new IllegalArgumentException(
+          "names of file systems and labels are of a-z, 0-9 and '-'");
+    }
+    if (!names.stream().allMatch(name -> NAME.matcher(name).matches())) {
+      throw new IllegalArgumentException(
+          "a path cannot have '.', '..', commas or control characters");
+    }
+    if (label.equals(DYNAMIC) && names.isEmpty()) {
+      throw new IllegalArgumentException("the root is no dynamic volume");
+    }
+  }
+
+  /**
+   * @throws CsiRefusal INVALID_ARGUMENT for an empty id; NOT_FOUND for one that no volume can have
+   */
+  static VolumeHandle parse(String id) throws CsiRefusal {
+    CsiRefusal.require(!id.isEmpty(), "volume_id");
+    Matcher parts = FORM.matcher(id);
+    String why = "write FSNAME/PATH, or FSNAME/ for all of a file system";
+    if (parts.matches()) {
+      try {
+        return new VolumeHandle(
+            Objects.requireNonNullElse(parts.group(1), ""), parts.group(2), split(parts.group(3)));
+      } catch (IllegalArgumentException e) {
+        why = e.getMessage();
+      }
+    }
+    throw new CsiRefusal(Status.Code.NOT_FOUND, "'" + id + "' names no volume: " + why);
+  }
+
+  /**
+   * The volume that is made for a name of the orchestrator's.
+   *
+   * @param directory that it lies in
+   */
+  static VolumeHandle dynamic(String fileSystem, String directory, String name) throws CsiRefusal {
+    List<String> names = new ArrayList<>(split(directory));
+    names.add(PLAIN.matcher(name).matches() ? name : shortened(name));
+    VolumeHandle handle;
+    try {
+      handle = new VolumeHandle(DYNAMIC, fileSystem, names);
+    } catch (IllegalArgumentException e) {
+      throw CsiRefusal.invalid("parameters fileSystem and directory: " + e.getMessage());
+    }
+    if (handle.toString().getBytes(StandardCharsets.UTF_8).length > BYTES_MAX) {
+      throw CsiRefusal.invalid(
+          "the id "
+              + handle
+              + " would be longer than "
+              + BYTES_MAX
+              + " bytes: choose a shorter directory");
+    }
+    return handle;
+  }
+
+  private static List<String> split(String path) {
+    return Stream.of(path.split("/")).filter(name -> !name.isEmpty()).toList();
+  }
+
+  /** A file name for any text: its beginning, and a hash that no plain name can be taken for. */
+  static String shortened(String text) {
+    return hashed(text, text);
+  }
+
+  /** Of the volume's files on a node. */
+  String fileName() {
+    return hashed(names.isEmpty() ? fileSystem : names.get(names.size() - 1), toString());
+  }
+
+  private static String hashed(String hint, String text) {
+    String plain = hint.replaceAll("[^A-Za-z0-9]", "-").replaceFirst("^-+", "");
+    String hash =
+        UUID.nameUUIDFromBytes(text.getBytes(StandardCharsets.UTF_8)).toString().replace("-", "");
+    return plain.substring(0, Math.min(plain.length(), KEPT_CHARACTERS)) + "+" + hash;
+  }
+
+  boolean isDynamic() {
+    return label.equals(DYNAMIC);
+  }
+
+  /** From the root of the file system, with a slash in front. */
+  String path() {
+    return "/" + String.join("/", names);
+  }
+
+  @Override
+  public String toString() {
+    return (label.isEmpty() ? "" : label + ":") + fileSystem + path();
+  }
+}

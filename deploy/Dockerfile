@@ -1,0 +1,16 @@
+# The image of the CSI driver. In the checkout:
+#   bin/package
+#   docker build -f deploy/Dockerfile -t REGISTRY/curvefs:TAG .
+FROM debian:bookworm-slim
+ARG TARGETARCH=amd64
+
+COPY dist/packages/curvefs_*_${TARGETARCH}.deb /tmp/curvefs.deb
+# Java's package fails where man1 is missing, as in slim images. libnbd0 and libiscsi7 are for file systems on volumes.
+RUN mkdir -p /usr/share/man/man1 \
+  && apt-get update \
+  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/curvefs.deb libnbd0 libiscsi7 \
+  && rm -rf /tmp/curvefs.deb /var/lib/apt/lists/*
+COPY deploy/curvefs-mounter /usr/local/bin/
+
+ENV CURVEFS_JAVA_FLAGS=-Dcurvefs.log.level=INFO
+ENTRYPOINT ["curvefs"]

@@ -1,0 +1,46 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}-controller
+  namespace: {{ .Release.Namespace }}
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      {{- include "curvefs.labels" (list . "controller") | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "curvefs.labels" (list . "controller") | nindent 8 }}
+    spec:
+      serviceAccountName: {{ .Release.Name }}-controller
+      priorityClassName: system-cluster-critical
+      {{- include "curvefs.placement" (list . .Values.controller) | nindent 6 }}
+      # The socket is for the driver's user alone, so the sidecars have the same.
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: driver
+          image: {{ include "curvefs.image" . }}
+          args:
+            - csi
+            - --role=controller
+            - --endpoint=/csi/csi.sock
+            {{- include "curvefs.arguments" . | nindent 12 }}
+          resources: {{ toJson .Values.controller.resources }}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: provisioner
+          image: {{ .Values.sidecars.provisioner }}
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --worker-threads=10]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: resizer
+          image: {{ .Values.sidecars.resizer }}
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --handle-volume-inuse-error=false]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+      volumes:
+        - {name: socket, emptyDir: {}}

@@ -1,0 +1,48 @@
+# The node service. It holds no mount, so it may be restarted and upgraded at any time.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: {{ .Release.Name }}-node
+  namespace: {{ .Release.Namespace }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "curvefs.labels" (list . "node") | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "curvefs.labels" (list . "node") | nindent 8 }}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      {{- include "curvefs.placement" (list . .Values.node) | nindent 6 }}
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: driver
+          image: {{ include "curvefs.image" . }}
+          args:
+            - csi
+            - --role=node
+            - --endpoint=/csi/csi.sock
+            - --mounter=/csi/mounter.sock
+            - --node-id=$(NODE_NAME)
+            {{- include "curvefs.arguments" . | nindent 12 }}
+          env:
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+          resources: {{ toJson .Values.node.resources }}
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: sockets, mountPath: /csi}
+            - {name: kubelet, mountPath: {{ .Values.kubeletDir | quote }}, mountPropagation: Bidirectional}
+        - name: registrar
+          image: {{ .Values.sidecars.registrar }}
+          args:
+            - --csi-address=/csi/csi.sock
+            - --kubelet-registration-path={{ include "curvefs.sockets" . }}/csi.sock
+          volumeMounts:
+            - {name: sockets, mountPath: /csi}
+            - {name: registration, mountPath: /registration}
+      volumes:
+        - {name: sockets, hostPath: {path: {{ include "curvefs.sockets" . | quote }}, type: DirectoryOrCreate}}
+        - {name: kubelet, hostPath: {path: {{ .Values.kubeletDir | quote }}, type: Directory}}
+        - {name: registration, hostPath: {path: "{{ .Values.kubeletDir }}/plugins_registry", type: Directory}}

@@ -1,0 +1,248 @@
+---
+# Source: curvefs-csi/templates/rbac.yaml
+# What the provisioner and the resizer need. The driver itself never asks Kubernetes.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: curvefs-controller
+  namespace: curvefs
+---
+# Source: curvefs-csi/templates/storageclass.yaml
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: curvefs
+provisioner: csi.curvefs.io
+reclaimPolicy: Delete
+allowVolumeExpansion: true
+parameters:
+  fileSystem: "FSNAME"
+  csi.storage.k8s.io/provisioner-secret-name: "curvefs-token"
+  csi.storage.k8s.io/provisioner-secret-namespace: "curvefs"
+  csi.storage.k8s.io/controller-expand-secret-name: "curvefs-token"
+  csi.storage.k8s.io/controller-expand-secret-namespace: "curvefs"
+  csi.storage.k8s.io/node-stage-secret-name: "curvefs-token"
+  csi.storage.k8s.io/node-stage-secret-namespace: "curvefs"
+  csi.storage.k8s.io/node-publish-secret-name: "curvefs-token"
+  csi.storage.k8s.io/node-publish-secret-namespace: "curvefs"
+
+---
+# Source: curvefs-csi/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: csi.curvefs.io-controller
+rules:
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, update]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [patch]}
+  - {apiGroups: [""], resources: [events], verbs: [list, watch, create, update, patch]}
+  - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses, csinodes, volumeattributesclasses], verbs: [get, list, watch]}
+---
+# Source: curvefs-csi/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: csi.curvefs.io-controller
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: csi.curvefs.io-controller}
+subjects:
+  - {kind: ServiceAccount, name: curvefs-controller, namespace: curvefs}
+---
+# Source: curvefs-csi/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: curvefs-controller
+  namespace: curvefs
+rules:
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, list, watch, create, update, delete]}
+  - {apiGroups: [""], resources: [secrets], verbs: [get]}
+---
+# Source: curvefs-csi/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: curvefs-controller
+  namespace: curvefs
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: curvefs-controller}
+subjects:
+  - {kind: ServiceAccount, name: curvefs-controller, namespace: curvefs}
+
+---
+# Source: curvefs-csi/templates/mounter.yaml
+# The mount processes of a node run in this pod, and end with it. So nothing replaces it unasked: it has no probe, and
+# takes a new version only when it is deleted. Drain the node first.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: curvefs-mounter
+  namespace: curvefs
+spec:
+  updateStrategy: {type: OnDelete}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: curvefs-csi
+      app.kubernetes.io/instance: "curvefs"
+      app.kubernetes.io/component: mounter
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: curvefs-csi
+        app.kubernetes.io/instance: "curvefs"
+        app.kubernetes.io/component: mounter
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      terminationGracePeriodSeconds: 120
+      # Mounts go on while the pods' network is restarted, and bear the node's name among a cluster's clients.
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      nodeSelector: {"kubernetes.io/os":"linux"}
+      tolerations: [{"operator":"Exists"}]
+      containers:
+        - name: mounter
+          image: "IMAGE"
+          command: [curvefs-mounter]
+          args:
+            - --endpoint=/csi/mounter.sock
+            - --name=csi.curvefs.io
+            - --meta=METASERVERS
+          resources: {"requests":{"cpu":"100m","memory":"1Gi"}}
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: sockets, mountPath: /csi}
+            - {name: kubelet, mountPath: "/var/lib/kubelet", mountPropagation: Bidirectional}
+            - {name: cache, mountPath: /var/cache/curvefs}
+            - {name: state, mountPath: /var/lib/curvefs-csi}
+      volumes:
+        - {name: sockets, hostPath: {path: "/var/lib/kubelet/plugins/csi.curvefs.io", type: DirectoryOrCreate}}
+        - {name: kubelet, hostPath: {path: "/var/lib/kubelet", type: Directory}}
+        - {name: cache, hostPath: {path: "/var/cache/curvefs", type: DirectoryOrCreate}}
+        - {name: state, hostPath: {path: "/var/lib/curvefs-csi", type: DirectoryOrCreate}}
+
+---
+# Source: curvefs-csi/templates/node.yaml
+# The node service. It holds no mount, so it may be restarted and upgraded at any time.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: curvefs-node
+  namespace: curvefs
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: curvefs-csi
+      app.kubernetes.io/instance: "curvefs"
+      app.kubernetes.io/component: node
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: curvefs-csi
+        app.kubernetes.io/instance: "curvefs"
+        app.kubernetes.io/component: node
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      nodeSelector: {"kubernetes.io/os":"linux"}
+      tolerations: [{"operator":"Exists"}]
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: driver
+          image: "IMAGE"
+          args:
+            - csi
+            - --role=node
+            - --endpoint=/csi/csi.sock
+            - --mounter=/csi/mounter.sock
+            - --node-id=$(NODE_NAME)
+            - --name=csi.curvefs.io
+            - --meta=METASERVERS
+          env:
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+          resources: {"requests":{"cpu":"10m","memory":"192Mi"}}
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: sockets, mountPath: /csi}
+            - {name: kubelet, mountPath: "/var/lib/kubelet", mountPropagation: Bidirectional}
+        - name: registrar
+          image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
+          args:
+            - --csi-address=/csi/csi.sock
+            - --kubelet-registration-path=/var/lib/kubelet/plugins/csi.curvefs.io/csi.sock
+          volumeMounts:
+            - {name: sockets, mountPath: /csi}
+            - {name: registration, mountPath: /registration}
+      volumes:
+        - {name: sockets, hostPath: {path: "/var/lib/kubelet/plugins/csi.curvefs.io", type: DirectoryOrCreate}}
+        - {name: kubelet, hostPath: {path: "/var/lib/kubelet", type: Directory}}
+        - {name: registration, hostPath: {path: "/var/lib/kubelet/plugins_registry", type: Directory}}
+
+---
+# Source: curvefs-csi/templates/controller.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: curvefs-controller
+  namespace: curvefs
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: curvefs-csi
+      app.kubernetes.io/instance: "curvefs"
+      app.kubernetes.io/component: controller
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: curvefs-csi
+        app.kubernetes.io/instance: "curvefs"
+        app.kubernetes.io/component: controller
+    spec:
+      serviceAccountName: curvefs-controller
+      priorityClassName: system-cluster-critical
+      nodeSelector: {"kubernetes.io/os":"linux"}
+      tolerations: []
+      # The socket is for the driver's user alone, so the sidecars have the same.
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: driver
+          image: "IMAGE"
+          args:
+            - csi
+            - --role=controller
+            - --endpoint=/csi/csi.sock
+            - --name=csi.curvefs.io
+            - --meta=METASERVERS
+          resources: {"requests":{"cpu":"10m","memory":"192Mi"}}
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: provisioner
+          image: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --worker-threads=10]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: resizer
+          image: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
+          args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=120s, --handle-volume-inuse-error=false]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+      volumes:
+        - {name: socket, emptyDir: {}}
+
+---
+# Source: curvefs-csi/templates/driver.yaml
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata:
+  name: csi.curvefs.io
+spec:
+  attachRequired: false
+  # The kubelet would change the owner of every file at each start of a pod.
+  fsGroupPolicy: None
+  # Each repetition replaces a mount that has died.
+  requiresRepublish: true
+  volumeLifecycleModes: [Persistent]

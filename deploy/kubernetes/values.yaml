@@ -1,0 +1,6 @@
+# The values that curvefs-csi.yaml was rendered with. After a change of the chart, in deploy/:
+#   helm template curvefs helm/curvefs-csi --namespace curvefs --values kubernetes/values.yaml > kubernetes/curvefs-csi.yaml
+metaservers: [METASERVERS]
+image: IMAGE
+storageClass:
+  fileSystem: FSNAME
