@@ -11,6 +11,7 @@ import java.util.regex.Pattern;
  * <pre>
  * &lt;uuid&gt;/curvefs.json                                           marker: this prefix is a CurveFS file system
  * &lt;uuid&gt;/data/&lt;2 hex&gt;/&lt;slice as 16 hex&gt;_&lt;index&gt;_&lt;length&gt;    one block of a slice
+ * &lt;uuid&gt;/journals/&lt;16 hex&gt;_&lt;session&gt;                         see {@link JournalClaim}
  * </pre>
  *
  * The two hex digits scatter neighbouring slices over 256 prefixes, because S3 limits requests per
@@ -80,6 +81,11 @@ public final class ObjectKeys {
   /** What every block of a file system begins with. */
   public static String data(String fsUuid) {
     return prefix(fsUuid) + "data/";
+  }
+
+  /** What every {@link JournalClaim} of a file system begins with. */
+  static String journals(String fsUuid) {
+    return prefix(fsUuid) + "journals/";
   }
 
   static void requireUuid(String fsUuid) {

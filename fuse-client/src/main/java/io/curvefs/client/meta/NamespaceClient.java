@@ -16,6 +16,7 @@ import io.curvefs.proto.Promise;
 import io.curvefs.proto.PunchHole;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.RemoveXattr;
+import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
@@ -318,6 +319,16 @@ public final class NamespaceClient {
 
   public void share(ShareChunks.Builder share) throws RefusedException {
     changes.change(new InodeId(share.getInode()), mutation().setShareChunks(share));
+  }
+
+  /**
+   * Gives a chunk the same bytes in other objects.
+   *
+   * @param session that has written them: with its end they may be taken for leaked
+   * @throws RefusedException CHANGED when the chunk begins with other extents by now
+   */
+  public void compact(ReplaceExtents.Builder replace, SessionId session) throws RefusedException {
+    changes.changeIn(session, new InodeId(replace.getInode()), mutation().setCompact(replace));
   }
 
   /** Frees whole blocks of a file on volumes. */

@@ -50,7 +50,7 @@ final class CommitOperation {
     return Plan.of(id, Effect.newBuilder().setCommitExtents(commit));
   }
 
-  private static void check(Extent extent) throws RefusedException {
+  static void check(Extent extent) throws RefusedException {
     boolean inChunk =
         extent.getChunkOffset() >= 0
             && extent.getLength() > 0

@@ -30,6 +30,7 @@ public final class Planner {
       case SHARE_CHUNKS -> ShareOperation.plan(request.getShareChunks(), surroundings);
       case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), surroundings);
       case RECOUNT -> QuotaOperation.plan(request.getRecount(), surroundings);
+      case COMPACT -> CompactOperation.plan(request.getCompact(), surroundings);
       case SET_ATTRIBUTES -> SetAttributesOperation.plan(request.getSetAttributes(), surroundings);
       case COMMIT ->
           SetAttributesOperation.with(

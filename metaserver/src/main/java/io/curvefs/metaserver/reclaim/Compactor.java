@@ -6,8 +6,7 @@ import io.curvefs.id.SliceId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.partition.Namespace;
-import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.SliceCopy;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
@@ -20,15 +19,10 @@ import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.ReserveSlice;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.BlockSet;
-import io.curvefs.slice.Layout;
 import io.curvefs.slice.Overlay;
 import io.curvefs.time.WallClock;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -57,11 +51,7 @@ final class Compactor {
 
   private final ObjectStores stores;
 
-  /** Old objects that were read last; more blocks of a chunk may begin with the same ones. */
-  private static final int SOURCES_KEPT = 4;
-
-  /** One block on its way from old objects to a new one. */
-  private final ByteBuffer block = ByteBuffer.allocateDirect(Layout.BLOCK_BYTES);
+  private final SliceCopy copy = new SliceCopy();
 
   Compactor(ObjectStores stores) {
     this.stores = stores;
@@ -106,8 +96,7 @@ final class Compactor {
 
   /** Gives what is visible a slice of its own. */
   private void rewrite(Compaction work, List<Extent> visible) throws IOException {
-    int length = visible.stream().mapToInt(Extent::getLength).sum();
-    if (length == 0) {
+    if (visible.isEmpty()) {
       work.replace(List.of(), NO_RESERVATION);
       return;
     }
@@ -119,9 +108,14 @@ final class Compactor {
     boolean mayComeIntoUse = false;
     try {
       SliceId slice = SliceId.of(work.group.id(), reserved, WallClock.SYSTEM.idSeconds());
-      List<Extent> placed = placed(visible, slice, length);
+      List<Extent> placed = SliceCopy.placed(visible, slice);
       if (work.announce(placed, reserved)) {
-        copy(work, visible, slice, length);
+        copy.write(
+            stores.of(work.fileSystem),
+            work.fileSystem.getUuid(),
+            visible,
+            slice,
+            work::requireLeadership);
         mayComeIntoUse = true;
         work.replace(placed, reserved);
         mayComeIntoUse = false;
@@ -204,101 +198,5 @@ final class Compactor {
         throw new RefusedException(Refusal.BUSY, "group " + group.id() + " has another leader");
       }
     }
-  }
-
-  private void copy(Compaction work, List<Extent> visible, SliceId slice, int length)
-      throws IOException {
-    ObjectStore store = stores.of(work.fileSystem);
-    String uuid = work.fileSystem.getUuid();
-    Sources sources = new Sources(store);
-    block.clear();
-    int index = 0;
-    for (Extent piece : visible) {
-      int done = 0;
-      while (done < piece.getLength()) {
-        int from = piece.getSliceOffset() + done;
-        int oldIndex = from / Layout.BLOCK_BYTES;
-        int oldLength = Layout.blockLength(piece.getSliceLength(), oldIndex);
-        int within = from - oldIndex * Layout.BLOCK_BYTES;
-        int count =
-            Math.min(Math.min(piece.getLength() - done, oldLength - within), block.remaining());
-        ByteBuffer source =
-            sources.read(ObjectKeys.block(uuid, piece.getSlice(), oldIndex, oldLength), oldLength);
-        block.put(source.slice(within, count));
-        done += count;
-        if (!block.hasRemaining()) {
-          work.requireLeadership();
-          flush(store, uuid, slice, index++, length);
-        }
-      }
-    }
-    if (block.position() > 0) {
-      work.requireLeadership();
-      flush(store, uuid, slice, index, length);
-    }
-  }
-
-  /**
-   * Objects that are copied from. They are read whole, however little of them is visible: only so
-   * is their checksum compared, and a damaged one does not get a right one.
-   */
-  private static final class Sources {
-    private final ObjectStore store;
-    private final Map<String, ByteBuffer> last =
-        new LinkedHashMap<>(SOURCES_KEPT, 0.75f, true) {
-          @Override
-          protected boolean removeEldestEntry(Map.Entry<String, ByteBuffer> eldest) {
-            return size() > SOURCES_KEPT;
-          }
-        };
-
-    Sources(ObjectStore store) {
-      this.store = store;
-    }
-
-    ByteBuffer read(String key, int length) throws IOException {
-      ByteBuffer known = last.get(key);
-      if (known != null) {
-        return known;
-      }
-      ByteBuffer whole = ByteBuffer.allocate(length);
-      store.get(key, length, 0, length, List.of(whole.duplicate()));
-      last.put(key, whole);
-      return whole;
-    }
-  }
-
-  private void flush(ObjectStore store, String uuid, SliceId slice, int index, int length)
-      throws IOException {
-    block.flip();
-    store.putAndWait(
-        ObjectKeys.block(uuid, slice.value(), index, Layout.blockLength(length, index)),
-        List.of(block.duplicate()));
-    block.clear();
-  }
-
-  /** The visible pieces, backed by the new slice; neighbours become one. */
-  private static List<Extent> placed(List<Extent> visible, SliceId slice, int length) {
-    List<Extent> placed = new ArrayList<>();
-    int offset = 0;
-    for (Extent piece : visible) {
-      Extent last = placed.isEmpty() ? null : placed.get(placed.size() - 1);
-      if (last != null && last.getChunkOffset() + last.getLength() == piece.getChunkOffset()) {
-        placed.set(
-            placed.size() - 1,
-            last.toBuilder().setLength(last.getLength() + piece.getLength()).build());
-      } else {
-        placed.add(
-            Extent.newBuilder()
-                .setChunkOffset(piece.getChunkOffset())
-                .setLength(piece.getLength())
-                .setSlice(slice.value())
-                .setSliceOffset(offset)
-                .setSliceLength(length)
-                .build());
-      }
-      offset += piece.getLength();
-    }
-    return placed;
   }
 }

@@ -9,10 +9,12 @@ import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.group.Placement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
+import io.curvefs.metaserver.operation.CompactOperation;
 import io.curvefs.metaserver.operation.LooksElsewhereException;
 import io.curvefs.metaserver.operation.Plan;
 import io.curvefs.metaserver.operation.Planner;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
+import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.partition.Slots;
 import io.curvefs.metaserver.session.LeaseTable;
 import io.curvefs.metaserver.session.OpenTable;
@@ -138,6 +140,10 @@ final class Mutations {
         Outcome answered = Slots.answered(group.rows(), id);
         if (answered != null) {
           return conclude(leadership, answered);
+        }
+        if (request.hasCompact()) {
+          CompactOperation.requireUnchanged(
+              request.getCompact(), new Namespace(group.rows(), fileSystem));
         }
         plan =
             Planner.plan(

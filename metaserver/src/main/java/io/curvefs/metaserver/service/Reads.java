@@ -11,6 +11,7 @@ import io.curvefs.metaserver.partition.FileLockRows;
 import io.curvefs.metaserver.partition.Locks;
 import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.partition.QuotaRows;
+import io.curvefs.metaserver.partition.RowScans;
 import io.curvefs.metaserver.partition.TrashRows;
 import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.store.Keys;
@@ -91,7 +92,10 @@ record Reads(
         || request.hasGetInodes()
         || request.hasGetFiles()
         || request.hasListTrash()
-        || request.hasGetQuotas();
+        || request.hasGetQuotas()
+        || request.hasScanChunks()
+        || request.hasFindNames()
+        || request.hasGetShared();
   }
 
   /** Reads, and again in a moment while a transaction is about to change what is read. */
@@ -178,6 +182,17 @@ record Reads(
           yield new TrashRows(rows, fileSystem).list(request.getListTrash(), ENTRIES_MAX);
         }
       }
+      case SCAN_CHUNKS -> {
+        try (StateStore.FrozenRows rows = group.raft().freezeRows()) {
+          yield RowScans.of(rows, fileSystem).chunks(request.getScanChunks());
+        }
+      }
+      case FIND_NAMES -> {
+        try (StateStore.FrozenRows rows = group.raft().freezeRows()) {
+          yield RowScans.of(rows, fileSystem).names(request.getFindNames());
+        }
+      }
+      case GET_SHARED -> RowScans.of(group.rows(), fileSystem).shared(request.getGetShared());
       case OPEN, GET_SPACE, CHECK_SPACE, GET_DISCARDS, KIND_NOT_SET ->
           throw new RefusedException(Refusal.BAD_REQUEST, "a read this server does not know");
     };
@@ -206,6 +221,9 @@ record Reads(
           CHECK_SPACE,
           GET_DISCARDS,
           LIST_TRASH,
+          SCAN_CHUNKS,
+          FIND_NAMES,
+          GET_SHARED,
           KIND_NOT_SET ->
           List.of();
     };

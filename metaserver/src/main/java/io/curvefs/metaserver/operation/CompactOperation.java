@@ -1,0 +1,70 @@
+package io.curvefs.metaserver.operation;
+
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.slice.Overlay;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * A chunk gets the same bytes in other objects, which a session has written. Neither a time nor a
+ * version of the file changes, and what was committed since the chunk was read stays on top.
+ */
+public final class CompactOperation {
+  private CompactOperation() {}
+
+  /** The condition of the effect, without which it would be planned again and again. */
+  public static void requireUnchanged(ReplaceExtents replace, Namespace namespace)
+      throws RefusedException {
+    Inode inode = namespace.inode(Checks.id(replace.getInode()));
+    if (inode == null) {
+      throw new RefusedException(Refusal.ENOENT);
+    }
+    Chunk chunk = namespace.chunk(inode, replace.getIndex());
+    int read = replace.getBeforeCount();
+    if (chunk == null
+        || chunk.getExtentsCount() < read
+        || !chunk.getExtentsList().subList(0, read).equals(replace.getBeforeList())) {
+      throw new RefusedException(Refusal.CHANGED);
+    }
+  }
+
+  static Plan plan(ReplaceExtents replace, Surroundings surroundings)
+      throws RefusedException, CannotPlanYetException {
+    InodeId id = Checks.id(replace.getInode());
+    Checks.fileInBucket(surroundings, id);
+    if (replace.hasAnnounced() || replace.getReservation() != 0) {
+      throw new RefusedException(Refusal.EINVAL, "only a group's leader announces slices");
+    }
+    for (Extent extent : replace.getAfterList()) {
+      CommitOperation.check(extent);
+    }
+    if (!ranges(replace.getBeforeList()).equals(ranges(replace.getAfterList()))) {
+      throw new RefusedException(
+          Refusal.EINVAL, "a compaction must leave data and holes where they are");
+    }
+    return Plan.of(id, Effect.newBuilder().setReplaceExtents(replace));
+  }
+
+  /** Where data begins and ends, in turn. */
+  private static List<Integer> ranges(List<Extent> extents) {
+    List<Integer> bounds = new ArrayList<>();
+    for (Extent piece : Overlay.of(extents).flattened()) {
+      int last = bounds.size() - 1;
+      if (last >= 0 && bounds.get(last) == piece.getChunkOffset()) {
+        bounds.remove(last);
+      } else {
+        bounds.add(piece.getChunkOffset());
+      }
+      bounds.add(piece.getChunkOffset() + piece.getLength());
+    }
+    return bounds;
+  }
+}

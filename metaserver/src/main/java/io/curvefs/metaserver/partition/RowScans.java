@@ -1,0 +1,191 @@
+package io.curvefs.metaserver.partition;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
+import io.curvefs.proto.AskShared;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FindNames;
+import io.curvefs.proto.FoundName;
+import io.curvefs.proto.Garbage;
+import io.curvefs.proto.GetShared;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.ScannedChunk;
+import java.util.Arrays;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.ToIntFunction;
+
+/**
+ * Pages of all rows of a file system in one group, for those who compare them with a bucket or look
+ * for the names of inodes. A page ends after a bounded number of rows, whatever it has found.
+ */
+public final class RowScans {
+  static final int CHUNKS_MAX = 2048;
+  static final int NAMES_MAX = 16_384;
+
+  /** With the row that reaches so many extents a page ends: some 2 MiB. */
+  static final int EXTENTS_MAX = 32_768;
+
+  private static final int INODES_MAX = 10_000;
+  private static final int SLICES_MAX = 5000;
+
+  /** Rows of chunks may be large. */
+  private static final int ROWS_PER_SCAN = 128;
+
+  private final View rows;
+  private final int fileSystem;
+
+  private RowScans(View rows, int fileSystem) {
+    this.rows = rows;
+    this.fileSystem = fileSystem;
+  }
+
+  /**
+   * @param rows of one moment
+   * @throws RefusedException when the group has no part of the file system: to say that it has no
+   *     files would make garbage of their objects
+   */
+  public static RowScans of(View rows, int fileSystem) throws RefusedException {
+    if (rows.scan(Keys.partitions(fileSystem), null, 1).isEmpty()) {
+      throw new RefusedException(
+          Refusal.NO_SUCH_FILE_SYSTEM,
+          "a raft group has nothing of the file system: 'curvefs fs list' shows whether it was deleted");
+    }
+    return new RowScans(rows, fileSystem);
+  }
+
+  public ReadReply chunks(ScanChunks scan) {
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    long file = scan.getInode();
+    return scan.getGarbage()
+        ? page(
+            file == 0 ? Keys.garbage(fileSystem) : Keys.garbageOf(fileSystem, file),
+            scan.getAfter(),
+            CHUNKS_MAX,
+            reply,
+            row -> garbage(row, scan.getSlice(), reply))
+        : page(
+            file == 0 ? Keys.chunks(fileSystem) : Keys.chunks(fileSystem, file),
+            scan.getAfter(),
+            CHUNKS_MAX,
+            reply,
+            row -> chunk(row, scan.getSlice(), reply));
+  }
+
+  private static int garbage(View.Row row, long slice, ReadReply.Builder reply) {
+    Garbage garbage = View.parse(row.value(), Garbage.parser());
+    garbage.getSlicesList().stream()
+        .filter(each -> slice == 0 || each.getId() == slice)
+        .forEach(reply::addSlices);
+    return garbage.getSlicesCount();
+  }
+
+  private int chunk(View.Row row, long slice, ReadReply.Builder reply) {
+    Chunk chunk = View.parse(row.value(), Chunk.parser());
+    if (slice == 0 || chunk.getExtentsList().stream().anyMatch(each -> each.getSlice() == slice)) {
+      long inode = Keys.inodeOf(row.key());
+      int index = Keys.chunkIndexOf(row.key());
+      reply.addScanned(
+          ScannedChunk.newBuilder()
+              .setInode(inode)
+              .setIndex(index)
+              .setChunk(chunk)
+              .setHolder(holder(inode, index, chunk)));
+    }
+    return chunk.getExtentsCount() + chunk.getBlocksCount();
+  }
+
+  private ScannedChunk.Holder holder(long id, int index, Chunk chunk) {
+    Inode inode = rows.get(Keys.inode(fileSystem, id), Inode.parser());
+    if (inode == null || Cuts.isCutOff(inode.getCutsList(), index, chunk)) {
+      return ScannedChunk.Holder.NOBODY;
+    }
+    if (inode.hasTrashed()) {
+      return ScannedChunk.Holder.TRASHED;
+    }
+    return inode.getNlink() == 0 ? ScannedChunk.Holder.ORPHAN : ScannedChunk.Holder.NAMED;
+  }
+
+  public ReadReply names(FindNames find) throws RefusedException {
+    requireAtMost(INODES_MAX, find.getInodesCount(), "inodes");
+    Set<Long> wanted = new HashSet<>(find.getInodesList());
+    byte[] prefix = Keys.dentries(fileSystem, find.getDirectory());
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    return page(
+        find.getDirectory() == 0 ? Arrays.copyOf(prefix, prefix.length - Long.BYTES) : prefix,
+        find.getAfter(),
+        NAMES_MAX,
+        reply,
+        row -> {
+          long child = View.parse(row.value(), Dentry.parser()).getChild();
+          if (wanted.contains(child)) {
+            reply.addFoundNames(
+                FoundName.newBuilder()
+                    .setParent(Keys.inodeOf(row.key()))
+                    .setName(ByteString.copyFrom(Keys.nameOf(row.key())))
+                    .setInode(child));
+          }
+          return 0;
+        });
+  }
+
+  public ReadReply shared(GetShared get) throws RefusedException {
+    requireAtMost(SLICES_MAX, get.getSlicesCount(), "slices");
+    ParticipateReply answer =
+        SharedSlices.answer(
+            rows,
+            AskShared.newBuilder()
+                .setFileSystem(fileSystem)
+                .addAllSlices(get.getSlicesList())
+                .build());
+    return ReadReply.newBuilder()
+        .addAllSlices(answer.getUsedList())
+        .setLastSharing(answer.getLastSharing())
+        .build();
+  }
+
+  private static void requireAtMost(int max, int count, String what) throws RefusedException {
+    if (count > max) {
+      throw new RefusedException(
+          Refusal.EINVAL, "at most %d %s at once, not %d".formatted(max, what, count));
+    }
+  }
+
+  /**
+   * @param after a key without the prefix, so that none leads to the rows of another file system
+   * @param visitor says how many extents the row has
+   */
+  private ReadReply page(
+      byte[] prefix,
+      ByteString after,
+      int rowsMax,
+      ReadReply.Builder reply,
+      ToIntFunction<View.Row> visitor) {
+    byte[] last = after.isEmpty() ? null : ByteString.copyFrom(prefix).concat(after).toByteArray();
+    int count = 0;
+    int extents = 0;
+    List<View.Row> some;
+    do {
+      some = rows.scan(prefix, last, ROWS_PER_SCAN);
+      for (View.Row row : some) {
+        last = row.key();
+        extents += visitor.applyAsInt(row);
+        if (++count == rowsMax || extents >= EXTENTS_MAX) {
+          return reply
+              .setRowsScanned(count)
+              .setScanAfter(ByteString.copyFrom(last, prefix.length, last.length - prefix.length))
+              .build();
+        }
+      }
+    } while (some.size() == ROWS_PER_SCAN);
+    return reply.setRowsScanned(count).build();
+  }
+}

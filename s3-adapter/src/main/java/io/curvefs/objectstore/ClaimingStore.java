@@ -1,0 +1,145 @@
+package io.curvefs.objectstore;
+
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The bucket of a mount with a write-back journal: no block is written before the {@link
+ * JournalClaim} of its session is there. Thread-safe.
+ */
+public final class ClaimingStore implements ObjectStore {
+  private static final Logger log = LoggerFactory.getLogger(ClaimingStore.class);
+
+  /** Claims that stay only keep objects: the end of a mount does not wait long to remove them. */
+  private static final int RELEASE_SECONDS_MAX = 3;
+
+  private final ObjectStore store;
+  private final String fsUuid;
+  private final byte[] place;
+  private final BooleanSupplier isDrained;
+  private final Map<Integer, CompletableFuture<Void>> claims = new ConcurrentHashMap<>();
+
+  /**
+   * @param store closed with this
+   * @param journal its directory on this host
+   * @param isDrained whether the journal has nothing left to commit; asked when this is closed
+   */
+  public ClaimingStore(
+      ObjectStore store, String fsUuid, String journal, BooleanSupplier isDrained) {
+    this.store = store;
+    this.fsUuid = fsUuid;
+    this.place = (hostName() + ":" + journal).getBytes(StandardCharsets.UTF_8);
+    this.isDrained = isDrained;
+  }
+
+  /** Without asking a name server. */
+  private static String hostName() {
+    try {
+      return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
+    } catch (IOException e) {
+      return "unknown";
+    }
+  }
+
+  @Override
+  public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
+    Optional<BlockKey> block = ObjectKeys.parseBlock(key);
+    if (block.isEmpty()) {
+      return store.put(key, body);
+    }
+    CompletableFuture<Void> claim =
+        claims.compute(
+            (int) (block.get().sliceId() >>> Integer.SIZE),
+            (session, known) ->
+                known == null || known.isCompletedExceptionally() ? claim(session) : known);
+    if (claim.isDone() && !claim.isCompletedExceptionally()) {
+      return store.put(key, body);
+    }
+    CompletableFuture<Void> put = new CompletableFuture<>();
+    claim
+        .thenCompose(claimed -> store.put(key, body))
+        .whenComplete(
+            (done, failure) -> {
+              if (failure == null) {
+                put.complete(null);
+              } else {
+                put.completeExceptionally(Objects.requireNonNullElse(failure.getCause(), failure));
+              }
+            });
+    return put;
+  }
+
+  private CompletableFuture<Void> claim(int session) {
+    return store.put(
+        JournalClaim.of(fsUuid, place, session).key(), List.of(ByteBuffer.wrap(place)));
+  }
+
+  @Override
+  public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
+      throws ObjectStoreException {
+    store.get(key, objectLength, offset, length, into);
+  }
+
+  @Override
+  public void delete(Collection<String> keys) throws ObjectStoreException {
+    store.delete(keys);
+  }
+
+  @Override
+  public ListPage list(String prefix, @Nullable String startAfter, int limit)
+      throws ObjectStoreException {
+    return store.list(prefix, startAfter, limit);
+  }
+
+  @Override
+  public ObjectStoreMetrics metrics() {
+    return store.metrics();
+  }
+
+  /** A journal that is drained gives up its claims, those of earlier mounts too. */
+  @Override
+  public void close() {
+    try {
+      if (!claims.isEmpty() && isDrained.getAsBoolean()) {
+        claims.clear();
+        Thread release = new Thread(this::release, "journal-claims");
+        release.setDaemon(true);
+        release.start();
+        release.join(TimeUnit.SECONDS.toMillis(RELEASE_SECONDS_MAX));
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    } finally {
+      store.close();
+    }
+  }
+
+  private void release() {
+    String journal = JournalClaim.of(fsUuid, place, 0).journal();
+    try {
+      store.delete(
+          JournalClaim.all(store, fsUuid).stream()
+              .filter(claim -> claim.journal().equals(journal))
+              .map(JournalClaim::key)
+              .toList());
+    } catch (ObjectStoreException e) {
+      log.info(
+          "the journal's claims stay in the bucket until a later mount ends: {}", e.getMessage());
+    }
+  }
+}

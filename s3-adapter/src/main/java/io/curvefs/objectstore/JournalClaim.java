@@ -1,0 +1,84 @@
+package io.curvefs.objectstore;
+
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.util.ArrayList;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * An object that says that a write-back journal may still commit what a session has uploaded,
+ * however long that session is over. Its content tells people where the journal is.
+ *
+ * @param journal 16 hex digits, made of where it is
+ * @param session upper half of the ids of the slices
+ * @param bytes of the object
+ */
+public record JournalClaim(String fsUuid, String journal, int session, int bytes) {
+  private static final Pattern NAME = Pattern.compile("([0-9a-f]{16})_([1-9][0-9]{0,9})");
+  private static final int PAGE = 1000;
+  private static final int ID_BYTES = 8;
+  private static final int BYTES_MAX = 8192;
+
+  /**
+   * @param place host and directory of the journal
+   */
+  static JournalClaim of(String fsUuid, byte[] place, int session) {
+    try {
+      byte[] hash = MessageDigest.getInstance("SHA-256").digest(place);
+      return new JournalClaim(
+          fsUuid, HexFormat.of().formatHex(hash, 0, ID_BYTES), session, place.length);
+    } catch (NoSuchAlgorithmException e) {
+      throw new IllegalStateException("every Java has SHA-256", e);
+    }
+  }
+
+  /** All of a file system. */
+  public static List<JournalClaim> all(ObjectStore store, String fsUuid)
+      throws ObjectStoreException {
+    String prefix = ObjectKeys.journals(fsUuid);
+    List<JournalClaim> claims = new ArrayList<>();
+    String after = null;
+    do {
+      ListPage page = store.list(prefix, after, PAGE);
+      for (ListPage.Item item : page.objects()) {
+        Matcher name = NAME.matcher(item.key().substring(prefix.length()));
+        if (name.matches() && Long.parseLong(name.group(2)) <= Integer.MAX_VALUE) {
+          claims.add(
+              new JournalClaim(
+                  fsUuid,
+                  name.group(1),
+                  Integer.parseInt(name.group(2)),
+                  (int) Math.min(item.bytes(), Integer.MAX_VALUE)));
+        }
+      }
+      after = page.next();
+    } while (after != null);
+    return claims;
+  }
+
+  public String key() {
+    return ObjectKeys.journals(fsUuid) + journal + '_' + session;
+  }
+
+  /** Host and directory of the journal; empty when the claim does not say. */
+  public String place(ObjectStore store) throws ObjectStoreException {
+    if (bytes < 1 || bytes > BYTES_MAX) {
+      return "";
+    }
+    byte[] content = new byte[bytes];
+    try {
+      store.get(key(), bytes, 0, bytes, List.of(ByteBuffer.wrap(content)));
+    } catch (ObjectStoreException e) {
+      if (e.kind() != ObjectStoreException.Kind.NOT_FOUND) {
+        throw e;
+      }
+      return "";
+    }
+    return new String(content, StandardCharsets.UTF_8);
+  }
+}

@@ -1,0 +1,126 @@
+package io.curvefs.objectstore;
+
+import io.curvefs.id.SliceId;
+import io.curvefs.proto.Extent;
+import io.curvefs.slice.Layout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+
+/** Copies the visible pieces of a chunk into one new slice, as compactions do. For one thread. */
+public final class SliceCopy {
+  /** Old objects that were read last; more blocks of a chunk may begin with the same ones. */
+  private static final int SOURCES_KEPT = 4;
+
+  /** One block on its way from old objects to a new one. */
+  private final ByteBuffer block = ByteBuffer.allocateDirect(Layout.BLOCK_BYTES);
+
+  /** Asked before each object is written. */
+  @FunctionalInterface
+  public interface Permit {
+    void require() throws IOException;
+  }
+
+  /** The visible pieces, backed by the new slice; neighbours become one. */
+  public static List<Extent> placed(List<Extent> visible, SliceId slice) {
+    int length = visible.stream().mapToInt(Extent::getLength).sum();
+    List<Extent> placed = new ArrayList<>();
+    int offset = 0;
+    for (Extent piece : visible) {
+      Extent last = placed.isEmpty() ? null : placed.get(placed.size() - 1);
+      if (last != null && last.getChunkOffset() + last.getLength() == piece.getChunkOffset()) {
+        placed.set(
+            placed.size() - 1,
+            last.toBuilder().setLength(last.getLength() + piece.getLength()).build());
+      } else {
+        placed.add(
+            Extent.newBuilder()
+                .setChunkOffset(piece.getChunkOffset())
+                .setLength(piece.getLength())
+                .setSlice(slice.value())
+                .setSliceOffset(offset)
+                .setSliceLength(length)
+                .build());
+      }
+      offset += piece.getLength();
+    }
+    return placed;
+  }
+
+  /**
+   * Writes the objects that {@link #placed} refers to. After a failure any of them may be there.
+   *
+   * @param uuid of the file system
+   */
+  public void write(
+      ObjectStore store, String uuid, List<Extent> visible, SliceId slice, Permit permit)
+      throws IOException {
+    Sources sources = new Sources(store);
+    block.clear();
+    int index = 0;
+    for (Extent piece : visible) {
+      int done = 0;
+      while (done < piece.getLength()) {
+        int from = piece.getSliceOffset() + done;
+        int oldIndex = from / Layout.BLOCK_BYTES;
+        int oldLength = Layout.blockLength(piece.getSliceLength(), oldIndex);
+        int within = from - oldIndex * Layout.BLOCK_BYTES;
+        int count =
+            Math.min(Math.min(piece.getLength() - done, oldLength - within), block.remaining());
+        ByteBuffer source =
+            sources.read(ObjectKeys.block(uuid, piece.getSlice(), oldIndex, oldLength), oldLength);
+        block.put(source.slice(within, count));
+        done += count;
+        if (!block.hasRemaining()) {
+          permit.require();
+          flush(store, uuid, slice, index++);
+        }
+      }
+    }
+    if (block.position() > 0) {
+      permit.require();
+      flush(store, uuid, slice, index);
+    }
+  }
+
+  private void flush(ObjectStore store, String uuid, SliceId slice, int index) throws IOException {
+    block.flip();
+    store.putAndWait(
+        ObjectKeys.block(uuid, slice.value(), index, block.remaining()),
+        List.of(block.duplicate()));
+    block.clear();
+  }
+
+  /**
+   * Objects that are copied from. They are read whole, however little of them is visible: only so
+   * is their checksum compared, and a damaged one does not get a right one.
+   */
+  private static final class Sources {
+    private final ObjectStore store;
+    private final Map<String, ByteBuffer> last =
+        new LinkedHashMap<>(SOURCES_KEPT, 0.75f, true) {
+          @Override
+          protected boolean removeEldestEntry(Map.Entry<String, ByteBuffer> eldest) {
+            return size() > SOURCES_KEPT;
+          }
+        };
+
+    Sources(ObjectStore store) {
+      this.store = store;
+    }
+
+    ByteBuffer read(String key, int length) throws IOException {
+      ByteBuffer known = last.get(key);
+      if (known != null) {
+        return known;
+      }
+      ByteBuffer whole = ByteBuffer.allocate(length);
+      store.get(key, length, 0, length, List.of(whole.duplicate()));
+      last.put(key, whole);
+      return whole;
+    }
+  }
+}
