@@ -207,7 +207,7 @@ class VolumeCommandsTest {
     assertThat(cluster.volume("defrag", "nosuch").oneLineError()).contains("'nosuch'");
     assertThat(cluster.volume("defrag", "nosuch", "--bandwidth", "fast").oneLineError())
         .contains("--bandwidth=fast");
-    assertThat(cluster.fsck(onBucket).oneLineError()).contains("fsck checks volumes only");
+    assertThat(cluster.fsck(onBucket).ok().out()).contains("every object is there");
     assertThat(cluster.volume("list", "nosuch").oneLineError()).contains("no file system 'nosuch'");
   }
 }

@@ -5,22 +5,41 @@ import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** Proves that each block of the volumes has one owner, or none. */
+/**
+ * Proves that each object of a file is in the bucket, or that each block of the volumes has one
+ * owner or none.
+ */
 @Command(
     name = "fsck",
     description = {
-      "Check the space on the volumes of a file system: every block that is marked as used belongs to",
-      "one file, reservation or quarantine, and every block of a file is marked.",
+      "Check a file system. In a bucket: every object that a file needs is there, with its length.",
+      "On volumes: every block that is marked as used belongs to one file, reservation or quarantine,",
+      "and every block of a file is marked.",
       "Changes nothing; may run while the file system is in use. Exits with 1 when anything is wrong."
     })
 final class FsckCommand extends FileSystemCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
+  @Option(
+      names = "--read",
+      description = "In a bucket: also read every object, and compare it with its checksum.")
+  private boolean read;
+
   @Override
   public Integer call() throws IOException {
     FsckReport report;
     try (AdminClient client = connect()) {
+      AskedFileSystem asked = new AskedFileSystem(client, name);
+      if (!asked.routing().getFileSystem().hasVolumeStorage()) {
+        return tell(BucketReport.of(asked, read));
+      }
+      if (read) {
+        throw new IOException(
+            "file system '"
+                + name
+                + "' is on volumes, whose blocks have no checksums: leave out --read");
+      }
       report = FsckReport.of(client, name);
     }
     List<String> problems = report.problems();
@@ -36,5 +55,14 @@ final class FsckCommand extends FileSystemCommand {
               : "'" + name + "' is NOT sound: problems: " + problems.size());
     }
     return problems.isEmpty() ? 0 : 1;
+  }
+
+  private int tell(BucketReport report) {
+    if (json) {
+      Json.print(report.described());
+    } else {
+      report.print();
+    }
+    return report.isSound() ? 0 : 1;
   }
 }

@@ -18,10 +18,7 @@ public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanV
 
   public static FsckReport of(AdminClient client, String name) throws IOException {
     Routing routing = client.route(name, AdminClient.BOUND);
-    VolumeFileSystems.require(
-        routing.getFileSystem(),
-        "fsck checks volumes only. The metadata of a bucket's objects is not compared with"
-            + " the bucket; a file whose object is missing fails to read with EIO");
+    VolumeFileSystems.require(routing.getFileSystem(), "it has no blocks to check");
     VolumeSpace space = new VolumeSpace(client, routing);
     for (int look = 1; ; look++) {
       Map<Integer, SpaceCheck> checks = space.check();

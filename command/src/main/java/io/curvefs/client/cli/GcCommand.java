@@ -1,7 +1,209 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.objects.BucketSweep;
+import io.curvefs.client.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.Printable;
+import io.curvefs.objectstore.JournalClaim;
+import io.curvefs.objectstore.ObjectStore;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 
-/** The place of {@code curvefs gc}. */
-@Command(name = "gc", hidden = true)
-final class GcCommand {}
+/** Objects that were uploaded and never became part of a file. */
+@Command(
+    name = "gc",
+    description = {
+      "Find objects in the bucket that no file refers to, such as those of a mount that was killed.",
+      "Changes nothing without --delete; may run while the file system is in use. What mounts, write-back",
+      "journals, the trash, open files and clones need stays. docs/inspect.md has the rules."
+    })
+final class GcCommand extends FileSystemCommand {
+  /** A mount that has lost its session for less than this is nothing rare. */
+  private static final Duration AGE_MIN = Duration.ofHours(1);
+
+  private static final int KEYS_IN_JSON_MAX = 10_000;
+
+  @Option(names = "--delete", description = "Delete what is leaked.")
+  private boolean delete;
+
+  @Option(
+      names = "--age",
+      paramLabel = "TIME",
+      defaultValue = "7d",
+      description =
+          "Younger objects stay: a host may have slept, or been cut off, for so long. Default: ${DEFAULT-VALUE}")
+  private String age;
+
+  @Option(names = "--force", description = "Delete with an --age of less than 1h.")
+  private boolean force;
+
+  @Option(
+      names = "--lost-journal",
+      paramLabel = "ID",
+      description =
+          "This write-back journal is gone for good: what was uploaded from it is leaked.")
+  private List<String> lostJournals = new ArrayList<>();
+
+  @Option(names = "--list", description = "Name each leaked object.")
+  private boolean list;
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  private final List<String> keys = new ArrayList<>();
+
+  /** What stays for one journal. */
+  private record Kept(String journal, String place, long objects, long bytes) {
+    Kept plus(Kept more) {
+      return new Kept(journal, place, objects + more.objects, bytes + more.bytes);
+    }
+  }
+
+  @Override
+  @SuppressWarnings(
+      "try") // the session shows among the mounts, and a token that only reads gets none
+  public Integer call() throws IOException {
+    BucketSweep.Wish wish =
+        new BucketSweep.Wish(
+            Duration.ofSeconds(TimeSpan.seconds("--age", age)), delete, Set.copyOf(lostJournals));
+    if (delete && !force && wish.age().compareTo(AGE_MIN) < 0) {
+      throw new IllegalArgumentException(
+          "with --age=%s a mount that has lost the metaservers for a moment may lose what it is writing: give 1h or more, or --force if no such mount can be there"
+              .formatted(age));
+    }
+    BucketSweep sweep;
+    Collection<Kept> journals;
+    try (AdminClient client = connect();
+        TaskBars bars = new TaskBars()) {
+      AskedFileSystem asked = new AskedFileSystem(client, name);
+      try (ObjectStore store = asked.bucket("'curvefs fsck " + name + "' checks its space");
+          MetaClient session = delete ? connect(name, "curvefs gc") : null) {
+        sweep =
+            new BucketSweep(
+                new InodeReads(asked), store, wish, (key, bytes) -> leaked(key, bars), bars);
+        run(sweep);
+        journals = journals(sweep, store);
+      }
+    }
+    if (json) {
+      Json.print(described(sweep, wish, journals));
+    } else {
+      print(sweep, journals);
+    }
+    return 0;
+  }
+
+  private void run(BucketSweep sweep) throws IOException {
+    try {
+      sweep.run(Instant.now());
+    } catch (IOException e) {
+      if (!delete) {
+        throw e;
+      }
+      throw new IOException(
+          "%s (gc has stopped, after it had deleted %d objects)"
+              .formatted(e.getMessage(), sweep.deleted()),
+          e);
+    }
+  }
+
+  private void leaked(String key, TaskBars bars) {
+    if (list && !json) {
+      bars.clear();
+      System.out.println(key);
+    } else if (list && keys.size() < KEYS_IN_JSON_MAX) {
+      keys.add(key);
+    }
+  }
+
+  private static Collection<Kept> journals(BucketSweep sweep, ObjectStore store)
+      throws IOException {
+    Map<String, Kept> journals = new TreeMap<>();
+    for (Map.Entry<JournalClaim, BucketSweep.Count> each : sweep.claimed().entrySet()) {
+      JournalClaim claim = each.getKey();
+      journals.merge(
+          claim.journal(),
+          new Kept(
+              claim.journal(),
+              claim.place(store),
+              each.getValue().objects(),
+              each.getValue().bytes()),
+          Kept::plus);
+    }
+    return journals.values();
+  }
+
+  private JsonObject described(
+      BucketSweep sweep, BucketSweep.Wish wish, Collection<Kept> journals) {
+    JsonObject described =
+        new JsonObject()
+            .with("file_system", name)
+            .with("dry_run", !delete)
+            .with("age_seconds", wish.age().toSeconds());
+    for (BucketSweep.Fate fate : BucketSweep.Fate.values()) {
+      String key = fate.name().toLowerCase(Locale.ROOT);
+      described.put(key + "_objects", sweep.count(fate).objects());
+      described.put(key + "_bytes", sweep.count(fate).bytes());
+    }
+    return described
+        .with("foreign_objects", sweep.foreign())
+        .with("deleted_objects", sweep.deleted())
+        .with(
+            "journals",
+            journals.stream()
+                .map(
+                    kept ->
+                        new JsonObject()
+                            .with("id", kept.journal)
+                            .with("place", kept.place)
+                            .with("objects", kept.objects)
+                            .with("size_bytes", kept.bytes))
+                .toList())
+        .withIf(list, "leaked", keys);
+  }
+
+  private void print(BucketSweep sweep, Collection<Kept> journals) {
+    TextTable table = new TextTable("OBJECTS", "SIZE", "");
+    for (BucketSweep.Fate fate : BucketSweep.Fate.values()) {
+      BucketSweep.Count count = sweep.count(fate);
+      if (count.objects() > 0 || fate == BucketSweep.Fate.USED || fate == BucketSweep.Fate.LEAKED) {
+        table.row(count.objects(), ByteSize.text((double) count.bytes()), meaning(fate));
+      }
+    }
+    if (sweep.foreign() > 0) {
+      table.row(sweep.foreign(), "-", "not named as CurveFS names objects: they stay");
+    }
+    System.out.print(table);
+    for (Kept kept : journals) {
+      System.out.printf(
+          "%d objects wait for the journal at %s: mount there again; if it is gone for good, add --lost-journal %s%n",
+          kept.objects, Printable.of(kept.place), kept.journal);
+    }
+    if (!delete && sweep.count(BucketSweep.Fate.LEAKED).objects() > 0) {
+      System.out.println("this was a dry run: --list names what is leaked, --delete deletes it");
+    }
+  }
+
+  private String meaning(BucketSweep.Fate fate) {
+    return switch (fate) {
+      case USED -> "of files, those in the trash and open ones included";
+      case QUEUED -> "being deleted or compacted by the metaservers";
+      case SESSION -> "of no file, but of a mount that is still there";
+      case JOURNAL -> "of no file, but of a write-back journal";
+      case YOUNG -> "of no file, but younger than " + age;
+      case LEAKED -> delete ? "leaked, and deleted now" : "leaked";
+    };
+  }
+}

@@ -1,7 +1,116 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.inspect.TreeSums;
+import io.curvefs.client.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import java.io.IOException;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
-/** The place of {@code curvefs summary}. */
-@Command(name = "summary", hidden = true)
-final class SummaryCommand {}
+/** How large a tree is, by subdirectory. */
+@Command(
+    name = "summary",
+    description = {
+      "Add up the sizes and files of a directory tree, by subdirectory, the largest first.",
+      "Asks the metaservers, not a mount. A file with several names counts once; the trash does not count."
+    })
+final class SummaryCommand extends PathCommand {
+  private static final int DEPTH_MAX = 100;
+  private static final int TOP_FOR_PEOPLE = 20;
+
+  @Parameters(
+      index = "1",
+      arity = "0..1",
+      paramLabel = "PATH",
+      description = "Within the file system. Default: /")
+  private @Nullable String path;
+
+  @Option(
+      names = {"-d", "--depth"},
+      paramLabel = "N",
+      defaultValue = "1",
+      description = "Levels of subdirectories to show. Default: ${DEFAULT-VALUE}")
+  private int depth;
+
+  @Option(
+      names = "--top",
+      paramLabel = "N",
+      description = "Subdirectories to show of each directory. Default: 20; with --json, all.")
+  private @Nullable Integer top;
+
+  @Override
+  public Integer call() throws IOException {
+    if (depth < 0 || depth > DEPTH_MAX) {
+      throw new IllegalArgumentException("option --depth=" + depth + " is not 0 to " + DEPTH_MAX);
+    }
+    int shownMax = top != null ? top : json ? Integer.MAX_VALUE : TOP_FOR_PEOPLE;
+    if (shownMax < 1) {
+      throw new IllegalArgumentException("option --top=" + top + " is not 1 or more");
+    }
+    if (path == null) {
+      lookForMount(true);
+    }
+    TreeSums sums;
+    try (AdminClient client = connect();
+        TaskBars bars = new TaskBars()) {
+      InodeReads reads = new InodeReads(new AskedFileSystem(client, fileSystem()));
+      sums = TreeSums.of(reads, find(reads, path), depth, bars);
+    }
+    if (json) {
+      JsonObject described = new JsonObject().with("file_system", fileSystem());
+      described.putAll(described(sums, shown(path), shownMax));
+      Json.print(described);
+    } else {
+      TextTable table = new TextTable("SIZE", "ALLOCATED", "FILES", "DIRECTORIES", "PATH");
+      addRows(table, sums, shown(path), shownMax);
+      System.out.print(table);
+    }
+    return 0;
+  }
+
+  private static String below(String directory, String name) {
+    return directory.endsWith("/") ? directory + name : directory + "/" + name;
+  }
+
+  private static JsonObject described(TreeSums sums, String path, int shownMax) {
+    return new JsonObject()
+        .with("path", path)
+        .with("size_bytes", sums.bytes())
+        .with("allocated_bytes", sums.allocatedBytes())
+        .with("files", sums.files())
+        .with("directories", sums.directories())
+        .with(
+            "subdirectories",
+            sums.subdirectories().stream()
+                .limit(shownMax)
+                .map(each -> described(each, below(path, each.name()), shownMax))
+                .toList());
+  }
+
+  private static void addRows(TextTable table, TreeSums sums, String path, int shownMax) {
+    addRow(table, List.of(sums), path);
+    List<TreeSums> all = sums.subdirectories();
+    all.stream()
+        .limit(shownMax)
+        .forEach(each -> addRows(table, each, below(path, each.name()), shownMax));
+    if (all.size() > shownMax) {
+      addRow(
+          table,
+          all.subList(shownMax, all.size()),
+          "(%d more in %s)".formatted(all.size() - shownMax, path));
+    }
+  }
+
+  private static void addRow(TextTable table, List<TreeSums> some, String path) {
+    table.row(
+        ByteSize.text(some.stream().mapToDouble(TreeSums::bytes).sum()),
+        ByteSize.text(some.stream().mapToDouble(TreeSums::allocatedBytes).sum()),
+        some.stream().mapToLong(TreeSums::files).sum(),
+        some.stream().mapToLong(TreeSums::directories).sum(),
+        path);
+  }
+}

@@ -1,0 +1,94 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.client.inspect.GroupReader;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.aws.S3Limits;
+import io.curvefs.objectstore.aws.S3ObjectStore;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.Session;
+import java.io.IOException;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/** One file system, for a command that looks at it without a session. Thread-safe. */
+final class AskedFileSystem implements GroupReader {
+  private final AdminClient client;
+  private final String name;
+  private volatile Routing routing;
+
+  /**
+   * @param client stays the caller's
+   */
+  AskedFileSystem(AdminClient client, String name) throws IOException {
+    if (name.isEmpty()) {
+      throw new IllegalArgumentException("NAME is empty: 'curvefs fs list' shows the file systems");
+    }
+    this.client = client;
+    this.name = name;
+    this.routing = client.route(name, AdminClient.BOUND);
+  }
+
+  @Override
+  public Routing routing() {
+    return routing;
+  }
+
+  @Override
+  public Routing latestRouting() throws IOException {
+    Routing latest = client.route(name, AdminClient.BOUND);
+    requireSame(latest.getFileSystem());
+    routing = latest;
+    return latest;
+  }
+
+  private void requireSame(FileSystem latest) throws IOException {
+    if (!latest.getUuid().equals(routing.getFileSystem().getUuid())) {
+      throw new IOException(
+          "file system '"
+              + name
+              + "' was deleted meanwhile, and another of this name created: try again");
+    }
+  }
+
+  @Override
+  public List<Session> sessions() throws IOException {
+    FileSystemStatus status = client.fileSystems(name, AdminClient.BOUND).get(0);
+    requireSame(status.getFileSystem());
+    return status.getSessionsList();
+  }
+
+  @Override
+  public CompletableFuture<ReadReply> read(int group, ReadRequest.Builder request) {
+    return client.read(group, routing.getFileSystem(), request, AdminClient.BOUND);
+  }
+
+  /**
+   * Opens its bucket.
+   *
+   * @param instead what is said of a file system on volumes
+   */
+  ObjectStore bucket(String instead) throws IOException {
+    if (routing.getFileSystem().hasVolumeStorage()) {
+      throw new IOException(
+          "file system '" + name + "' is on volumes, and has no objects: " + instead);
+    }
+    ObjectStoreConfig config = routing.getFileSystem().getObjectStore();
+    return S3ObjectStore.open(
+        new S3Location(
+            config.getBucket(),
+            config.getEndpoint(),
+            config.getRegion(),
+            config.getAccessKey().isEmpty()
+                ? S3Credentials.defaultChain()
+                : S3Credentials.of(config.getAccessKey(), config.getSecretKey()),
+            config.getVirtualHost()),
+        S3Limits.DEFAULTS);
+  }
+}

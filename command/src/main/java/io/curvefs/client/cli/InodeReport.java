@@ -1,0 +1,253 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.objects.ObjectPiece;
+import io.curvefs.client.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.RawText;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.proto.BlockExtent;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.rpc.LeaderClient;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.Layout;
+import io.curvefs.space.VolumeLayout;
+import io.curvefs.space.VolumeUri;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+
+/** What {@code info} says of an inode: its attributes, and where its metadata and its bytes are. */
+final class InodeReport {
+  private static final int VOLUME_SHIFT = 48;
+
+  private final Routing routing;
+  private final NamedInode named;
+  private final Inode inode;
+  private final int group;
+  private final int piecesMax;
+  private final List<Piece> pieces = new ArrayList<>();
+  private long pieceCount;
+  private long objects;
+  private long storedBytes;
+  private boolean shared;
+
+  /**
+   * Bytes of the file that lie one behind the other.
+   *
+   * @param place the key of an object, or the URI of a volume
+   * @param placeOffset where they begin there
+   */
+  private record Piece(long offset, long length, String place, long placeOffset) {}
+
+  /**
+   * @param piecesMax that are told one by one
+   */
+  InodeReport(InodeReads reads, NamedInode named, int piecesMax) throws IOException {
+    this.named = named;
+    this.inode = named.inode();
+    this.group = reads.groupOf(new InodeId(inode.getId()));
+    this.routing = reads.reader().routing();
+    this.piecesMax = piecesMax;
+    reads.chunks(inode, this::add);
+  }
+
+  private boolean isOnVolumes() {
+    return routing.getFileSystem().hasVolumeStorage();
+  }
+
+  private void add(IndexedChunk indexed) {
+    Chunk chunk = indexed.getChunk();
+    shared |= chunk.getShared();
+    BlockSet.of(chunk.getExtentsList())
+        .forEach(
+            (slice, block, length) -> {
+              objects++;
+              storedBytes += length;
+            });
+    for (ObjectPiece piece :
+        ObjectPiece.of(routing.getFileSystem().getUuid(), indexed.getIndex(), chunk)) {
+      add(
+          new Piece(
+              piece.offset(),
+              piece.length(),
+              ObjectKeys.block(piece.object()),
+              piece.objectOffset()));
+    }
+    for (BlockExtent blocks : chunk.getBlocksList()) {
+      long block = blocks.getAddress() & ((1L << VOLUME_SHIFT) - 1);
+      add(
+          new Piece(
+              (long) indexed.getIndex() * Layout.CHUNK_BYTES
+                  + (long) blocks.getChunkBlock() * VolumeLayout.BLOCK_BYTES,
+              (long) blocks.getCount() * VolumeLayout.BLOCK_BYTES,
+              volume(blocks.getAddress() >>> VOLUME_SHIFT),
+              VolumeLayout.HEADER_BYTES + block * VolumeLayout.BLOCK_BYTES));
+    }
+  }
+
+  private void add(Piece piece) {
+    if (pieceCount++ < piecesMax) {
+      pieces.add(piece);
+    }
+  }
+
+  private String volume(long number) {
+    return routing.getFileSystem().getVolumeStorage().getVolumesList().stream()
+        .filter(volume -> volume.getNumber() == number)
+        .map(volume -> VolumeUri.shown(volume.getUri()))
+        .findAny()
+        .orElse("volume " + number);
+  }
+
+  private List<String> servers() {
+    List<Integer> ids =
+        routing.getGroupsList().stream()
+            .filter(info -> info.getId() == group)
+            .flatMap(info -> info.getServersList().stream())
+            .toList();
+    return routing.getServersList().stream()
+        .filter(server -> ids.contains(server.getId()))
+        .map(server -> LeaderClient.address(server).toString())
+        .toList();
+  }
+
+  private String type() {
+    return inode.getType().name().toLowerCase(Locale.ROOT);
+  }
+
+  private String target() {
+    return RawText.of(inode.getSymlinkTarget().toByteArray());
+  }
+
+  private String poolSet() {
+    return inode.getPoolSet().isEmpty()
+        ? routing.getFileSystem().getVolumeStorage().getPoolSet()
+        : inode.getPoolSet();
+  }
+
+  /** Programs may set times beyond every calendar. */
+  private static String time(Timestamp time) {
+    long seconds =
+        Math.max(
+            Instant.MIN.getEpochSecond(),
+            Math.min(Instant.MAX.getEpochSecond(), time.getSeconds()));
+    return Instant.ofEpochSecond(seconds, Math.floorMod(time.getNanos(), 1_000_000_000)).toString();
+  }
+
+  JsonObject described() {
+    JsonObject described = new JsonObject().with("file_system", routing.getFileSystem().getName());
+    described.putAll(named.described());
+    boolean isRegular = inode.getType() == FileType.REGULAR;
+    String place = isOnVolumes() ? "volume" : "object";
+    return described
+        .with("type", type())
+        .with("size_bytes", inode.getLength())
+        .with("allocated_bytes", inode.getAllocated())
+        .with("mode", "%04o".formatted(inode.getMode()))
+        .with("uid", Integer.toUnsignedLong(inode.getUid()))
+        .with("gid", Integer.toUnsignedLong(inode.getGid()))
+        .with("links", inode.getNlink())
+        .with("accessed", time(inode.getAtime()))
+        .with("modified", time(inode.getMtime()))
+        .with("changed", time(inode.getCtime()))
+        .withIf(inode.getType() == FileType.DIRECTORY, "entries", inode.getEntries())
+        .withIf(inode.getType() == FileType.SYMLINK, "target", target())
+        .with("partition", new InodeId(inode.getId()).partition())
+        .with("raft_group", group)
+        .with("metaservers", servers())
+        .withIf(isOnVolumes(), "pool_set", poolSet())
+        .withIf(!isOnVolumes(), "bucket", FileSystemStatuses.bucket(routing.getFileSystem()))
+        .withIf(isRegular && !isOnVolumes(), "objects", objects)
+        .withIf(isRegular && !isOnVolumes(), "stored_bytes", storedBytes)
+        .withIf(isRegular && !isOnVolumes(), "shared", shared)
+        .withIf(isRegular, "piece_count", pieceCount)
+        .withIf(
+            isRegular,
+            "pieces",
+            pieces.stream()
+                .map(
+                    piece ->
+                        new JsonObject()
+                            .with("offset_bytes", piece.offset)
+                            .with("length_bytes", piece.length)
+                            .with(place, piece.place)
+                            .with(place + "_offset_bytes", piece.placeOffset))
+                .toList());
+  }
+
+  static void line(String label, Object text) {
+    System.out.printf("%-12s %s%n", label, text);
+  }
+
+  void print() {
+    line("path", named);
+    line("inode", "%d of '%s'".formatted(inode.getId(), routing.getFileSystem().getName()));
+    line(
+        "type",
+        type().replace('_', ' ')
+            + (inode.getType() == FileType.SYMLINK ? " to " + Printable.of(target()) : ""));
+    if (inode.getType() == FileType.DIRECTORY) {
+      line("entries", inode.getEntries());
+    } else {
+      line(
+          "size",
+          "%s (%d bytes), %s allocated"
+              .formatted(
+                  ByteSize.text((double) inode.getLength()),
+                  inode.getLength(),
+                  ByteSize.text((double) inode.getAllocated())));
+    }
+    line(
+        "access",
+        "mode %04o, uid %d, gid %d, links %d"
+            .formatted(
+                inode.getMode(),
+                Integer.toUnsignedLong(inode.getUid()),
+                Integer.toUnsignedLong(inode.getGid()),
+                inode.getNlink()));
+    line("modified", time(inode.getMtime()));
+    line("changed", time(inode.getCtime()));
+    line(
+        "metadata",
+        "partition %d, raft group %d, on %s"
+            .formatted(
+                new InodeId(inode.getId()).partition(), group, String.join(", ", servers())));
+    if (isOnVolumes()) {
+      line("pool set", poolSet());
+    } else if (inode.getType() == FileType.REGULAR) {
+      line(
+          "objects",
+          "%d, of %s, in %s%s"
+              .formatted(
+                  objects,
+                  ByteSize.text((double) storedBytes),
+                  FileSystemStatuses.bucket(routing.getFileSystem()),
+                  shared ? "; clones may share them" : ""));
+    }
+    printPieces();
+  }
+
+  private void printPieces() {
+    if (!pieces.isEmpty()) {
+      TextTable table =
+          new TextTable("OFFSET", "LENGTH", "AT", isOnVolumes() ? "OF VOLUME" : "OF OBJECT");
+      pieces.forEach(
+          piece -> table.row(piece.offset, piece.length, piece.placeOffset, piece.place));
+      System.out.print("\n" + table);
+    }
+    if (pieceCount > pieces.size()) {
+      System.out.printf(
+          "%d more pieces: --pieces %d shows all%n", pieceCount - pieces.size(), pieceCount);
+    }
+  }
+}

@@ -1,0 +1,129 @@
+package io.curvefs.client.cli;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.mount.MountSpec;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.text.RawText;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
+import io.curvefs.rpc.HostPort;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
+
+/**
+ * A command about a path: one within a file system that is named, or one on a mount of this host.
+ */
+abstract class PathCommand extends AdminCommand {
+  @Parameters(
+      index = "0",
+      paramLabel = "NAME|PATH",
+      description = "A file system; or, alone, a path on a mount of this host.")
+  String first;
+
+  @Option(names = "--json", description = "Print JSON.")
+  boolean json;
+
+  @Spec private CommandSpec spec;
+
+  /** Null: the file system is named. */
+  private @Nullable Mounted mounted;
+
+  /**
+   * @param path without links above its last name
+   */
+  record Mounted(MountTable.Entry mount, Path path) {
+    InodeId inode(Path at) throws IOException {
+      return new InodeId((Long) Files.getAttribute(at, "unix:ino", LinkOption.NOFOLLOW_LINKS));
+    }
+  }
+
+  /**
+   * Takes the only argument for a path if it leads into a mount; else it is a name.
+   *
+   * @param followsLink whether a link on a mount stands for what it leads to
+   * @return null: it is a name
+   */
+  @CanIgnoreReturnValue
+  @Nullable Mounted lookForMount(boolean followsLink) throws IOException {
+    Path typed = RawText.path(first);
+    boolean isPath = first.contains("/") || first.equals(".") || first.equals("..");
+    if (first.isEmpty() || !(isPath || Files.exists(typed, LinkOption.NOFOLLOW_LINKS))) {
+      return null;
+    }
+    Path real = followsLink ? typed.toRealPath() : ownPath(typed);
+    Optional<MountTable.Entry> mount = MountTable.containing(real);
+    if (mount.isEmpty() && isPath) {
+      throw new IOException(
+          "%s is not in a CurveFS mount: for a path within a file system, write 'curvefs %s NAME PATH'"
+              .formatted(first, spec.name()));
+    }
+    mounted = mount.map(entry -> new Mounted(entry, real)).orElse(null);
+    return mounted;
+  }
+
+  /** A link on a mount is meant itself; one elsewhere may lead there. */
+  private static Path ownPath(Path typed) throws IOException {
+    Path parent = typed.toAbsolutePath().getParent();
+    return parent != null
+            && Files.isSymbolicLink(typed)
+            && MountTable.containing(parent.toRealPath()).isPresent()
+        ? parent.toRealPath().resolve(typed.getFileName())
+        : typed.toRealPath();
+  }
+
+  /** Those of the mount, unless others are given. */
+  @Override
+  List<HostPort> metaservers() {
+    return mounted == null || spec.commandLine().getParseResult().hasMatchedOption("--meta")
+        ? super.metaservers()
+        : MountSpec.parse(mounted.mount.source()).servers();
+  }
+
+  /** The name of the file system. */
+  String fileSystem() {
+    return mounted == null ? first : MountSpec.parse(mounted.mount.source()).fileSystem();
+  }
+
+  /**
+   * What the command is about.
+   *
+   * @param path within the file system that is named; null: its root
+   */
+  Inode find(InodeReads reads, @Nullable String path) throws IOException {
+    if (path != null && path.isEmpty()) { // an unset variable of a script is not to mean all
+      throw new IllegalArgumentException("PATH is empty: the whole file system is /");
+    }
+    try {
+      return mounted != null
+          ? reads.inode(mounted.inode(mounted.path))
+          : reads.find(QuotaAdminCommand.bytes(path == null ? "/" : path));
+    } catch (RefusedException e) {
+      if (!List.of(Refusal.ENOENT, Refusal.ENOTDIR, Refusal.ESTALE).contains(e.refusal())) {
+        throw e;
+      }
+      throw new IOException(
+          mounted != null
+              ? "%s is not in '%s' any more".formatted(first, fileSystem())
+              : "'%s' has no %s: paths begin at the root of the file system, not of this host, and links are not followed"
+                  .formatted(first, path),
+          e);
+    }
+  }
+
+  /** What {@link #find} was asked for, as it is printed. */
+  String shown(@Nullable String path) {
+    return mounted != null ? first : QuotaAdminCommand.shown(path == null ? "/" : path);
+  }
+}

@@ -1,0 +1,278 @@
+package io.curvefs.client.inspect;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.paths.DirectoryPaths;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetChunks;
+import io.curvefs.proto.GetFiles;
+import io.curvefs.proto.GetInodes;
+import io.curvefs.proto.GetUsage;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.Lookup;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.ScannedChunk;
+import io.curvefs.slice.Layout;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Function;
+
+/** Inodes, names and chunks as they are now. Remembers nothing. Thread-safe. */
+public final class InodeReads {
+  /** What is said when a request is not understood. */
+  public static final String UPGRADE =
+      "some metaservers are of an earlier version: upgrade all of them, one after the other, and try again";
+
+  private static final int INODES_PER_REQUEST = 1000;
+  private static final int CHUNKS_PER_REQUEST = 64;
+
+  /** Groups that are asked at once for a page. */
+  private static final int GROUPS_AT_ONCE = 8;
+
+  private final GroupReader reader;
+
+  public InodeReads(GroupReader reader) {
+    this.reader = reader;
+  }
+
+  /** Takes one thing after the other. */
+  @FunctionalInterface
+  public interface Visitor<T> {
+    void visit(T each) throws IOException;
+  }
+
+  public GroupReader reader() {
+    return reader;
+  }
+
+  public FileSystem fileSystem() {
+    return reader.routing().getFileSystem();
+  }
+
+  /** The data groups of the file system. */
+  public List<Integer> groups() {
+    return fileSystem().getPartitionGroupsList().stream().distinct().sorted().toList();
+  }
+
+  /**
+   * @throws RefusedException ENOENT when no inode can have that number
+   */
+  public int groupOf(InodeId inode) throws IOException {
+    if (inode.partition() >= fileSystem().getPartitionGroupsCount()
+        && inode.partition() >= reader.latestRouting().getFileSystem().getPartitionGroupsCount()) {
+      throw new RefusedException(Refusal.ENOENT);
+    }
+    return fileSystem().getPartitionGroups(inode.partition());
+  }
+
+  /**
+   * @throws RefusedException what the answer was refused with
+   */
+  static ReadReply await(CompletableFuture<ReadReply> answer) throws IOException {
+    try {
+      return answer.join();
+    } catch (CompletionException e) {
+      if (!(e.getCause() instanceof RefusedException refused)) {
+        throw e;
+      }
+      throw refused.refusal() == Refusal.BAD_REQUEST ? new IOException(UPGRADE, refused) : refused;
+    }
+  }
+
+  private ReadReply ask(InodeId where, ReadRequest.Builder request) throws IOException {
+    return await(reader.read(groupOf(where), request));
+  }
+
+  /** The answers of all groups, by group. */
+  public Map<Integer, ReadReply> askAll(ReadRequest.Builder request) throws IOException {
+    Map<Integer, CompletableFuture<ReadReply>> asked = new TreeMap<>();
+    groups().forEach(group -> asked.put(group, reader.read(group, request.clone())));
+    Map<Integer, ReadReply> answers = new TreeMap<>();
+    for (Map.Entry<Integer, CompletableFuture<ReadReply>> each : asked.entrySet()) {
+      answers.put(each.getKey(), await(each.getValue()));
+    }
+    return answers;
+  }
+
+  /** How many inodes the file system has. */
+  public long count() throws IOException {
+    return askAll(ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()))
+        .values()
+        .stream()
+        .mapToLong(ReadReply::getUsedInodes)
+        .sum();
+  }
+
+  private record Asked(int group, CompletableFuture<ReadReply> page) {}
+
+  /**
+   * Visits all pages of a scan, those of each group in their order.
+   *
+   * @param request makes that for the page behind a place
+   */
+  public void scan(
+      List<Integer> groups,
+      Function<ByteString, ReadRequest.Builder> request,
+      Visitor<ReadReply> visitor)
+      throws IOException {
+    Deque<Integer> waiting = new ArrayDeque<>(groups);
+    Deque<Asked> asked = new ArrayDeque<>();
+    while (!waiting.isEmpty() || !asked.isEmpty()) {
+      while (!waiting.isEmpty() && asked.size() < GROUPS_AT_ONCE) {
+        int group = waiting.remove();
+        asked.add(new Asked(group, reader.read(group, request.apply(ByteString.EMPTY))));
+      }
+      Asked first = asked.remove();
+      ReadReply page = await(first.page);
+      if (!page.getScanAfter().isEmpty()) {
+        asked.add(
+            new Asked(first.group, reader.read(first.group, request.apply(page.getScanAfter()))));
+      }
+      visitor.visit(page);
+    }
+  }
+
+  /** Visits all chunks of all groups, or all their garbage. */
+  public void scan(ScanChunks.Builder scan, Visitor<ReadReply> visitor) throws IOException {
+    scan(
+        groups(),
+        after -> ReadRequest.newBuilder().setScanChunks(scan.clone().setAfter(after)),
+        visitor);
+  }
+
+  /**
+   * @throws RefusedException ENOENT
+   */
+  public Inode inode(InodeId id) throws IOException {
+    List<Inode> found = inodes(List.of(id.value()));
+    if (found.isEmpty()) {
+      throw new RefusedException(Refusal.ENOENT);
+    }
+    return found.get(0);
+  }
+
+  /** Those that exist, in any order. */
+  public List<Inode> inodes(Collection<Long> ids) throws IOException {
+    List<Inode> found = new ArrayList<>();
+    for (Map.Entry<Integer, List<Long>> group : byGroup(ids).entrySet()) {
+      List<Long> all = group.getValue();
+      for (int at = 0; at < all.size(); at += INODES_PER_REQUEST) {
+        GetInodes.Builder get =
+            GetInodes.newBuilder()
+                .addAllIds(all.subList(at, Math.min(all.size(), at + INODES_PER_REQUEST)));
+        found.addAll(
+            await(reader.read(group.getKey(), ReadRequest.newBuilder().setGetInodes(get)))
+                .getInodesList());
+      }
+    }
+    return found;
+  }
+
+  private Map<Integer, List<Long>> byGroup(Collection<Long> ids) throws IOException {
+    Map<Integer, List<Long>> byGroup = new TreeMap<>();
+    for (long id : ids) {
+      byGroup.computeIfAbsent(groupOf(new InodeId(id)), group -> new ArrayList<>()).add(id);
+    }
+    return byGroup;
+  }
+
+  /**
+   * What is at a path from the root. Links are not followed.
+   *
+   * @throws RefusedException ENOENT, ENOTDIR, ESTALE
+   */
+  public Inode find(ByteString path) throws IOException {
+    InodeId at = InodeId.ROOT;
+    for (ByteString name : DirectoryPaths.names(path)) {
+      Lookup.Builder lookup = Lookup.newBuilder().setParent(at.value()).setName(name);
+      at = new InodeId(ask(at, ReadRequest.newBuilder().setLookup(lookup)).getDentry().getChild());
+    }
+    return inode(at);
+  }
+
+  /** Those of some chunks that are no holes; none when the file is gone. */
+  public List<IndexedChunk> chunks(InodeId file, int first, int count) throws IOException {
+    GetChunks.Builder get =
+        GetChunks.newBuilder().setInode(file.value()).setFirst(first).setCount(count);
+    try {
+      return ask(file, ReadRequest.newBuilder().setGetChunks(get)).getChunksList();
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.ENOENT) {
+        throw e;
+      }
+      return List.of();
+    }
+  }
+
+  /** Visits the chunks of a file that are no holes, in order. */
+  public void chunks(Inode file, Visitor<IndexedChunk> visitor) throws IOException {
+    if (file.getType() == FileType.REGULAR) {
+      scan(
+          List.of(groupOf(new InodeId(file.getId()))),
+          after ->
+              ReadRequest.newBuilder()
+                  .setScanChunks(ScanChunks.newBuilder().setInode(file.getId()).setAfter(after)),
+          page -> {
+            for (ScannedChunk each : page.getScannedList()) {
+              if (each.getHolder() != ScannedChunk.Holder.NOBODY) {
+                visitor.visit(
+                    IndexedChunk.newBuilder()
+                        .setIndex(each.getIndex())
+                        .setChunk(each.getChunk())
+                        .build());
+              }
+            }
+          });
+    }
+  }
+
+  /** Takes a chunk of a file. */
+  @FunctionalInterface
+  public interface ChunkVisitor {
+    void visit(InodeId file, IndexedChunk chunk) throws IOException;
+  }
+
+  /** The same of many files, with one request for up to 1000 of those that are not long. */
+  public void chunks(List<Inode> files, ChunkVisitor visitor) throws IOException {
+    List<Long> together = new ArrayList<>();
+    for (Inode file : files) {
+      if (Layout.chunkCount(file.getLength()) > CHUNKS_PER_REQUEST) {
+        chunks(file, chunk -> visitor.visit(new InodeId(file.getId()), chunk));
+      } else {
+        together.add(file.getId());
+      }
+    }
+    for (Map.Entry<Integer, List<Long>> group : byGroup(together).entrySet()) {
+      List<Long> left = group.getValue();
+      while (!left.isEmpty()) {
+        GetFiles.Builder get =
+            GetFiles.newBuilder()
+                .addAllIds(left.subList(0, Math.min(left.size(), INODES_PER_REQUEST)))
+                .setChunks(CHUNKS_PER_REQUEST);
+        ReadReply reply =
+            await(reader.read(group.getKey(), ReadRequest.newBuilder().setGetFiles(get)));
+        for (FileChunks file : reply.getFilesList()) {
+          for (IndexedChunk chunk : file.getChunksList()) {
+            visitor.visit(new InodeId(file.getInode().getId()), chunk);
+          }
+        }
+        left = left.subList(Math.max(1, reply.getIdsLookedAt()), left.size());
+      }
+    }
+  }
+}

@@ -1,0 +1,117 @@
+package io.curvefs.client.inspect;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.text.RawText;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+
+/** What a directory has, at any depth, and the same of its subdirectories down to some level. */
+public final class TreeSums {
+  private final String name;
+  private final int levelsBelow;
+  private final List<TreeSums> subdirectories = new ArrayList<>();
+  private long bytes;
+  private long allocatedBytes;
+  private long files;
+  private long directories;
+
+  private TreeSums(String name, int levelsBelow) {
+    this.name = name;
+    this.levelsBelow = levelsBelow;
+  }
+
+  /**
+   * @param top a file is a tree of its own
+   * @param depth levels of subdirectories that get sums of their own
+   */
+  public static TreeSums of(InodeReads reads, Inode top, int depth, WorkProgress progress)
+      throws IOException {
+    TreeSums sums = new TreeSums("", depth);
+    if (top.getType() == FileType.DIRECTORY) {
+      new TreeListing<>(reads, new Adding(), progress).walk(new InodeId(top.getId()), sums);
+    } else {
+      sums.add(top);
+    }
+    sums.addUp();
+    return sums;
+  }
+
+  private static final class Adding implements TreeListing.Visitor<TreeSums> {
+    @Override
+    public TreeSums directory(TreeSums parent, ByteString name) {
+      parent.directories++;
+      if (parent.levelsBelow == 0) {
+        return parent;
+      }
+      TreeSums own = new TreeSums(RawText.of(name.toByteArray()), parent.levelsBelow - 1);
+      parent.subdirectories.add(own);
+      return own;
+    }
+
+    @Override
+    public void files(TreeSums parent, List<Inode> files) {
+      files.forEach(parent::add);
+    }
+  }
+
+  private void add(Inode file) {
+    files++;
+    if (file.getType() == FileType.REGULAR) {
+      bytes = sum(bytes, file.getLength());
+      allocatedBytes += file.getAllocated();
+    }
+  }
+
+  /** A few hundred sparse files can be longer than a number. */
+  private static long sum(long one, long other) {
+    return one + other < 0 ? Long.MAX_VALUE : one + other;
+  }
+
+  private void addUp() {
+    for (TreeSums below : subdirectories) {
+      below.addUp();
+      bytes = sum(bytes, below.bytes);
+      allocatedBytes += below.allocatedBytes;
+      files += below.files;
+      directories += below.directories;
+    }
+    subdirectories.sort(
+        Comparator.comparingLong(TreeSums::bytes).reversed().thenComparing(TreeSums::name));
+  }
+
+  /** As {@link RawText}; empty for the top. */
+  public String name() {
+    return name;
+  }
+
+  /** The lengths of regular files. */
+  public long bytes() {
+    return bytes;
+  }
+
+  /** The same without holes. */
+  public long allocatedBytes() {
+    return allocatedBytes;
+  }
+
+  /** All that is no directory. */
+  public long files() {
+    return files;
+  }
+
+  /** Without itself. */
+  public long directories() {
+    return directories;
+  }
+
+  /** The largest first. */
+  public List<TreeSums> subdirectories() {
+    return Collections.unmodifiableList(subdirectories);
+  }
+}

@@ -1,0 +1,365 @@
+package io.curvefs.client.objects;
+
+import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.inspect.WorkProgress;
+import io.curvefs.objectstore.JournalClaim;
+import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetShared;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.ScannedChunk;
+import io.curvefs.proto.Session;
+import io.curvefs.proto.Slice;
+import io.curvefs.slice.BlockSet;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
+import java.util.stream.Collectors;
+
+/**
+ * Finds the objects that nothing refers to or ever will, and deletes them if it is told to. The
+ * order of its steps is what makes that safe beside mounts and metaservers that work on:
+ * docs/internals/objects.md has the reasons. For one thread, and one sweep.
+ */
+public final class BucketSweep {
+  private static final int THREADS = 8;
+  private static final int SLICES_PER_REQUEST = 5000;
+
+  /** Times that all groups are asked until no file was cloned meanwhile. */
+  static final int SHARING_LOOKS_MAX = 50;
+
+  /** What becomes of an object, and why. */
+  public enum Fate {
+    /** A file refers to it: one with a name, in the trash, or open. */
+    USED,
+    /** The metaservers are about to delete it, or a compaction to use it. */
+    QUEUED,
+    /** Its session lives, and may commit it. */
+    SESSION,
+    /** A write-back journal may commit it. */
+    JOURNAL,
+    YOUNG,
+    LEAKED
+  }
+
+  /**
+   * @param age of the youngest object that may be leaked
+   * @param lostJournals whose claims count no more, and go with their objects
+   */
+  public record Wish(Duration age, boolean delete, Set<String> lostJournals) {}
+
+  /** Some objects. */
+  public record Count(long objects, long bytes) {
+    static final Count NONE = new Count(0, 0);
+
+    Count plus(Count more) {
+      return new Count(objects + more.objects, bytes + more.bytes);
+    }
+  }
+
+  /** Hears of each leaked object; once it is deleted, if it is to be. */
+  @FunctionalInterface
+  public interface Listener {
+    void leaked(String key, long bytes);
+  }
+
+  private final InodeReads reads;
+  private final ObjectStore store;
+  private final FileSystem fileSystem;
+  private final Wish wish;
+  private final Listener listener;
+  private final WorkProgress progress;
+  private final Map<Fate, Count> counts = new EnumMap<>(Fate.class);
+  private final Map<JournalClaim, Count> claimed = new LinkedHashMap<>();
+  private long foreign;
+  private long deleted;
+
+  public BucketSweep(
+      InodeReads reads, ObjectStore store, Wish wish, Listener listener, WorkProgress progress) {
+    this.reads = reads;
+    this.store = store;
+    this.fileSystem = reads.fileSystem();
+    this.wish = wish;
+    this.listener = listener;
+    this.progress = progress;
+  }
+
+  public Count count(Fate fate) {
+    return counts.getOrDefault(fate, Count.NONE);
+  }
+
+  /** What stays for journals, by their claims. */
+  public Map<JournalClaim, Count> claimed() {
+    return Collections.unmodifiableMap(claimed);
+  }
+
+  /** Objects among ours that are not named as we name them. */
+  public long foreign() {
+    return foreign;
+  }
+
+  /** Objects that are gone by now, also after a failure. */
+  public long deleted() {
+    return deleted;
+  }
+
+  /**
+   * @param now by this host's clock
+   */
+  public void run(Instant now) throws IOException {
+    run(now, BucketRuns.OBJECTS_MAX);
+  }
+
+  void run(Instant now, int objectsMax) throws IOException {
+    requireSameFileSystem();
+    requireClaims();
+    Instant old = (wish.delete ? Collections.min(List.of(now, storeTime())) : now).minus(wish.age);
+    try (StoreThreads threads = new StoreThreads(THREADS)) {
+      BucketRuns runs = new BucketRuns(store, fileSystem.getUuid(), threads, objectsMax, progress);
+      while (runs.hasNext()) {
+        sweep(runs.next(Fate.class, item -> isOlder(item, old) ? Fate.LEAKED : Fate.YOUNG), old);
+      }
+      foreign = runs.foreign();
+    }
+    if (wish.delete && !wish.lostJournals.isEmpty()) {
+      Set<Integer> live = liveSessions();
+      store.delete(
+          JournalClaim.all(store, fileSystem.getUuid()).stream()
+              .filter(
+                  claim ->
+                      wish.lostJournals.contains(claim.journal())
+                          && !live.contains(claim.session()))
+              .map(JournalClaim::key)
+              .toList());
+    }
+  }
+
+  /** A store that tells no time has listed the epoch. */
+  private static boolean isOlder(ListPage.Item item, Instant old) {
+    return item.modified().isAfter(Instant.EPOCH) && item.modified().isBefore(old);
+  }
+
+  /** Objects have their age by the store's clock, which this host's may be ahead of. */
+  private Instant storeTime() throws IOException {
+    String key = ObjectKeys.prefix(fileSystem.getUuid()) + "probe-" + UUID.randomUUID();
+    store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
+    List<ListPage.Item> found = store.list(key, null, 1).objects();
+    store.delete(List.of(key));
+    if (found.isEmpty()) {
+      throw new IOException(
+          "object '"
+              + key
+              + "' was written but is not listed: use a store with consistent listing");
+    }
+    return found.get(0).modified();
+  }
+
+  private void requireClaims() throws IOException {
+    Set<String> unknown = new TreeSet<>(wish.lostJournals);
+    if (!unknown.isEmpty()) {
+      JournalClaim.all(store, fileSystem.getUuid())
+          .forEach(claim -> unknown.remove(claim.journal()));
+    }
+    if (!unknown.isEmpty()) {
+      throw new IOException(
+          "the bucket knows no journal %s: 'curvefs gc %s' names those that keep objects"
+              .formatted(String.join(", ", unknown), fileSystem.getName()));
+    }
+  }
+
+  /** Also brings news of groups that the file system has grown into. */
+  private void requireSameFileSystem() throws IOException {
+    FileSystem latest = reads.reader().latestRouting().getFileSystem();
+    if (latest.getState() != FileSystem.State.ACTIVE
+        || !latest.getObjectStore().equals(fileSystem.getObjectStore())) {
+      throw new IOException(
+          "file system '%s' is being created or deleted, or its bucket was changed meanwhile: try again when 'curvefs fs list' shows it active"
+              .formatted(fileSystem.getName()));
+    }
+  }
+
+  private void sweep(ListedObjects<Fate> run, Instant old) throws IOException {
+    // Before the rows: who is over by now has committed all that it ever will.
+    Set<Integer> live = liveSessions();
+    Map<Integer, JournalClaim> claims = claims();
+    requireSameFileSystem();
+    markReferred(run);
+    claims.putAll(claims());
+    for (int at = 0; at < run.size(); at++) {
+      if (run.mark(at) == Fate.LEAKED || run.mark(at) == Fate.YOUNG) {
+        int session = (int) (run.slice(at) >>> Integer.SIZE);
+        JournalClaim claim = claims.get(session);
+        if (live.contains(session)) {
+          run.mark(at, Fate.SESSION);
+        } else if (claim != null) {
+          run.mark(at, Fate.JOURNAL);
+          claimed.merge(claim, new Count(1, run.bytes(at)), Count::plus);
+        }
+      }
+    }
+    markCloned(run);
+    requireSameFileSystem();
+    if (wish.delete) {
+      delete(run, old);
+    } else {
+      for (int at : run.marked(Fate.LEAKED)) {
+        listener.leaked(ObjectKeys.block(run.block(at)), run.bytes(at));
+      }
+    }
+    for (int at = 0; at < run.size(); at++) {
+      counts.merge(run.mark(at), new Count(1, run.bytes(at)), Count::plus);
+    }
+  }
+
+  private Set<Integer> liveSessions() throws IOException {
+    return reads.reader().sessions().stream().map(Session::getId).collect(Collectors.toSet());
+  }
+
+  private Map<Integer, JournalClaim> claims() throws IOException {
+    Map<Integer, JournalClaim> bySession = new HashMap<>();
+    for (JournalClaim claim : JournalClaim.all(store, fileSystem.getUuid())) {
+      if (!wish.lostJournals.contains(claim.journal())) {
+        bySession.put(claim.session(), claim);
+      }
+    }
+    return bySession;
+  }
+
+  /** Garbage first: what a compaction has written goes from there to a chunk. */
+  private void markReferred(ListedObjects<Fate> run) throws IOException {
+    reads.scan(
+        ScanChunks.newBuilder().setGarbage(true),
+        page -> {
+          BlockSet garbage = new BlockSet();
+          page.getSlicesList().forEach(garbage::add);
+          mark(run, garbage, Fate.QUEUED);
+        });
+    long total = reads.count();
+    long[] seen = {0};
+    reads.scan(
+        ScanChunks.newBuilder(),
+        page -> {
+          for (ScannedChunk each : page.getScannedList()) {
+            Fate fate = each.getHolder() == ScannedChunk.Holder.NOBODY ? Fate.QUEUED : Fate.USED;
+            mark(run, BlockSet.of(each.getChunk().getExtentsList()), fate);
+          }
+          seen[0] += page.getRowsScanned();
+          progress.show("reading metadata", seen[0], total);
+        });
+  }
+
+  private static void mark(ListedObjects<Fate> run, BlockSet objects, Fate fate) {
+    objects.forEach(
+        (slice, block, length) -> {
+          int at = run.find(slice, block, length);
+          if (at >= 0 && run.mark(at) != Fate.USED) {
+            run.mark(at, fate);
+          }
+        });
+  }
+
+  /** An object may have passed from a file that was still to be seen to one that had been. */
+  private void markCloned(ListedObjects<Fate> run) throws IOException {
+    int[] leaked = run.marked(Fate.LEAKED);
+    for (int first = 0; first < leaked.length; first += SLICES_PER_REQUEST) {
+      int[] some =
+          Arrays.copyOfRange(leaked, first, Math.min(leaked.length, first + SLICES_PER_REQUEST));
+      BlockSet doubtful = new BlockSet();
+      for (int at : some) {
+        doubtful.add(
+            Slice.newBuilder()
+                .setId(run.slice(at))
+                .setBlocks(1 << run.block(at).blockIndex())
+                .build());
+      }
+      Map<Long, Integer> used = shared(doubtful.toSlices());
+      for (int at : some) {
+        if ((used.getOrDefault(run.slice(at), 0) & (1 << run.block(at).blockIndex())) != 0) {
+          run.mark(at, Fate.USED);
+        }
+      }
+      progress.show("asking for clones", first + some.length, leaked.length);
+    }
+  }
+
+  /** The blocks of each slice that shared chunks refer to, at a moment when none was cloned. */
+  private Map<Long, Integer> shared(List<Slice> slices) throws IOException {
+    for (int look = 0; look < SHARING_LOOKS_MAX; look++) {
+      Map<Integer, ReadReply> first =
+          reads.askAll(
+              ReadRequest.newBuilder().setGetShared(GetShared.newBuilder().addAllSlices(slices)));
+      requireSameFileSystem();
+      Map<Integer, ReadReply> second =
+          reads.askAll(ReadRequest.newBuilder().setGetShared(GetShared.getDefaultInstance()));
+      if (lastSharings(first).equals(lastSharings(second))) {
+        Map<Long, Integer> used = new HashMap<>();
+        for (ReadReply answer : first.values()) {
+          answer
+              .getSlicesList()
+              .forEach(slice -> used.merge(slice.getId(), slice.getBlocks(), (a, b) -> a | b));
+        }
+        return used;
+      }
+    }
+    throw new IOException(
+        "files are being cloned without a pause, so that nobody can tell which objects they share: try again when that is over");
+  }
+
+  private static Map<Integer, Long> lastSharings(Map<Integer, ReadReply> answers) {
+    Map<Integer, Long> last = new HashMap<>();
+    answers.forEach((group, answer) -> last.put(group, answer.getLastSharing()));
+    return last;
+  }
+
+  /**
+   * Lists each once more, just before it goes: a journal that is found after a crash uploads its
+   * blocks again, under the same keys, and then commits them.
+   */
+  private void delete(ListedObjects<Fate> run, Instant old) throws IOException {
+    int[] leaked = run.marked(Fate.LEAKED);
+    int next = 0;
+    while (next < leaked.length) {
+      String first = ObjectKeys.block(run.block(leaked[next]));
+      String directory = first.substring(0, first.lastIndexOf('/') + 1);
+      ListPage page =
+          store.list(directory, first.substring(0, first.lastIndexOf('_')), BucketRuns.PAGE);
+      Map<String, ListPage.Item> found = new HashMap<>();
+      page.objects().forEach(item -> found.put(item.key(), item));
+      String last = page.next();
+      List<ListPage.Item> going = new ArrayList<>();
+      for (int begun = next; next < leaked.length; next++) {
+        String key = ObjectKeys.block(run.block(leaked[next]));
+        if (next > begun
+            && (!key.startsWith(directory) || (last != null && key.compareTo(last) > 0))) {
+          break;
+        }
+        ListPage.Item item = found.get(key);
+        if (item != null && isOlder(item, old)) {
+          going.add(item);
+        } else {
+          run.mark(leaked[next], item == null ? Fate.QUEUED : Fate.YOUNG);
+        }
+      }
+      store.delete(going.stream().map(ListPage.Item::key).toList());
+      deleted += going.size();
+      going.forEach(item -> listener.leaked(item.key(), item.bytes()));
+      progress.show("deleting objects", next, leaked.length);
+    }
+  }
+}

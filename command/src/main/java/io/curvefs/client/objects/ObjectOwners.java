@@ -1,0 +1,69 @@
+package io.curvefs.client.objects;
+
+import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.inspect.WorkProgress;
+import io.curvefs.objectstore.BlockKey;
+import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.ScanChunks;
+import io.curvefs.proto.ScannedChunk;
+import io.curvefs.slice.BlockSet;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What is known of one object.
+ *
+ * @param stored as the bucket lists it; null: it is not there
+ * @param files those that refer to it, each with what readers see of it: nothing, if later writes
+ *     hide it
+ * @param isQueued whether the metaservers are about to delete it, or a compaction to use it
+ */
+public record ObjectOwners(
+    ListPage.@Nullable Item stored, Map<Long, List<ObjectPiece>> files, boolean isQueued) {
+  /** Goes through all chunks of the file system. */
+  public static ObjectOwners of(
+      InodeReads reads, ObjectStore store, BlockKey object, WorkProgress progress)
+      throws IOException {
+    ListPage.Item stored = BucketRuns.look(store, object).orElse(null);
+    BlockSet garbage = new BlockSet();
+    reads.scan(
+        ScanChunks.newBuilder().setGarbage(true).setSlice(object.sliceId()),
+        page -> page.getSlicesList().forEach(garbage::add));
+    Map<Long, List<ObjectPiece>> files = new TreeMap<>();
+    long total = reads.count();
+    long[] seen = {0};
+    reads.scan(
+        ScanChunks.newBuilder().setSlice(object.sliceId()),
+        page -> {
+          for (ScannedChunk each : page.getScannedList()) {
+            BlockSet referred = BlockSet.of(each.getChunk().getExtentsList());
+            if (each.getHolder() == ScannedChunk.Holder.NOBODY) {
+              garbage.addAll(referred);
+            } else if (has(referred, object)) {
+              List<ObjectPiece> pieces =
+                  files.computeIfAbsent(each.getInode(), file -> new ArrayList<>());
+              ObjectPiece.of(object.fsUuid(), each.getIndex(), each.getChunk()).stream()
+                  .filter(piece -> piece.object().equals(object))
+                  .forEach(pieces::add);
+            }
+          }
+          seen[0] += page.getRowsScanned();
+          progress.show("reading metadata", seen[0], total);
+        });
+    return new ObjectOwners(stored, files, files.isEmpty() && has(garbage, object));
+  }
+
+  private static boolean has(BlockSet objects, BlockKey object) {
+    Set<BlockKey> all = new HashSet<>();
+    objects.forEach(
+        (slice, block, length) -> all.add(new BlockKey(object.fsUuid(), slice, block, length)));
+    return all.contains(object);
+  }
+}

@@ -1,0 +1,298 @@
+package io.curvefs.client.objects;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.inspect.TreeListing;
+import io.curvefs.client.inspect.WorkProgress;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.profile.AccessProfile.Line;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.id.SliceId;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.SliceCopy;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.Layout;
+import io.curvefs.slice.Overlay;
+import io.curvefs.time.WallClock;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Gives each chunk of a tree as few objects as will hold what readers see of it. The bytes pass
+ * through this host; the metaservers delete the old objects. What is written meanwhile stays on
+ * top. For one thread, and one tree.
+ */
+public final class TreeCompaction {
+  /** Failures that are told one by one; all are counted. */
+  private static final int FAILURES_MAX = 100;
+
+  /** Each has up to 20 MiB. */
+  private static final int THREADS = 4;
+
+  private static final long COUNTER_MAX = 0xFFFF_FFFFL;
+
+  /** What became of a chunk. */
+  public enum Result {
+    /** Nothing is to be gained. */
+    COMPACT,
+    /** It is rewritten; in a dry run, it would be. */
+    REWRITTEN,
+    /** It may share objects with clones, and would take room of its own. */
+    SHARED,
+    /** It was cut, removed or compacted by somebody else meanwhile. */
+    CHANGED,
+    /** An object that it needs is missing or damaged. */
+    FAILED
+  }
+
+  /** Some objects. */
+  public record Stored(long objects, long bytes) {
+    static Stored of(List<Extent> extents) {
+      long[] sums = {0, 0};
+      BlockSet.of(extents)
+          .forEach(
+              (slice, block, length) -> {
+                sums[0]++;
+                sums[1] += length;
+              });
+      return new Stored(sums[0], sums[1]);
+    }
+
+    Stored plus(Stored more) {
+      return new Stored(objects + more.objects, bytes + more.bytes);
+    }
+  }
+
+  /** Why a chunk of a file stays as it is. */
+  public record Failure(InodeId file, long offset, String reason) {}
+
+  /**
+   * @param failure null unless it has failed
+   */
+  private record Done(
+      Result result, Stored before, Stored after, long copiedBytes, @Nullable Failure failure) {
+    static Done unchanged(Result result, Stored stored) {
+      return new Done(result, stored, stored, 0, null);
+    }
+  }
+
+  private final InodeReads reads;
+  private final ObjectStore store;
+  private final @Nullable NamespaceClient namespace;
+  private final boolean takesShared;
+  private final WorkProgress progress;
+  private final String fsUuid;
+  private final Queue<SliceCopy> copies = new ConcurrentLinkedQueue<>();
+
+  /** Begins at the time of day as those of mounts do: a session's number may come again. */
+  private final AtomicLong counter = new AtomicLong(WallClock.SYSTEM.micros());
+
+  private final Map<Result, Long> chunks = new EnumMap<>(Result.class);
+  private final List<Failure> failures = new ArrayList<>();
+  private Stored before = new Stored(0, 0);
+  private Stored after = new Stored(0, 0);
+  private long files;
+  private long copiedBytes;
+  private long total;
+
+  /**
+   * @param namespace with a session; null: a dry run
+   * @param takesShared whether chunks of clones and their originals are rewritten too
+   */
+  public TreeCompaction(
+      InodeReads reads,
+      ObjectStore store,
+      @Nullable NamespaceClient namespace,
+      boolean takesShared,
+      WorkProgress progress) {
+    this.reads = reads;
+    this.store = store;
+    this.namespace = namespace;
+    this.takesShared = takesShared;
+    this.progress = progress;
+    this.fsUuid = reads.fileSystem().getUuid();
+  }
+
+  /** Regular ones that were looked at. */
+  public long files() {
+    return files;
+  }
+
+  public long chunks(Result result) {
+    return chunks.getOrDefault(result, 0L);
+  }
+
+  /** What all chunks referred to. */
+  public Stored before() {
+    return before;
+  }
+
+  public Stored after() {
+    return after;
+  }
+
+  public long copiedBytes() {
+    return copiedBytes;
+  }
+
+  /** The first ones. */
+  public List<Failure> failures() {
+    return Collections.unmodifiableList(failures);
+  }
+
+  /**
+   * @param top a directory, or one file
+   */
+  public void run(Inode top) throws IOException {
+    try (StoreThreads threads = new StoreThreads(THREADS)) {
+      StoreThreads.Line<Done> line = threads.new Line<>(this::count);
+      if (top.getType() != FileType.DIRECTORY) {
+        total = Layout.chunkCount(top.getAllocated());
+        compact(List.of(top), line);
+      } else {
+        total = top.getId() == InodeId.ROOT.value() ? reads.count() : 0;
+        TreeListing.Visitor<Inode> visitor =
+            new TreeListing.Visitor<>() {
+              @Override
+              public Inode directory(Inode parent, ByteString name) {
+                return parent;
+              }
+
+              @Override
+              public void files(Inode parent, List<Inode> some) throws IOException {
+                compact(some, line);
+              }
+            };
+        new TreeListing<>(reads, visitor, WorkProgress.NONE).walk(new InodeId(top.getId()), top);
+      }
+      line.finish();
+    }
+  }
+
+  private void compact(List<Inode> some, StoreThreads.Line<Done> line) throws IOException {
+    List<Inode> regular = some.stream().filter(file -> file.getType() == FileType.REGULAR).toList();
+    files += regular.size();
+    reads.chunks(regular, (file, chunk) -> consider(file, chunk, line));
+  }
+
+  private void consider(InodeId file, IndexedChunk chunk, StoreThreads.Line<Done> line)
+      throws IOException {
+    List<Extent> extents = chunk.getChunk().getExtentsList();
+    List<Extent> visible = Overlay.of(extents).flattened();
+    long bytes = visible.stream().mapToLong(Extent::getLength).sum();
+    Stored now = Stored.of(extents);
+    Stored least = new Stored((bytes + Layout.BLOCK_BYTES - 1) / Layout.BLOCK_BYTES, bytes);
+    boolean needsCopy = !Stored.of(visible).equals(least);
+    NamespaceClient changing = namespace;
+    Done hoped = new Done(Result.REWRITTEN, now, least, needsCopy ? bytes : 0, null);
+    if (now.equals(least)) {
+      count(Done.unchanged(Result.COMPACT, now));
+    } else if (needsCopy && chunk.getChunk().getShared() && !takesShared) {
+      count(Done.unchanged(Result.SHARED, now));
+    } else if (changing == null) {
+      count(hoped);
+    } else {
+      ReplaceExtents.Builder replace =
+          ReplaceExtents.newBuilder()
+              .setInode(file.value())
+              .setIndex(chunk.getIndex())
+              .addAllBefore(extents);
+      line.add(() -> rewrite(changing, replace, visible, hoped));
+    }
+  }
+
+  private void count(Done done) {
+    chunks.merge(done.result, 1L, Long::sum);
+    before = before.plus(done.before);
+    after = after.plus(done.after);
+    copiedBytes += done.copiedBytes;
+    if (done.failure != null && failures.size() < FAILURES_MAX) {
+      failures.add(done.failure);
+    }
+    progress.show(
+        "compacting chunks", chunks.values().stream().mapToLong(each -> each).sum(), total);
+  }
+
+  /** On any thread. New objects are deleted only when it is certain that no file has got them. */
+  private Done rewrite(
+      NamespaceClient changing, ReplaceExtents.Builder replace, List<Extent> visible, Done hoped)
+      throws IOException {
+    SessionId session = changing.meta().session();
+    List<Extent> written = List.of();
+    try {
+      if (hoped.copiedBytes > 0) {
+        SliceId slice = SliceId.of(session, 1 + counter.getAndIncrement() % COUNTER_MAX);
+        written = SliceCopy.placed(visible, slice);
+        copy(visible, slice);
+      }
+      changing.compact(replace.addAllAfter(written.isEmpty() ? visible : written), session);
+      return hoped;
+    } catch (ObjectStoreException e) {
+      if (e.kind() != ObjectStoreException.Kind.NOT_FOUND
+          && e.kind() != ObjectStoreException.Kind.CORRUPT) {
+        throw e;
+      }
+      delete(written);
+      return unreadable(replace, hoped.before, String.valueOf(e.getMessage()));
+    } catch (RefusedException e) {
+      if (!List.of(Refusal.CHANGED, Refusal.ENOENT, Refusal.BAD_REQUEST).contains(e.refusal())) {
+        throw e;
+      }
+      delete(written);
+      if (e.refusal() == Refusal.BAD_REQUEST) {
+        throw new IOException(InodeReads.UPGRADE, e);
+      }
+      return Done.unchanged(Result.CHANGED, hoped.before);
+    }
+  }
+
+  private void copy(List<Extent> visible, SliceId slice) throws IOException {
+    SliceCopy copy = Objects.requireNonNullElseGet(copies.poll(), SliceCopy::new);
+    copy.write(store, fsUuid, visible, slice, () -> {});
+    copies.add(copy); // not after a failure: a put may still read its buffer
+  }
+
+  /** Objects go when their chunk changes, which is no failure. */
+  private Done unreadable(ReplaceExtents.Builder replace, Stored stored, String reason)
+      throws IOException {
+    InodeId file = new InodeId(replace.getInode());
+    boolean isSame =
+        reads.chunks(file, replace.getIndex(), 1).stream()
+            .anyMatch(now -> now.getChunk().getExtentsList().equals(replace.getBeforeList()));
+    return isSame
+        ? new Done(
+            Result.FAILED,
+            stored,
+            stored,
+            0,
+            new Failure(file, (long) replace.getIndex() * Layout.CHUNK_BYTES, reason))
+        : Done.unchanged(Result.CHANGED, stored);
+  }
+
+  private void delete(List<Extent> written) throws IOException {
+    List<String> keys = new ArrayList<>();
+    BlockSet.of(written)
+        .forEach(
+            (slice, block, length) -> keys.add(ObjectKeys.block(fsUuid, slice, block, length)));
+    store.delete(keys);
+  }
+}
