@@ -26,7 +26,7 @@ public final class ClaimingStore implements ObjectStore {
   private static final Logger log = LoggerFactory.getLogger(ClaimingStore.class);
 
   /** Claims that stay only keep objects: the end of a mount does not wait long to remove them. */
-  private static final int RELEASE_SECONDS_MAX = 3;
+  private static final int RELEASE_SECONDS_MAX = 15;
 
   private final ObjectStore store;
   private final String fsUuid;
@@ -115,7 +115,7 @@ public final class ClaimingStore implements ObjectStore {
   @Override
   public void close() {
     try {
-      if (!claims.isEmpty() && isDrained.getAsBoolean()) {
+      if (!claims.isEmpty() && isDrained.getAsBoolean() && metrics().outageSeconds() == 0) {
         claims.clear();
         Thread release = new Thread(this::release, "journal-claims");
         release.setDaemon(true);
