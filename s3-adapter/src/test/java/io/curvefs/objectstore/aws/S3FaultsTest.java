@@ -281,15 +281,40 @@ class S3FaultsTest {
     assertThat(store.list("thin-", null, 100).objects()).hasSize(14);
   }
 
+  /**
+   * The client hears nothing while the kernels' buffers drain and the server stores the object, and
+   * a busy machine makes a stall of that. Then line and bound are stretched alike: a client that
+   * gave up at the bound, or began again, would do so at each of them.
+   */
   @Test
   void a_put_whose_bytes_move_may_take_longer_than_the_bound() throws Exception {
-    proxy.limitUplink(3_000_000); // what the kernels hold of it passes within a stall
-    long start = System.nanoTime();
-    try (S3ObjectStore hurried = openWithin(Duration.ofSeconds(2))) {
-      hurried.put("slow", mebibytes(10)).get();
+    List<String> failures = new ArrayList<>();
+    for (int seconds = 2; seconds <= 32; seconds *= 2) {
+      try {
+        putInOneAttemptThatOutlasts(Duration.ofSeconds(seconds));
+        return;
+      } catch (ExecutionException | AssertionError e) {
+        failures.add(seconds + " s: " + e.getMessage());
+      }
     }
-    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofSeconds(2));
-    assertThat(proxy.forwarded()).isEqualTo(1);
+    throw new AssertionError("with no bound: " + failures);
+  }
+
+  private void putInOneAttemptThatOutlasts(Duration bound) throws Exception {
+    int mebibytes = 12; // three times what the kernels hold
+    close(); // a line of its own, which no earlier put is on
+    open();
+    proxy.limitUplink((mebibytes << 20) * 2L / 3 / bound.toSeconds());
+    try (S3ObjectStore hurried = openWithin(bound)) {
+      List<ByteBuffer> body = mebibytes(mebibytes);
+      long start = System.nanoTime();
+      hurried.put("slow", body).get();
+      assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(bound);
+      // Not what the proxy has forwarded: after 3 s the client asks beside it whether the store is
+      // there.
+      assertThat(hurried.metrics().snapshot().puts()).isEqualTo(1);
+    }
+    assertThat(store.list("slow", null, 10).objects()).hasSize(1);
   }
 
   @Test
