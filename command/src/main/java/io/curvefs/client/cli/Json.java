@@ -1,10 +1,11 @@
 package io.curvefs.client.cli;
 
 import java.util.regex.Pattern;
+import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.SerializationFeature;
 import tools.jackson.databind.json.JsonMapper;
 
-/** JSON for scripts. */
+/** JSON for scripts, in the style of docs/json.md. */
 public final class Json {
   private static final JsonMapper MAPPER =
       JsonMapper.builder().enable(SerializationFeature.INDENT_OUTPUT).build();
@@ -16,8 +17,13 @@ public final class Json {
 
   /** Prints maps, lists, records and numbers to standard output. */
   public static void print(Object value) {
-    String json = MAPPER.writeValueAsString(value);
-    System.out.println(
-        BYTE.matcher(json).replaceAll(b -> "\\\\u%04x".formatted((int) b.group().charAt(0))));
+    System.out.println(text(value));
+  }
+
+  static String text(Object value) {
+    JsonNode document = MAPPER.valueToTree(value);
+    EarlierKeys.addStyled(document);
+    return BYTE.matcher(MAPPER.writeValueAsString(document))
+        .replaceAll(b -> "\\\\u%04x".formatted((int) b.group().charAt(0)));
   }
 }

@@ -1,0 +1,109 @@
+package io.curvefs.client.cli;
+
+import java.time.Instant;
+import java.util.Map;
+import java.util.function.UnaryOperator;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.node.DoubleNode;
+import tools.jackson.databind.node.LongNode;
+import tools.jackson.databind.node.MissingNode;
+import tools.jackson.databind.node.ObjectNode;
+import tools.jackson.databind.node.StringNode;
+
+/**
+ * JSON keys that scripts know from before there was one style, and the key in that style which
+ * stands beside each. docs/json.md has the style. The list does not grow: new keys follow it. Pure.
+ */
+final class EarlierKeys {
+  /**
+   * @param value of that of the earlier key; missing: the key is left out
+   */
+  private record Styled(String key, UnaryOperator<JsonNode> value) {}
+
+  private static final Map<String, Styled> STYLED =
+      Map.ofEntries(
+          // backup, balance, cachecluster, quota, volume
+          divided("held_millis", "held_seconds", 1e3),
+          divided("millis", "seconds", 1e3),
+          renamed("operations_per_second_planned", "planned_operations_per_second"),
+          renamed("bytes_used", "used_bytes"),
+          renamed("bytes_found", "found_bytes"),
+          renamed("bytes_counted", "counted_bytes"),
+          renamed("bytes_copied", "copied_bytes"),
+          renamed("bytes_to_move", "to_move_bytes"),
+          renamed("percent_used_of_64ths", "used_of_64ths_percent"),
+          // bench
+          renamed("resident_bytes_peak", "peak_resident_bytes"),
+          renamed("bytes_per_second_of_rounds", "rounds_bytes_per_second"),
+          renamed("files_per_second_of_rounds", "rounds_files_per_second"),
+          divided("latency_median_micros", "latency_median_seconds", 1e6),
+          divided("latency_p99_micros", "latency_p99_seconds", 1e6),
+          renamed("s3_bytes_sent", "s3_sent_bytes"),
+          renamed("s3_bytes_received", "s3_received_bytes"),
+          // profile
+          divided("averageMicros", "average_seconds", 1e6),
+          divided("p99Micros", "p99_seconds", 1e6),
+          renamed("totalSeconds", "total_seconds"),
+          renamed("sharePercent", "share_percent"),
+          // warmup
+          styled("createdSeconds", "created", EarlierKeys::time),
+          styled("endedSeconds", "ended", EarlierKeys::time),
+          divided("runningMillis", "running_seconds", 1e3),
+          renamed("filesTotal", "files_total"),
+          renamed("filesCached", "files_cached"),
+          renamed("filesFailed", "files_failed"),
+          renamed("filesSkipped", "files_skipped"),
+          renamed("bytesTotal", "total_bytes"),
+          renamed("bytesDone", "done_bytes"),
+          renamed("bytesMoved", "moved_bytes"),
+          renamed("bytesPerSecond", "bytes_per_second"),
+          renamed("windowBytes", "window_bytes"),
+          // bench/epochs, bench/volume
+          divided("latency_millis", "latency_seconds", 1e3),
+          renamed("backing_bytes_freed", "backing_freed_bytes"),
+          styled("sparse_gib", "sparse_bytes", gib -> LongNode.valueOf(gib.asLong() << 30)));
+
+  private EarlierKeys() {}
+
+  /** Puts the styled key behind each earlier one, at any depth. */
+  static void addStyled(JsonNode document) {
+    document.forEach(EarlierKeys::addStyled);
+    if (document instanceof ObjectNode object) {
+      ObjectNode before = object.objectNode().setAll(object);
+      object.removeAll();
+      for (Map.Entry<String, JsonNode> member : before.properties()) {
+        object.set(member.getKey(), member.getValue());
+        Styled styled = STYLED.get(member.getKey());
+        if (styled != null && !before.has(styled.key)) {
+          JsonNode value = styled.value.apply(member.getValue());
+          if (!value.isMissingNode()) {
+            object.set(styled.key, value);
+          }
+        }
+      }
+    }
+  }
+
+  private static Map.Entry<String, Styled> renamed(String earlier, String key) {
+    return styled(earlier, key, same -> same);
+  }
+
+  private static Map.Entry<String, Styled> divided(String earlier, String key, double by) {
+    return styled(
+        earlier,
+        key,
+        value -> value.isNumber() ? DoubleNode.valueOf(value.asDouble() / by) : value);
+  }
+
+  private static Map.Entry<String, Styled> styled(
+      String earlier, String key, UnaryOperator<JsonNode> value) {
+    return Map.entry(earlier, new Styled(key, value));
+  }
+
+  /** Of seconds since 1970, of which 0 means: not yet. */
+  private static JsonNode time(JsonNode seconds) {
+    return seconds.asLong() == 0
+        ? MissingNode.getInstance()
+        : StringNode.valueOf(Instant.ofEpochSecond(seconds.asLong()).toString());
+  }
+}
