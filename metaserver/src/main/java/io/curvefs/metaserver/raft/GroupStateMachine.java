@@ -54,6 +54,11 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   /** The newest in which this server led or followed. */
   private volatile long newestTerm;
 
+  /** The last terms in which the log was told so of the leader: a bad line is told once in each. */
+  private long silentTerm;
+
+  private long heardAgainTerm;
+
   /** Whether the group has other members, who could bring back what is lost here, or lead. */
   private volatile boolean hasOthers;
 
@@ -315,10 +320,27 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
 
   @Override
   public void onStartFollowing(LeaderChangeContext leader) {
+    boolean isNew = leader.getTerm() != newestTerm;
     newestTerm = leader.getTerm();
     if (ledTerm() >= 0) {
       log.info("group {}: has handed the lead over to {}", group, leader.getLeaderId());
       lead(-1);
+    } else if (isNew) {
+      log.info("group {}: {} leads from term {} on", group, leader.getLeaderId(), newestTerm);
+    } else if (silentTerm == newestTerm && heardAgainTerm != newestTerm) {
+      heardAgainTerm = newestTerm;
+      log.info("group {}: its leader {} is heard again", group, leader.getLeaderId());
+    }
+  }
+
+  @Override
+  public void onStopFollowing(LeaderChangeContext leader) {
+    if (leader.getStatus().getRaftError() == RaftError.ERAFTTIMEDOUT && silentTerm != newestTerm) {
+      silentTerm = newestTerm;
+      log.info(
+          "group {}: its leader {} is silent; a majority has to elect another",
+          group,
+          leader.getLeaderId());
     }
   }
 

@@ -1,0 +1,77 @@
+package io.curvefs.metaserver.coordinator;
+
+import io.curvefs.metaserver.balance.ClusterPicture;
+import io.curvefs.metaserver.balance.Limits;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tells the log of the coordinator's leader when a metaserver is lost and when it returns, once
+ * each. What it has told outlasts a term, so that a leader elected again does not say it again.
+ */
+public final class ServerWatch extends Jobs {
+  private static final Logger log = LoggerFactory.getLogger(ServerWatch.class);
+
+  private static final Duration SILENCE_MAX = Limits.DEFAULT.silentAfter();
+
+  private final Coordinator coordinator;
+  private final Consumer<String> lost;
+  private final Consumer<String> returned;
+
+  /** Ids of the servers that were told as lost. Of the one thread. */
+  private final Set<Integer> away = new HashSet<>();
+
+  public ServerWatch(Coordinator coordinator, ScheduledExecutorService thread) {
+    this(coordinator, thread, log::warn, log::info);
+  }
+
+  ServerWatch(
+      Coordinator coordinator,
+      ScheduledExecutorService thread,
+      Consumer<String> lost,
+      Consumer<String> returned) {
+    super(thread);
+    this.coordinator = coordinator;
+    this.lost = lost;
+    this.returned = returned;
+  }
+
+  @Override
+  void work() {
+    Coordinator.Reign reign = coordinator.reign();
+    if (reign != null) {
+      Steps.attempt("watching the servers", () -> look(reign.reports()));
+    }
+  }
+
+  private void look(ServerReports reports) {
+    List<ClusterPicture.Server> servers = reports.servers(coordinator.tables());
+    away.retainAll(servers.stream().map(server -> server.id().value()).toList());
+    if (servers.stream().allMatch(ServerWatch::isSilent)) {
+      return; // this one too: it has been suspended, and knows nothing of the others
+    }
+    for (ClusterPicture.Server server : servers) {
+      int id = server.id().value();
+      String name = "server %d on %s".formatted(id, server.host());
+      if (isSilent(server)) {
+        if (away.add(id)) {
+          lost.accept(
+              "%s is lost: not heard of for %d s. Start it again; 'curvefs cluster' shows what is at risk"
+                  .formatted(name, server.silentFor().toSeconds()));
+        }
+      } else if (reports.areOf(server.id()) && away.remove(id)) {
+        returned.accept(name + " has returned");
+      }
+    }
+  }
+
+  private static boolean isSilent(ClusterPicture.Server server) {
+    return server.silentFor().compareTo(SILENCE_MAX) >= 0;
+  }
+}
