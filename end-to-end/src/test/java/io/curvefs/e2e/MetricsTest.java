@@ -13,9 +13,11 @@ import io.curvefs.e2e.testing.SharedCluster;
 import io.curvefs.e2e.testing.Shell;
 import io.curvefs.e2e.testing.Storage;
 import java.io.IOException;
+import java.io.InputStream;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -23,8 +25,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
@@ -49,6 +53,8 @@ class MetricsTest {
   /** Names of statistics in the documentation's tables: what a row begins with. */
   private static final Pattern DOCUMENTED =
       Pattern.compile("^\\| `((?:curvefs|process)\\.[a-z0-9.]+)(?:\\{[^`]*})?`", Pattern.MULTILINE);
+
+  private static final Pattern METRIC = Pattern.compile("\\b(?:curvefs|process)_[a-z0-9_]+");
 
   private static Cluster cluster;
   private static Mount mount;
@@ -96,12 +102,35 @@ class MetricsTest {
   }
 
   private static Scrape metrics(Mount mount) {
+    return withOwnLabelsOnly(Scrape.of(endpoint(mount)));
+  }
+
+  private static URI endpoint(Mount mount) {
     long port = Math.round(mount.counted("curvefs.metrics.port"));
-    return Scrape.of(URI.create("http://127.0.0.1:" + port + "/metrics"));
+    return URI.create("http://127.0.0.1:" + port + "/metrics");
+  }
+
+  /** Without the labels of the process, which all series have behind their own. */
+  private static Scrape withOwnLabelsOnly(Scrape scrape) {
+    Map<String, Double> samples = new TreeMap<>();
+    scrape
+        .samples()
+        .forEach(
+            (series, value) ->
+                samples.put(
+                    series.replaceFirst(",?(file_system|server_id)=.*", "}").replace("{}", ""),
+                    value));
+    return new Scrape(scrape.families(), samples);
+  }
+
+  private static String page(URI endpoint) throws IOException {
+    try (InputStream in = endpoint.toURL().openStream()) {
+      return new String(in.readAllBytes(), StandardCharsets.UTF_8);
+    }
   }
 
   private static Scrape serverMetrics() {
-    return Scrape.of(cluster.metrics(1));
+    return withOwnLabelsOnly(Scrape.of(cluster.metrics(1)));
   }
 
   private static String underscored(String name) {
@@ -110,7 +139,7 @@ class MetricsTest {
 
   @Test
   void all_that_stats_shows_is_served_to_prometheus_and_nothing_else() {
-    Set<String> shown = new TreeSet<>();
+    Set<String> shown = new TreeSet<>(Set.of("curvefs_info"));
     mount.statistics().keySet().forEach(name -> shown.add(underscored(name)));
 
     assertThat(mountMetrics().statisticsNames()).isEqualTo(shown);
@@ -140,6 +169,60 @@ class MetricsTest {
   }
 
   @Test
+  void every_series_says_whose_it_is_and_of_which_version() {
+    String version = Shell.run(Checkout.CURVEFS, "--version").ok().out().strip().split(" ", 2)[1];
+    String ofMount =
+        "file_system=\"%s\",mount_point=\"%s\",version=\"%s\"}"
+            .formatted(mount.fileSystem(), mount.root(), version);
+
+    assertThat(Scrape.of(endpoint(mount)).samples().keySet())
+        .isNotEmpty()
+        .allMatch(series -> series.endsWith(ofMount));
+    assertThat(Scrape.of(cluster.metrics(1)).samples().keySet())
+        .isNotEmpty()
+        .allMatch(series -> series.endsWith("server_id=\"1\",version=\"" + version + "\"}"));
+    assertThat(mount.statistics().keySet()).noneMatch(name -> name.contains("version"));
+  }
+
+  @Test
+  void every_metric_has_a_help_text() throws IOException {
+    for (URI endpoint : List.of(endpoint(mount), endpoint(other), cluster.metrics(1))) {
+      Set<String> families = Scrape.of(endpoint).families().keySet();
+      String page = page(endpoint);
+      assertThat(families).hasSizeGreaterThan(20);
+      assertThat(
+              families.stream()
+                  .filter(name -> !Pattern.compile("# HELP " + name + " \\S").matcher(page).find()))
+          .as("without a line in HelpTexts")
+          .isEmpty();
+    }
+  }
+
+  @Test
+  void prometheus_finds_no_fault_with_what_is_served() throws IOException {
+    for (URI endpoint : List.of(endpoint(mount), endpoint(other), cluster.metrics(1))) {
+      Path page = Files.writeString(dir.resolve("page"), page(endpoint));
+      assertThat(AlertRulesTest.promtool("check metrics < " + page)).isBlank();
+    }
+  }
+
+  @Test
+  @OnBuckets("they watch the object store too")
+  void the_alerts_ask_only_for_what_is_there() throws IOException {
+    Set<String> there = new TreeSet<>(mountMetrics().seriesNames());
+    there.addAll(serverMetrics().seriesNames());
+
+    assertThat(
+            METRIC
+                .matcher(Files.readString(AlertRulesTest.RULES))
+                .results()
+                .map(MatchResult::group)
+                .distinct())
+        .hasSizeGreaterThan(10)
+        .isSubsetOf(there);
+  }
+
+  @Test
   void listings_are_counted_whether_they_bring_attributes_or_not() {
     String listings = "curvefs.fuse.operations{operation=READDIR}";
     double before = mount.statistics().get(listings);
@@ -155,11 +238,14 @@ class MetricsTest {
     assertThat(samples.get("curvefs_server_requests_seconds_count{operation=\"CREATE\"}"))
         .isPositive();
     assertThat(samples.get("curvefs_sessions")).isPositive();
+    assertThat(samples.get("curvefs_server_disk_total_bytes"))
+        .isGreaterThanOrEqualTo(samples.get("curvefs_server_disk_free_bytes"));
     double inodes = 0;
     for (int group = 0; group <= 3; group++) {
       String tag = "{group=\"" + group + "\"}";
       assertThat(samples)
           .containsEntry("curvefs_raft_leader" + tag, 1.0)
+          .containsEntry("curvefs_raft_leader_known" + tag, 1.0)
           .hasEntrySatisfying("curvefs_raft_term" + tag, term -> assertThat(term).isPositive())
           .hasEntrySatisfying(
               "curvefs_raft_log_bytes" + tag, bytes -> assertThat(bytes).isPositive())
@@ -234,8 +320,7 @@ class MetricsTest {
     there.addAll(serverMetrics().seriesNames());
 
     Set<String> asked = new TreeSet<>();
-    Pattern metric = Pattern.compile("\\b(?:curvefs|process)_[a-z0-9_]+");
-    queries.forEach(query -> metric.matcher(query).results().forEach(m -> asked.add(m.group())));
+    queries.forEach(query -> METRIC.matcher(query).results().forEach(m -> asked.add(m.group())));
     assertThat(asked).hasSizeGreaterThan(30).isSubsetOf(there);
   }
 

@@ -20,6 +20,9 @@ public final class MeterValues {
   public static Map<String, Double> of(MeterRegistry registry) {
     Map<String, Double> values = new TreeMap<>();
     for (Meter meter : registry.getMeters()) {
+      if (meter.getId().getName().equals(ProcessLabels.METER)) {
+        continue; // no value, and its tags may have blanks, at which readers split a line
+      }
       for (Measurement measured : meter.measure()) {
         String suffix =
             switch (measured.getStatistic()) {

@@ -14,7 +14,8 @@ import java.util.concurrent.Executors;
 
 /**
  * Serves the meters of a process at {@code http://HOST:PORT/metrics}, in Prometheus' text format
- * 0.0.4. The answers are made by one thread; a client that is slow is given up after a while.
+ * 0.0.4, each with its {@linkplain HelpTexts help} and the {@linkplain ProcessLabels labels of the
+ * process}. The answers are made by one thread; a client that is slow is given up after a while.
  */
 public final class MetricsEndpoint implements AutoCloseable {
   private static final String PATH = "/metrics";
@@ -78,7 +79,11 @@ public final class MetricsEndpoint implements AutoCloseable {
       } else if (!exchange.getRequestMethod().equals("GET")) {
         reply(exchange, 405, "text/plain", "metrics can only be read: GET " + PATH + "\n");
       } else {
-        reply(exchange, 200, TEXT_FORMAT, registry.scrape());
+        reply(
+            exchange,
+            200,
+            TEXT_FORMAT,
+            Exposition.completed(registry.scrape(), ProcessLabels.of(registry)));
       }
     }
   }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.rpc.HostPort;
+import io.micrometer.core.instrument.Counter;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
@@ -64,6 +65,34 @@ class MetricsEndpointTest {
             "# TYPE curvefs_level gauge",
             "curvefs_work_seconds_count 1",
             "curvefs_work_seconds_sum 1.5");
+  }
+
+  @Test
+  void every_series_carries_the_labels_of_the_process_and_no_name_in_statistics_does()
+      throws Exception {
+    registry.counter("curvefs.things", "kind", "red }").increment(3);
+    ProcessLabels.ofMount(registry, "train", "/mnt/a \"b\"\\\r\n");
+    String labels = "file_system=\"train\",mount_point=\"/mnt/a \\\"b\\\"\\\\\r\\n\",version=\"V\"";
+
+    assertThat(ask("GET", "/metrics").body().replaceAll("version=\"[^\"]+\"", "version=\"V\""))
+        .contains(
+            "\ncurvefs_things_total{kind=\"red }\"," + labels + "} 3.0\n",
+            "\ncurvefs_metrics_port{" + labels + "} ",
+            "\ncurvefs_info{" + labels + "} 1");
+    assertThat(MeterValues.of(registry))
+        .containsOnlyKeys("curvefs.things{kind=red }}", "curvefs.metrics.port");
+  }
+
+  @Test
+  void a_meter_gets_its_help_text_unless_it_has_one() throws Exception {
+    registry.timer("curvefs.raft.applies");
+    Counter.builder("curvefs.things").description("Things of its own.").register(registry);
+
+    assertThat(ask("GET", "/metrics").body())
+        .contains(
+            "# HELP curvefs_raft_applies_seconds Time in which a batch of entries became rows.\n",
+            "became rows. The longest of the last few minutes.\n",
+            "# HELP curvefs_things_total Things of its own.\n");
   }
 
   @Test

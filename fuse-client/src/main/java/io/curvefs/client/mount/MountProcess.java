@@ -18,6 +18,7 @@ import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metrics.MetricsEndpoint;
+import io.curvefs.metrics.ProcessLabels;
 import io.curvefs.objectstore.aws.S3Limits;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Session;
@@ -96,6 +97,7 @@ public final class MountProcess implements AutoCloseable {
       requireOutside(List.of(options.writeback().directory()), "writeback_dir");
     }
     warn(watcher, OptionWarnings.of(options, Runtime.getRuntime().maxMemory(), memoryBytes()));
+    ProcessLabels.ofMount(registry, spec.fileSystem(), this.mountPoint.toString());
     boolean mounted = false;
     try {
       if (options.metrics() != null) {
@@ -152,7 +154,7 @@ public final class MountProcess implements AutoCloseable {
       path.register(registry);
       MountStatistics statistics = new MountStatistics(registry);
       statistics.register(writeBuffer, vfs, accessLog);
-      statistics.register(data.backlog());
+      statistics.register(data.backlog(), options.writeback());
       this.fuse =
           new JnrFuseMount(
               this.mountPoint,

@@ -54,13 +54,14 @@ final class MountStatistics {
   }
 
   /** Of the write-back journal; all are 0 without one. */
-  void register(Backlog backlog) {
+  void register(Backlog backlog, WritebackOptions options) {
     Function<ToDoubleFunction<StagedUsage>, DoubleSupplier> staged =
         value -> () -> backlog.staged().map(value::applyAsDouble).orElse(0.0);
     gauge("curvefs.writeback.files", staged.apply(StagedUsage::files));
     gauge("curvefs.writeback.blocks", staged.apply(StagedUsage::blocks));
     gauge("curvefs.writeback.bytes", staged.apply(StagedUsage::bytes));
     gauge("curvefs.writeback.journal.bytes", staged.apply(StagedUsage::storedBytes));
+    gauge("curvefs.writeback.journal.bytes.max", () -> options.enabled() ? options.bytesMax() : 0);
     gauge(
         "curvefs.writeback.oldest.seconds",
         staged.apply(usage -> usage.oldest().toMillis() / 1000.0));

@@ -12,6 +12,7 @@ import io.curvefs.metaserver.coordinator.FileSystemJobs;
 import io.curvefs.metaserver.coordinator.LeavingServers;
 import io.curvefs.metaserver.coordinator.ReplicaMoves;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.coordinator.ServerWatch;
 import io.curvefs.metaserver.coordinator.SessionJobs;
 import io.curvefs.metaserver.coordinator.Steering;
 import io.curvefs.metaserver.raft.RaftAddresses;
@@ -86,7 +87,7 @@ public final class MetaServer implements AutoCloseable {
 
   private MetaServer(MetaServerConfig config, MeterRegistry registry) {
     this.config = config;
-    this.metrics = new ServerMetrics(registry);
+    this.metrics = new ServerMetrics(registry, config);
   }
 
   /**
@@ -301,6 +302,7 @@ public final class MetaServer implements AutoCloseable {
     sessions.start();
     balance.start();
     moves.start();
+    opened(new ServerWatch(coordinator, scheduler("server-watch", 1))).start();
     caretaker.start();
     beats.start(opened(scheduler("beat", 1)));
     this.handOver = handOver;

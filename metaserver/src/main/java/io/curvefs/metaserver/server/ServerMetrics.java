@@ -12,6 +12,7 @@ import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metrics.LatencyTimers;
 import io.curvefs.metrics.MeterValues;
+import io.curvefs.metrics.ProcessLabels;
 import io.curvefs.metrics.ProcessMeters;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupLoad;
@@ -60,9 +61,11 @@ final class ServerMetrics implements AutoCloseable {
   /** Gauges of the groups that are hosted here. */
   private final Map<GroupId, List<Gauge>> hosted = new ConcurrentHashMap<>();
 
-  ServerMetrics(MeterRegistry registry) {
+  ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
     this.registry = registry;
+    ProcessLabels.ofServer(registry, config.id().value());
     ProcessMeters.register(registry);
+    gauge("curvefs.server.disk.total.bytes", config.dataDirectory().toFile()::getTotalSpace);
   }
 
   /**
@@ -126,6 +129,7 @@ final class ServerMetrics implements AutoCloseable {
   /** A group is hosted here. */
   void host(RaftGroup<?> group) {
     position("curvefs.raft.leader", group, position -> position.leads() ? 1 : 0);
+    gauge("curvefs.raft.leader.known", group.id(), () -> group.leader().isPresent() ? 1 : 0);
     position("curvefs.raft.term", group, GroupPosition::term);
     position("curvefs.raft.last.index", group, GroupPosition::lastIndex);
     position("curvefs.raft.committed.index", group, GroupPosition::committedIndex);

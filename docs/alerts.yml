@@ -1,0 +1,96 @@
+# Alert rules for Prometheus: name this file under rule_files. docs/metrics.md explains them.
+# Metaservers of several clusters in one scrape job need a target label 'cluster'.
+groups:
+  - name: curvefs-metaservers
+    rules:
+      - alert: CurveFSNoMajority
+        expr: max by (job, cluster, group) (curvefs_raft_leader_known) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Raft group {{ $labels.group }} has no leader'
+          description: Its files can be neither looked up nor changed. Start the metaservers that 'curvefs cluster' shows as down.
+
+      # Also when all are down, and none is left to tell of a missing majority.
+      - alert: CurveFSMetaserverDown
+        expr: up == 0 and on (job, instance) last_over_time(curvefs_info{server_id!=""}[1d])
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The metaserver at {{ $labels.instance }} does not answer'
+          description: Start it again; its log says why it has ended.
+
+      - alert: CurveFSDiskFilling
+        expr: |
+          curvefs_server_disk_free_bytes / curvefs_server_disk_total_bytes < 0.15
+          or
+          (
+            curvefs_server_disk_free_bytes / curvefs_server_disk_total_bytes < 0.5
+            and predict_linear(curvefs_server_disk_free_bytes[6h], 24 * 3600) < 2^30
+          )
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The disk of metaserver {{ $labels.server_id }} is filling: {{ $value | humanizePercentage }} free'
+          description: Enlarge the disk of its --data-dir, add a metaserver, or remove files.
+
+      - alert: CurveFSDiskFull
+        expr: curvefs_server_disk_free_bytes < 2 * 2^30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Metaserver {{ $labels.server_id }} has {{ $value | humanize1024 }}B free'
+          description: Below 1 GiB it creates nothing new. Enlarge the disk of its --data-dir, or remove files.
+
+  - name: curvefs-mounts
+    rules:
+      - alert: CurveFSStoreAway
+        expr: curvefs_s3_outage_seconds > 30
+        labels: {severity: critical}
+        annotations:
+          summary: 'The object store of {{ $labels.file_system }} does not answer {{ $labels.instance }}'
+          description: Programs get EIO after s3_timeout. The log of the mount names the cause.
+
+      - alert: CurveFSJournalGrowing
+        expr: curvefs_writeback_oldest_seconds > 300 and delta(curvefs_writeback_bytes[10m]) >= 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} does not drain'
+          description: Its bytes are on this host alone. Uploads fail, or are slower than the writers; see the log of the mount.
+
+      - alert: CurveFSJournalFull
+        expr: curvefs_writeback_journal_bytes / (curvefs_writeback_journal_bytes_max > 0) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} is {{ $value | humanizePercentage }} full'
+          description: Writers wait for uploads. Raise writeback_size, or look at the line to the object store.
+
+      - alert: CurveFSJournalDamaged
+        expr: curvefs_writeback_damaged > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} has lost bytes'
+          description: "'curvefs stats --once' on that host names each file, with the remedy."
+
+      # A cache that is still being filled misses too, but neither evicts nor turns blocks away.
+      - alert: CurveFSCacheUseless
+        expr: |
+          rate(curvefs_cache_hits_total{tier="disk"}[30m])
+            / (rate(curvefs_cache_hits_total[30m]) + rate(curvefs_cache_misses_total[30m])) < 0.05
+          and rate(curvefs_cache_misses_total[30m]) > 1
+          and rate(curvefs_cache_evictions_total[30m]) + rate(curvefs_cache_drops_total[30m]) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The disk cache of {{ $labels.mount_point }} at {{ $labels.instance }} answers {{ $value | humanizePercentage }} of the reads'
+          description: What is read does not fit, or is read only once. Raise cache_size, or share a cache in memcached.
+
+      - alert: CurveFSCacheFailing
+        expr: rate(curvefs_cache_errors_total[10m]) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The {{ $labels.tier }} cache of {{ $labels.mount_point }} at {{ $labels.instance }} fails'
+          description: Reads go to the object store instead. A disk or a server fails, or a stranger writes to memcached.

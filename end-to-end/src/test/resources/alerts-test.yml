@@ -1,0 +1,201 @@
+# promtool test rules alerts-test.yml; AlertRulesTest runs it.
+rule_files: [../../../../docs/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a group that nobody leads is told; an election, a server that is cut off and another cluster are not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_raft_leader_known{job="c",instance="s1",server_id="1",group="1"}', values: '1 1 0x10'}
+      - {series: 'curvefs_raft_leader_known{job="c",instance="s2",server_id="2",group="1"}', values: '1 1 stale'}
+      - {series: 'curvefs_raft_leader_known{job="c",instance="s1",server_id="1",group="2"}', values: '1 1 1 1 1 0 1x6'}
+      - {series: 'curvefs_raft_leader_known{job="c",instance="s1",server_id="1",group="3"}', values: '0x12'}
+      - {series: 'curvefs_raft_leader_known{job="c",instance="s2",server_id="2",group="3"}', values: '1x12'}
+      - {series: 'curvefs_raft_leader_known{job="c",instance="s4",server_id="4",group="1",cluster="other"}', values: '1x12'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CurveFSNoMajority, exp_alerts: []}
+      - eval_time: 5m
+        alertname: CurveFSNoMajority
+        exp_alerts:
+          - exp_labels: {severity: critical, job: 'c', group: '1'}
+            exp_annotations:
+              summary: "Raft group 1 has no leader"
+              description: "Its files can be neither looked up nor changed. Start the metaservers that 'curvefs cluster' shows as down."
+
+  - name: a metaserver that is down is told, a mount that has ended is not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="c",instance="s1"}', values: '1 1 0x60'}
+      - {series: 'curvefs_info{job="c",instance="s1",server_id="1"}', values: '1 1 stale'}
+      - {series: 'up{job="c",instance="m"}', values: '1 1 0x60'}
+      - {series: 'curvefs_info{job="c",instance="m",file_system="train",mount_point="/mnt"}', values: '1 1 stale'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: CurveFSMetaserverDown, exp_alerts: []}
+      - eval_time: 60m
+        alertname: CurveFSMetaserverDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 's1'}
+            exp_annotations:
+              summary: "The metaserver at s1 does not answer"
+              description: "Start it again; its log says why it has ended."
+
+  - name: a disk that is nearly full, or will be within a day, is told; one that stays as it is is not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_server_disk_free_bytes{job="c",instance="s1",server_id="1"}', values: '10737418240x120'}
+      - {series: 'curvefs_server_disk_total_bytes{job="c",instance="s1",server_id="1"}', values: '107374182400x120'}
+      - {series: 'curvefs_server_disk_free_bytes{job="c",instance="s2",server_id="2"}', values: '49392123904-107374182x120'}
+      - {series: 'curvefs_server_disk_total_bytes{job="c",instance="s2",server_id="2"}', values: '107374182400x120'}
+      - {series: 'curvefs_server_disk_free_bytes{job="c",instance="s3",server_id="3"}', values: '42949672960x120'}
+      - {series: 'curvefs_server_disk_total_bytes{job="c",instance="s3",server_id="3"}', values: '107374182400x120'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: CurveFSDiskFilling, exp_alerts: []}
+      - eval_time: 60m
+        alertname: CurveFSDiskFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 's1', server_id: '1'}
+            exp_annotations:
+              summary: "The disk of metaserver 1 is filling: 10% free"
+              description: "Enlarge the disk of its --data-dir, add a metaserver, or remove files."
+          - exp_labels: {severity: warning, job: 'c', instance: 's2', server_id: '2'}
+            exp_annotations:
+              summary: "The disk of metaserver 2 is filling: 40% free"
+              description: "Enlarge the disk of its --data-dir, add a metaserver, or remove files."
+
+  - name: the last two GiB are told
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_server_disk_free_bytes{job="c",instance="s1",server_id="1"}', values: '1073741824x120'}
+      - {series: 'curvefs_server_disk_total_bytes{job="c",instance="s1",server_id="1"}', values: '107374182400x120'}
+      - {series: 'curvefs_server_disk_free_bytes{job="c",instance="s2",server_id="2"}', values: '3221225472x120'}
+      - {series: 'curvefs_server_disk_total_bytes{job="c",instance="s2",server_id="2"}', values: '107374182400x120'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CurveFSDiskFull
+        exp_alerts:
+          - exp_labels: {severity: critical, job: 'c', instance: 's1', server_id: '1'}
+            exp_annotations:
+              summary: "Metaserver 1 has 1GiB free"
+              description: "Below 1 GiB it creates nothing new. Enlarge the disk of its --data-dir, or remove files."
+
+  - name: an outage is told while it lasts, a pause is not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_s3_outage_seconds{job="c",instance="away",file_system="train",mount_point="/mnt"}', values: '0 20 80 140 0'}
+      - {series: 'curvefs_s3_outage_seconds{job="c",instance="paused",file_system="train",mount_point="/mnt"}', values: '0 5 10 0 0'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CurveFSStoreAway
+        exp_alerts:
+          - exp_labels: {severity: critical, job: 'c', instance: 'away', file_system: 'train', mount_point: '/mnt'}
+            exp_annotations:
+              summary: "The object store of train does not answer away"
+              description: "Programs get EIO after s3_timeout. The log of the mount names the cause."
+      - {eval_time: 4m, alertname: CurveFSStoreAway, exp_alerts: []}
+
+  - name: a journal that grows or is stuck is told; one that drains, or is young, is not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_writeback_oldest_seconds{job="c",instance="grows",file_system="train",mount_point="/mnt"}', values: '0+60x20'}
+      - {series: 'curvefs_writeback_bytes{job="c",instance="grows",file_system="train",mount_point="/mnt"}', values: '0+1000x20'}
+      - {series: 'curvefs_writeback_oldest_seconds{job="c",instance="stuck",file_system="train",mount_point="/mnt"}', values: '0+60x20'}
+      - {series: 'curvefs_writeback_bytes{job="c",instance="stuck",file_system="train",mount_point="/mnt"}', values: '5000x20'}
+      - {series: 'curvefs_writeback_oldest_seconds{job="c",instance="drains",file_system="train",mount_point="/mnt"}', values: '0+60x20'}
+      - {series: 'curvefs_writeback_bytes{job="c",instance="drains",file_system="train",mount_point="/mnt"}', values: '90000-1000x20'}
+      - {series: 'curvefs_writeback_oldest_seconds{job="c",instance="young",file_system="train",mount_point="/mnt"}', values: '5x20'}
+      - {series: 'curvefs_writeback_bytes{job="c",instance="young",file_system="train",mount_point="/mnt"}', values: '0+1000x20'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: CurveFSJournalGrowing, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CurveFSJournalGrowing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 'grows', file_system: 'train', mount_point: '/mnt'}
+            exp_annotations:
+              summary: "The write-back journal of /mnt at grows does not drain"
+              description: "Its bytes are on this host alone. Uploads fail, or are slower than the writers; see the log of the mount."
+          - exp_labels: {severity: warning, job: 'c', instance: 'stuck', file_system: 'train', mount_point: '/mnt'}
+            exp_annotations:
+              summary: "The write-back journal of /mnt at stuck does not drain"
+              description: "Its bytes are on this host alone. Uploads fail, or are slower than the writers; see the log of the mount."
+
+  - name: a full journal is told; one that an earlier mount has left is not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_writeback_journal_bytes{job="c",instance="full",file_system="train",mount_point="/mnt"}', values: '95x20'}
+      - {series: 'curvefs_writeback_journal_bytes_max{job="c",instance="full",file_system="train",mount_point="/mnt"}', values: '100x20'}
+      - {series: 'curvefs_writeback_journal_bytes{job="c",instance="half",file_system="train",mount_point="/mnt"}', values: '50x20'}
+      - {series: 'curvefs_writeback_journal_bytes_max{job="c",instance="half",file_system="train",mount_point="/mnt"}', values: '100x20'}
+      - {series: 'curvefs_writeback_journal_bytes{job="c",instance="left",file_system="train",mount_point="/mnt"}', values: '95x20'}
+      - {series: 'curvefs_writeback_journal_bytes_max{job="c",instance="left",file_system="train",mount_point="/mnt"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: CurveFSJournalFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 'full', file_system: 'train', mount_point: '/mnt'}
+            exp_annotations:
+              summary: "The write-back journal of /mnt at full is 95% full"
+              description: "Writers wait for uploads. Raise writeback_size, or look at the line to the object store."
+
+  - name: lost bytes are told at once
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_writeback_damaged{job="c",instance="m",file_system="train",mount_point="/mnt"}', values: '0 2'}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: CurveFSJournalDamaged, exp_alerts: []}
+      - eval_time: 1m
+        alertname: CurveFSJournalDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: 'c', instance: 'm', file_system: 'train', mount_point: '/mnt'}
+            exp_annotations:
+              summary: "The write-back journal of /mnt at m has lost bytes"
+              description: "'curvefs stats --once' on that host names each file, with the remedy."
+
+  - name: a full cache without hits is told; a first epoch, a cache that helps and an idle one are not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_cache_hits_total{job="c",instance="evicts",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+60x120'}
+      - {series: 'curvefs_cache_misses_total{job="c",instance="evicts",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+5940x120'}
+      - {series: 'curvefs_cache_evictions_total{job="c",instance="evicts",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+5000x120'}
+      - {series: 'curvefs_cache_drops_total{job="c",instance="evicts",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_hits_total{job="c",instance="refuses",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_misses_total{job="c",instance="refuses",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+6000x120'}
+      - {series: 'curvefs_cache_evictions_total{job="c",instance="refuses",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_drops_total{job="c",instance="refuses",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+6000x120'}
+      - {series: 'curvefs_cache_hits_total{job="c",instance="fills",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_misses_total{job="c",instance="fills",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+6000x120'}
+      - {series: 'curvefs_cache_evictions_total{job="c",instance="fills",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_drops_total{job="c",instance="fills",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_hits_total{job="c",instance="helps",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+3000x120'}
+      - {series: 'curvefs_cache_misses_total{job="c",instance="helps",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+3000x120'}
+      - {series: 'curvefs_cache_evictions_total{job="c",instance="helps",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+3000x120'}
+      - {series: 'curvefs_cache_drops_total{job="c",instance="helps",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_hits_total{job="c",instance="idle",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+      - {series: 'curvefs_cache_misses_total{job="c",instance="idle",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+10x120'}
+      - {series: 'curvefs_cache_evictions_total{job="c",instance="idle",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+10x120'}
+      - {series: 'curvefs_cache_drops_total{job="c",instance="idle",file_system="train",mount_point="/mnt",tier="disk"}', values: '0+0x120'}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: CurveFSCacheUseless, exp_alerts: []}
+      - eval_time: 100m
+        alertname: CurveFSCacheUseless
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 'evicts', file_system: 'train', mount_point: '/mnt', tier: 'disk'}
+            exp_annotations:
+              summary: "The disk cache of /mnt at evicts answers 1% of the reads"
+              description: "What is read does not fit, or is read only once. Raise cache_size, or share a cache in memcached."
+          - exp_labels: {severity: warning, job: 'c', instance: 'refuses', file_system: 'train', mount_point: '/mnt', tier: 'disk'}
+            exp_annotations:
+              summary: "The disk cache of /mnt at refuses answers 0% of the reads"
+              description: "What is read does not fit, or is read only once. Raise cache_size, or share a cache in memcached."
+
+  - name: errors that go on are told, a single one is not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_cache_errors_total{job="c",instance="forged",file_system="train",mount_point="/mnt",tier="memcached"}', values: '0+60x30'}
+      - {series: 'curvefs_cache_errors_total{job="c",instance="once",file_system="train",mount_point="/mnt",tier="disk"}', values: '0 0 1x28'}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CurveFSCacheFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 'forged', file_system: 'train', mount_point: '/mnt', tier: 'memcached'}
+            exp_annotations:
+              summary: "The memcached cache of /mnt at forged fails"
+              description: "Reads go to the object store instead. A disk or a server fails, or a stranger writes to memcached."

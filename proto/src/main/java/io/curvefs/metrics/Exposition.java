@@ -1,0 +1,51 @@
+package io.curvefs.metrics;
+
+import io.micrometer.core.instrument.Tag;
+import java.util.List;
+import java.util.stream.Collectors;
+
+/** Completes a page in Prometheus' text format 0.0.4 with help texts and labels. Pure. */
+final class Exposition {
+  private static final String HELP = "# HELP ";
+  private static final String LABELLED = ProcessLabels.METER.replace('.', '_') + "{";
+
+  private Exposition() {}
+
+  /**
+   * @param labels for each series, behind its own
+   */
+  static String completed(String page, List<Tag> labels) {
+    String common = labels.stream().map(Exposition::label).collect(Collectors.joining(","));
+    StringBuilder completed = new StringBuilder();
+    // Not lines(): a carriage return may stand in a label as it is.
+    for (String line : page.split("\n", 0)) {
+      if (line.startsWith(HELP)) {
+        completed.append(explained(line));
+      } else if (line.startsWith("#") || line.startsWith(LABELLED) || common.isEmpty()) {
+        completed.append(line);
+      } else {
+        completed.append(labelled(line, common));
+      }
+      completed.append('\n');
+    }
+    return completed.toString();
+  }
+
+  /** A meter that has a description keeps it. */
+  private static String explained(String line) {
+    String rest = line.substring(HELP.length()).strip();
+    return rest.contains(" ") ? line : HELP + rest + " " + HelpTexts.of(rest);
+  }
+
+  private static String labelled(String sample, String common) {
+    int value = sample.lastIndexOf(' ');
+    String series = sample.substring(0, value);
+    String open = series.endsWith("}") ? series.substring(0, value - 1) + "," : series + "{";
+    return open + common + "}" + sample.substring(value);
+  }
+
+  private static String label(Tag tag) {
+    String value = tag.getValue().replace("\\", "\\\\").replace("\"", "\\\"").replace("\n", "\\n");
+    return tag.getKey() + "=\"" + value + "\"";
+  }
+}
