@@ -9,11 +9,7 @@ import java.io.BufferedOutputStream;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
-import java.nio.channels.FileChannel;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -46,46 +42,16 @@ final class BackupCommand extends AdminCommand {
 
   @Override
   public Integer call() throws IOException {
-    Path target = target(file);
-    Path parent = parent(target);
-    Path partial = Files.createTempFile(parent, "." + target.getFileName() + ".", ".part");
-    partial.toFile().deleteOnExit(); // also on Ctrl-C
-    try {
+    try (WholeFile whole = new WholeFile(file)) {
       Saved saved;
       try (AdminClient client = connect();
           ClusterCut cut = ClusterCut.take(client)) {
-        saved = write(cut, partial);
+        saved = write(cut, whole.partial());
       }
-      Files.move(
-          partial, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
-      try (FileChannel directory = FileChannel.open(parent, StandardOpenOption.READ)) {
-        directory.force(true);
-      }
-      tell(target, saved);
+      whole.publish();
+      tell(whole.target(), saved);
       return 0;
-    } finally {
-      Files.deleteIfExists(partial);
     }
-  }
-
-  /** Where a symbolic link leads; never a device or a directory, which would be replaced. */
-  private static Path target(Path file) throws IOException {
-    if (!Files.exists(file)) {
-      return file;
-    }
-    Path real = file.toRealPath();
-    if (!Files.isRegularFile(real)) {
-      throw new IOException(file + " is no plain file: give the name of a new one");
-    }
-    return real;
-  }
-
-  private static Path parent(Path file) throws IOException {
-    Path parent = file.toAbsolutePath().getParent();
-    if (parent == null || !Files.isDirectory(parent)) {
-      throw new IOException(file + " cannot be made: its directory does not exist");
-    }
-    return parent;
   }
 
   private static Saved write(ClusterCut cut, Path partial) throws IOException {
@@ -100,7 +66,6 @@ final class BackupCommand extends AdminCommand {
             bar.show(writer.rows(), "rows, " + ByteSize.text((double) writer.bytes()));
           });
       writer.end();
-      out.getFD().sync();
       return new Saved(cut.header(), writer.rows(), writer.bytes(), cut.held().toMillis());
     }
   }

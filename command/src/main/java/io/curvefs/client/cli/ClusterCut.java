@@ -24,9 +24,13 @@ import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The rows of all raft groups as they were at one moment. The metaservers keep them until they are
@@ -45,11 +49,20 @@ final class ClusterCut implements AutoCloseable {
   private static final int ATTEMPTS_MAX = 3;
   private static final SecureRandom RANDOM = new SecureRandom();
 
+  private static final Comparator<ByteString> KEY_ORDER =
+      ByteString.unsignedLexicographicalComparator();
+
   private final AdminClient client;
   private final long number = RANDOM.nextLong();
 
   /** Groups with rows that are not read yet. */
   private final Queue<Part> parts = new ArrayDeque<>();
+
+  /** The groups that were held; for the thread that ends the process. */
+  private final List<Part> frozen = new CopyOnWriteArrayList<>();
+
+  /** Else the next cut would be refused until the servers have given this one up. */
+  private final Thread atExit = new Thread(() -> frozen.forEach(this::done), "end-cut");
 
   private long rowsAbout;
   private Duration held = Duration.ZERO;
@@ -80,6 +93,7 @@ final class ClusterCut implements AutoCloseable {
       ClusterCut cut = new ClusterCut(client);
 
       try {
+        Runtime.getRuntime().addShutdownHook(cut.atExit);
         cut.freeze();
 
         return cut;
@@ -104,7 +118,7 @@ final class ClusterCut implements AutoCloseable {
       }
       if (!hello.getBacksUp()) {
         throw new IOException(
-            ("metaserver %s at %s is of an older version and cannot be backed up: upgrade all"
+            ("metaserver %s at %s is of an older version and cannot be backed up or dumped: upgrade all"
                     + " metaservers first")
                 .formatted(server.getId(), LeaderClient.address(server)));
       }
@@ -147,7 +161,9 @@ final class ClusterCut implements AutoCloseable {
       try {
         BackupReply reply = AdminClient.await(asked.get(i));
         int group = groups.get(i);
-        parts.add(new Part(group, LeaderClient.address(reply.getServer()), ByteString.EMPTY));
+        Part part = new Part(group, LeaderClient.address(reply.getServer()), ByteString.EMPTY);
+        parts.add(part);
+        frozen.add(part);
         rowsAbout += reply.getRowsAbout();
         more.addGroups(group).setTerm(Math.max(more.getTerm(), reply.getTerm()));
       } catch (IOException e) {
@@ -184,18 +200,59 @@ final class ClusterCut implements AutoCloseable {
 
   /** Hands over all rows; some of each group in turn, so that none is forgotten by its server. */
   void read(Rows rows) throws IOException {
+    read(List.of(ByteString.EMPTY), rows);
+  }
+
+  /** The same for the rows whose keys begin with one of the prefixes; most others are skipped. */
+  void read(List<ByteString> prefixes, Rows rows) throws IOException {
     while (!parts.isEmpty()) {
       Part part = parts.element();
       BackupReply reply = read(part);
-      rows.take(part.group, reply.getRowsList());
-      if (reply.getLast()) {
+      rows.take(
+          part.group,
+          reply.getRowsList().stream().filter(row -> isWanted(row.getKey(), prefixes)).toList());
+      ByteString after =
+          reply.getLast()
+              ? null
+              : goOnAfter(reply.getRows(reply.getRowsCount() - 1).getKey(), prefixes);
+      if (after == null) {
         done(part);
       } else {
-        ByteString last = reply.getRows(reply.getRowsCount() - 1).getKey();
-        parts.add(new Part(part.group, part.server, last));
+        parts.add(new Part(part.group, part.server, after));
       }
       parts.remove();
     }
+  }
+
+  private static boolean isWanted(ByteString key, List<ByteString> prefixes) {
+    for (ByteString prefix : prefixes) {
+      if (key.startsWith(prefix)) {
+        return true;
+      }
+    }
+    return false;
+  }
+
+  /** A key, not before the last one, up to which no row is wanted; null: none is behind it. */
+  static @Nullable ByteString goOnAfter(ByteString last, List<ByteString> prefixes) {
+    if (isWanted(last, prefixes)) {
+      return last;
+    }
+    return prefixes.stream()
+        .filter(prefix -> KEY_ORDER.compare(prefix, last) > 0)
+        .min(KEY_ORDER)
+        .map(next -> Collections.max(List.of(last, shortlyBefore(next)), KEY_ORDER))
+        .orElse(null);
+  }
+
+  /** Not the prefix itself, which may be a row's whole key. */
+  private static ByteString shortlyBefore(ByteString prefix) {
+    int end = prefix.size() - 1;
+    if (prefix.byteAt(end) == 0) {
+      return prefix.substring(0, end);
+    }
+    byte[] lower = {(byte) (prefix.byteAt(end) - 1), (byte) 0xff};
+    return prefix.substring(0, end).concat(ByteString.copyFrom(lower));
   }
 
   private BackupReply read(Part part) throws IOException {
@@ -212,7 +269,11 @@ final class ClusterCut implements AutoCloseable {
             };
         if (!mayPass || attempt == READS_MAX) {
           throw new IOException(
-              "the backup ends at group " + part.group + ", back up again: " + e.getMessage(), e);
+              "the reading ends at group "
+                  + part.group
+                  + ", run the command again: "
+                  + e.getMessage(),
+              e);
         }
         Interruptible.pause(System.nanoTime() + Duration.ofSeconds(attempt).toNanos());
       }
@@ -232,5 +293,10 @@ final class ClusterCut implements AutoCloseable {
   public void close() {
     parts.forEach(this::done);
     parts.clear();
+    try {
+      Runtime.getRuntime().removeShutdownHook(atExit);
+    } catch (IllegalStateException e) {
+      // the process is ending already
+    }
   }
 }

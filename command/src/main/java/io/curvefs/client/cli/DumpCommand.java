@@ -1,7 +1,239 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.dump.DumpHeader;
+import io.curvefs.client.dump.DumpTotals;
+import io.curvefs.client.dump.DumpWriter;
+import io.curvefs.client.installation.Cleanup;
+import io.curvefs.client.installation.Trees;
+import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.metaserver.store.StoreFailedException;
+import io.curvefs.proto.BackupHeader;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.zip.GZIPOutputStream;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+import tools.jackson.databind.json.JsonMapper;
 
-/** The place of {@code curvefs dump}. */
-@Command(name = "dump", hidden = true)
-final class DumpCommand {}
+/** Writes the metadata of one file system as text. */
+@Command(
+    name = "dump",
+    description = {
+      "Write the metadata of a file system as text, as it is at one moment, while mounts go on working.",
+      "One JSON object a line, without keys of the bucket; 'curvefs load' reads it. What files consist of"
+          + " stays in the bucket. See docs/dump.md."
+    })
+final class DumpCommand extends FileSystemCommand {
+  static final String STANDARD_STREAM = "-";
+
+  /**
+   * Metaservers hear of a release with their next beat, and end the round of garbage that they are
+   * in: until then they may delete what a compaction has replaced.
+   */
+  private static final Duration RELEASE_HEARD = Duration.ofSeconds(3);
+
+  private static final int BUFFER_BYTES = 1 << 16;
+
+  @Parameters(
+      index = "1",
+      paramLabel = "FILE",
+      description =
+          "Replaced once the new one is whole; compressed if it ends in .gz. '-': standard output.")
+  private Path file;
+
+  @Option(
+      names = "--release",
+      description = {
+        "For a move: the file system gives up its objects first, so that the dump can be loaded elsewhere.",
+        "It must not be mounted, and cannot be from then on; 'curvefs load' in this cluster undoes it."
+      })
+  private boolean release;
+
+  @Option(names = "--json", description = "Report in JSON; with '-' on standard error.")
+  private boolean json;
+
+  /** What was written. */
+  private record Dumped(DumpHeader header, DumpTotals totals, long trashedInodes, Duration held) {}
+
+  @Override
+  public Integer call() throws IOException {
+    if (file.toString().equals(STANDARD_STREAM)) {
+      tell(dump(new CheckedOutput(System.out)), System.err);
+      return 0;
+    }
+    try (WholeFile whole = new WholeFile(file)) {
+      Dumped dumped;
+      try (OutputStream plain = Files.newOutputStream(whole.partial());
+          OutputStream out =
+              file.toString().endsWith(".gz") ? new GZIPOutputStream(plain, BUFFER_BYTES) : plain) {
+        dumped = dump(out);
+      }
+      whole.publish();
+      tell(dumped, System.out);
+      return 0;
+    }
+  }
+
+  private Dumped dump(OutputStream out) throws IOException {
+    Path scratch = Files.createTempDirectory("curvefs-dump-");
+    try (Cleanup cleanup = new Cleanup();
+        AdminClient client = connect()) {
+      cleanup.add(() -> Trees.remove(scratch));
+      FileSystem fileSystem = client.route(name, FsCommand.SHORT).getFileSystem();
+      requireWhole(fileSystem);
+      try (CutFileSystem rows = new CutFileSystem(fileSystem.getId(), scratch)) {
+        if (release && ParkedBucket.of(fileSystem) == null) {
+          new Ownership(client, name).release(fileSystem);
+          Interruptible.pause(System.nanoTime() + RELEASE_HEARD.toNanos());
+        }
+        return dump(client, rows, out);
+      }
+    } catch (StoreFailedException e) {
+      throw new IOException(
+          "the rows cannot be kept in %s: make room there, or set CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR"
+              .formatted(scratch.getParent()),
+          e);
+    }
+  }
+
+  private void requireWhole(FileSystem fileSystem) throws IOException {
+    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    if (fileSystem.getState() != FileSystem.State.ACTIVE) {
+      throw new IOException("file system '" + name + "' is being created or deleted");
+    }
+    if (parked != null && parked.reason() == ParkedBucket.Reason.LOADING) {
+      throw new IOException(parked.explain(name));
+    }
+  }
+
+  private Dumped dump(AdminClient client, CutFileSystem rows, OutputStream out) throws IOException {
+    BackupHeader moment;
+    Duration held;
+    try (ClusterCut cut = ClusterCut.take(client);
+        LiveBar bar = LiveBar.ofSteps("read", cut.rowsAbout())) {
+      moment = cut.header();
+      held = cut.held();
+      AtomicLong read = new AtomicLong();
+      cut.read(
+          rows.prefixes(),
+          (group, some) -> {
+            rows.add(some);
+            bar.show(read.addAndGet(some.size()), "rows");
+          });
+    }
+    DumpHeader header = header(moment, rows);
+    DumpWriter writer = new DumpWriter(out, header);
+    try (LiveBar bar = LiveBar.ofSteps("dump", rows.inodes())) {
+      new TreeDump(rows.settle(), writer, bar).write();
+    }
+    return new Dumped(header, writer.end(), rows.trashedInodes(), held);
+  }
+
+  private DumpHeader header(BackupHeader moment, CutFileSystem rows) throws IOException {
+    FileSystem fileSystem = rows.fileSystem();
+    if (fileSystem == null) {
+      throw new IOException("file system '" + name + "' was deleted meanwhile");
+    }
+    requireWhole(fileSystem);
+    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    ObjectStoreConfig store = fileSystem.getObjectStore();
+    return new DumpHeader(
+        name,
+        fileSystem.getUuid(),
+        moment.getClusterUuid(),
+        moment.getTime(),
+        fileSystem.hasVolumeStorage()
+            ? null
+            : new DumpHeader.Bucket(
+                parked == null ? store.getBucket() : parked.bucket(),
+                store.getEndpoint(),
+                store.getRegion(),
+                store.getVirtualHost()),
+        fileSystem.getTrashSeconds(),
+        rows.nextSession(),
+        parked == null ? null : parked.token());
+  }
+
+  private void tell(Dumped dumped, PrintStream report) {
+    DumpHeader header = dumped.header;
+    if (json) {
+      JsonObject described =
+          describe(file, name, header, dumped.totals)
+              .with("released", header.release() != null)
+              .with("trashed_inodes", dumped.trashedInodes)
+              .with("held_seconds", dumped.held.toMillis() / 1000.0);
+      report.println(
+          new JsonMapper().writerWithDefaultPrettyPrinter().writeValueAsString(described));
+      return;
+    }
+    report.println("dumped '" + name + "': " + text(dumped.totals));
+    if (dumped.trashedInodes > 0) {
+      report.println("not in the dump: " + dumped.trashedInodes + " in the trash");
+    }
+    if (header.bucket() == null) {
+      report.println(
+          "it is on volumes: the dump has names and attributes only, and cannot be loaded; 'curvefs backup'"
+              + " saves all");
+    } else if (header.release() != null) {
+      report.printf(
+          "it has released its objects. Next: 'curvefs load %s FILE' in the new cluster, then 'curvefs fs"
+              + " delete %s' here, which keeps them%n",
+          name, name);
+    }
+  }
+
+  /** What the reports of both commands have. */
+  static JsonObject describe(Path file, String name, DumpHeader header, DumpTotals totals) {
+    return new JsonObject()
+        .with("file", file.toString())
+        .with("file_system", name)
+        .with("uuid", header.uuid())
+        .with("time", BalanceCommand.instant(header.time()).toString())
+        .with("inodes", totals.inodes())
+        .with("directories", totals.directories())
+        .with("files", totals.files())
+        .with("length_bytes", totals.lengthBytes())
+        .with("sha256", totals.sha256());
+  }
+
+  static String text(DumpTotals totals) {
+    return "%d directories, %d files of %s, %d others"
+        .formatted(
+            totals.directories(),
+            totals.files(),
+            ByteSize.text((double) totals.lengthBytes()),
+            totals.inodes() - totals.directories() - totals.files());
+  }
+
+  /** A {@link PrintStream} keeps a full disk or a closed pipe to itself. */
+  private static final class CheckedOutput extends OutputStream {
+    private final PrintStream stream;
+
+    CheckedOutput(PrintStream stream) {
+      this.stream = stream;
+    }
+
+    @Override
+    public void write(int one) throws IOException {
+      write(new byte[] {(byte) one}, 0, 1);
+    }
+
+    @Override
+    public void write(byte[] bytes, int offset, int length) throws IOException {
+      stream.write(bytes, offset, length);
+      if (stream.checkError()) {
+        throw new IOException("standard output takes no more: the dump is not whole");
+      }
+    }
+  }
+}

@@ -1,6 +1,8 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.installation.Children;
+import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DeleteFsRequest;
 import io.curvefs.proto.FileSystem;
@@ -18,11 +20,17 @@ import picocli.CommandLine.Option;
     name = "delete",
     description = {
       "Delete a file system with everything in it. Its objects go in the background.",
+      "Those that it has released ('curvefs dump --release'), or was being loaded for, stay.",
       "Its volumes are discarded and their headers wiped, so that the devices can be used again."
     })
 final class FsDeleteCommand extends FileSystemCommand {
   @Option(names = "--yes", description = "Do not ask for the name again.")
   private boolean yes;
+
+  @Option(
+      names = "--keep-objects",
+      description = "Leave its objects in the bucket, for 'curvefs load' of a dump.")
+  private boolean keepObjects;
 
   @Override
   public Integer call() throws IOException {
@@ -31,6 +39,11 @@ final class FsDeleteCommand extends FileSystemCommand {
     }
     try (AdminClient client = connect()) {
       FileSystem fileSystem = client.route(name, FsCommand.SHORT).getFileSystem();
+      ParkedBucket parked = ParkedBucket.of(fileSystem);
+      if (parked != null || keepObjects) {
+        deleteWithoutObjects(client, fileSystem, parked);
+        return 0;
+      }
       CoordinateRequest.Builder request =
           CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name));
       Duration writes = Duration.ofMillis(client.ask(request, FsCommand.BOUND).getWritesMillis());
@@ -50,8 +63,20 @@ final class FsDeleteCommand extends FileSystemCommand {
     }
   }
 
+  private void deleteWithoutObjects(
+      AdminClient client, FileSystem fileSystem, @Nullable ParkedBucket parked) throws IOException {
+    Ownership ownership = new Ownership(client, name);
+    ParkedBucket left = parked == null ? ownership.release(fileSystem) : parked;
+    ownership.delete(left);
+    System.out.printf(
+        "'%s' is being deleted; its objects stay in bucket %s, below %s%n",
+        name, left.bucket(), ObjectKeys.prefix(fileSystem.getUuid()));
+  }
+
   private @Nullable String typed() throws IOException {
-    System.err.printf("Everything in '%s' will be lost. Type its name to go on: ", name);
+    System.err.printf(
+        "Everything in '%s' will be lost%s. Type its name to go on: ",
+        name, keepObjects ? " but its objects" : "");
     return new BufferedReader(new InputStreamReader(System.in, Charset.defaultCharset()))
         .readLine();
   }

@@ -1,7 +1,371 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.dump.DumpEntry;
+import io.curvefs.client.dump.DumpFile;
+import io.curvefs.client.dump.DumpHeader;
+import io.curvefs.client.dump.DumpedObjects;
+import io.curvefs.client.dump.LoadNotes;
+import io.curvefs.client.dump.TreeLoad;
+import io.curvefs.client.installation.Cleanup;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.RawText;
+import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.aws.S3Limits;
+import io.curvefs.objectstore.aws.S3ObjectStore;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.GetUsage;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
-/** The place of {@code curvefs load}. */
-@Command(name = "load", hidden = true)
-final class LoadCommand {}
+/**
+ * Makes a file system of a dump and of the objects that it names. Until its last step the file
+ * system does not own them ({@link ParkedBucket}), so nothing that goes wrong before costs one.
+ */
+@Command(
+    name = "load",
+    description = {
+      "Create a file system from what 'curvefs dump' has written. It uses the same objects, and only one"
+          + " file system may own them: load a dump that was taken with --release, or give --copy or"
+          + " --take-over.",
+      "It can be mounted once it is whole. A load that was interrupted can be run again. See docs/dump.md."
+    })
+final class LoadCommand extends FileSystemCommand {
+  /** As it is shown among the mounts. */
+  static final String SESSION = "curvefs load";
+
+  private static final int LACKING_NAMED_MAX = 1000;
+
+  @Parameters(
+      index = "1",
+      paramLabel = "FILE",
+      description = "Plain, or compressed with gzip. '-': standard input.")
+  private Path file;
+
+  @Mixin private LoadBucket bucket;
+
+  @Option(
+      names = "--copy",
+      description = "The bucket is a copy of the dump's, which no other file system uses.")
+  private boolean copy;
+
+  @Option(
+      names = "--take-over",
+      description =
+          "The file system that owned the objects is gone for good. If it is not, each deletes"
+              + " objects that the other needs.")
+  private boolean takeOver;
+
+  @Option(
+      names = "--allow-missing",
+      description = "Load although the bucket lacks objects; reading their bytes fails with EIO.")
+  private boolean allowMissing;
+
+  @Option(
+      names = "--cache-cluster",
+      paramLabel = "NAME",
+      defaultValue = "",
+      description = "A memcached cluster for its mounts, see 'curvefs cachecluster'.")
+  private String cacheCluster;
+
+  @Option(names = "--dry-run", description = "Check the dump and the bucket; change nothing.")
+  private boolean dryRun;
+
+  @Option(names = "--json", description = "Report in JSON.")
+  private boolean json;
+
+  /** A file system of this cluster that has the dump's uuid, and does not own its objects. */
+  private record Parked(FileSystem fileSystem, ParkedBucket bucket) {}
+
+  @Override
+  public Integer call() throws IOException {
+    try (Cleanup cleanup = new Cleanup();
+        AdminClient client = connect()) {
+      DumpFile dump = check(cleanup);
+      DumpHeader header = dump.header();
+      DumpHeader.Bucket dumped = header.bucket();
+      if (dumped == null) {
+        throw new IOException(
+            "'%s' was on volumes, whose blocks a dump does not name: 'curvefs backup' and 'curvefs restore' move it"
+                .formatted(header.name()));
+      }
+      Routing cluster = client.route("", FsCommand.SHORT);
+      if (!cluster.getOneHost()) {
+        throw Ownership.tooOld(null);
+      }
+      Parked left = left(client, header);
+      Parked same = left != null && isTakenBack(left) ? left : null;
+      ObjectStoreConfig asked =
+          bucket.config(
+              dumped,
+              same == null
+                  ? ObjectStoreConfig.getDefaultInstance()
+                  : same.fileSystem.getObjectStore());
+      String occasion = occasion(header, asked, LoadBucket.isOf(dumped, asked));
+      ObjectStoreConfig store = LoadBucket.found(asked, header.uuid());
+      try (ObjectStore objects =
+          S3ObjectStore.open(LoadBucket.location(store), S3Limits.DEFAULTS)) {
+        LoadNotes notes = new LoadNotes(objects, header.uuid(), occasion, cluster.getClusterUuid());
+        if (!takeOver) {
+          notes.requireUntaken(left == null ? null : left.bucket.token());
+        }
+        List<String> lacking = compare(dump, objects, store);
+        if (!dryRun) {
+          Parked whole = same != null ? same : fill(client, dump, store, left, notes);
+          own(client, whole, store, notes);
+        }
+        tell(dump, lacking, same != null);
+      }
+      return 0;
+    }
+  }
+
+  /** What cannot be read twice is kept in a temporary file. */
+  private DumpFile check(Cleanup cleanup) throws IOException {
+    boolean isStandardInput = file.toString().equals(DumpCommand.STANDARD_STREAM);
+    Path readable = file;
+    if (!isStandardInput && Files.isDirectory(file)) {
+      throw new IOException(file + " is a directory: give what 'curvefs dump' has written");
+    }
+    if (isStandardInput || !Files.isRegularFile(file)) {
+      Path kept = Files.createTempFile("curvefs-load-", ".jsonl");
+      cleanup.add(() -> Files.deleteIfExists(kept));
+      try (InputStream in = isStandardInput ? System.in : Files.newInputStream(file);
+          OutputStream out = Files.newOutputStream(kept)) {
+        in.transferTo(out);
+      }
+      readable = kept;
+    }
+    try (LiveProgress progress = new LiveProgress()) {
+      return DumpFile.check(
+          isStandardInput ? "standard input" : file.toString(),
+          readable,
+          lines -> progress.show("checking the dump: " + lines + " lines"));
+    }
+  }
+
+  /**
+   * What an earlier load has left, one that is being deleted, or the released file system itself.
+   *
+   * @throws IOException when another is in the way
+   */
+  private @Nullable Parked left(AdminClient client, DumpHeader header) throws IOException {
+    Parked left = null;
+    for (FileSystemStatus status : client.fileSystems("", FsCommand.SHORT)) {
+      FileSystem other = status.getFileSystem();
+      ParkedBucket parked = ParkedBucket.of(other);
+      boolean hasName = other.getName().equals(name);
+      if (!other.getUuid().equals(header.uuid())) {
+        if (hasName) {
+          throw new IOException(
+              "there is a file system '" + name + "' already: choose another name");
+        }
+      } else if (parked == null) {
+        throw new IOException(
+            isBeingDeleted(other)
+                ? "file system '%s' is being deleted with its objects: wait for that, then load with a --copy of the bucket"
+                    .formatted(other.getName())
+                : ("file system '%s' of this cluster owns the dump's objects: use it, or replace it after"
+                        + " 'curvefs fs delete %s --keep-objects'")
+                    .formatted(other.getName(), other.getName()));
+      } else if (parked.reason() == ParkedBucket.Reason.LOADING || isBeingDeleted(other)) {
+        left = new Parked(other, parked);
+      } else if (hasName && parked.token().equals(header.release())) {
+        left = new Parked(client.route(name, FsCommand.SHORT).getFileSystem(), parked); // its keys
+      } else {
+        throw new IOException(
+            ("file system '%s' of this cluster has released these objects: load its last dump under"
+                    + " that name, or first 'curvefs fs delete %s', which keeps them")
+                .formatted(other.getName(), other.getName()));
+      }
+    }
+    return left;
+  }
+
+  private static boolean isBeingDeleted(FileSystem fileSystem) {
+    return fileSystem.getState() == FileSystem.State.DELETING;
+  }
+
+  /** Whether it is what was dumped: it need only own its objects again. */
+  private static boolean isTakenBack(Parked left) {
+    return left.bucket.reason() == ParkedBucket.Reason.RELEASED && !isBeingDeleted(left.fileSystem);
+  }
+
+  /**
+   * Names why the objects have no owner, see {@link LoadNotes}.
+   *
+   * @throws IOException when they may have one
+   */
+  private String occasion(DumpHeader header, ObjectStoreConfig store, boolean isSameBucket)
+      throws IOException {
+    if (copy && isSameBucket) {
+      throw new IOException(
+          "bucket %s is the dump's own, no copy: name the copy with --bucket or --endpoint"
+              .formatted(store.getBucket()));
+    }
+    if (header.release() != null) {
+      return header.release();
+    }
+    if (!copy && !takeOver) {
+      throw new IOException(
+          ("'%s' still owned its objects when it was dumped, and two owners would delete each other's:"
+                  + " dump it with --release, load into a copy of the bucket with --copy, or give"
+                  + " --take-over if it is gone for good")
+              .formatted(header.name()));
+    }
+    String place = LoadBucket.place(store.getEndpoint(), store.getBucket());
+    return UUID.nameUUIDFromBytes(place.getBytes(StandardCharsets.UTF_8)).toString();
+  }
+
+  /** Returns the first paths of files whose objects the bucket lacks. */
+  private List<String> compare(DumpFile dump, ObjectStore objects, ObjectStoreConfig store)
+      throws IOException {
+    String uuid = dump.header().uuid();
+    String marker = ObjectKeys.marker(uuid);
+    if (objects.list(marker, null, 1).objects().isEmpty()) {
+      throw new IOException(
+          "bucket %s has nothing of file system '%s' (%s): name the bucket that has its objects"
+              .formatted(store.getBucket(), dump.header().name(), marker));
+    }
+    DumpedObjects needed = dump.objects();
+    try (LiveBar bar = LiveBar.ofSteps("find", needed.count())) {
+      needed.findIn(objects, uuid, found -> bar.show(found, "objects"));
+    }
+    if (needed.missing() == 0) {
+      return List.of();
+    }
+    Set<String> lacking = new LinkedHashSet<>();
+    dump.read(
+        entry -> {
+          if (lacking.size() < LACKING_NAMED_MAX
+              && entry instanceof DumpEntry.Extents extents
+              && needed.lacks(extents)) {
+            lacking.add(RawText.of(entry.path().toByteArray()));
+          }
+        },
+        lines -> {});
+    if (!allowMissing) {
+      throw new IOException(
+          ("bucket %s lacks %d of %d objects, the first of %s: bring them back, take a newer dump, or"
+                  + " give --allow-missing; with --dry-run that lists the files")
+              .formatted(
+                  store.getBucket(), needed.missing(), needed.count(), lacking.iterator().next()));
+    }
+    return List.copyOf(lacking);
+  }
+
+  /** Makes the file system with all of its files. */
+  private Parked fill(
+      AdminClient client,
+      DumpFile dump,
+      ObjectStoreConfig store,
+      @Nullable Parked left,
+      LoadNotes notes)
+      throws IOException {
+    if (left != null) {
+      if (!json) {
+        System.out.println(
+            "waiting until what is left of '" + left.fileSystem.getName() + "' is gone");
+      }
+      new Ownership(client, left.fileSystem.getName()).discard(left.bucket, left.fileSystem);
+      notes.remove(left.bucket.token());
+    }
+    ParkedBucket parked =
+        new Ownership(client, name)
+            .create(
+                CreateFsRequest.newBuilder()
+                    .setUuid(dump.header().uuid())
+                    .setObjectStore(store)
+                    .setCacheCluster(cacheCluster)
+                    .setTrashSeconds(dump.header().trashSeconds()));
+    try (Cleanup session = new Cleanup()) { // also on Ctrl-C: the next load need not wait for it
+      MetaClient meta = session.add(connect(name, SESSION));
+      FileSystem made = meta.fileSystem();
+      if (!parked.equals(ParkedBucket.of(made))) {
+        throw new IOException("another load has come in between");
+      }
+      FreshIds.require(client, made, dump.objects());
+      try (LiveBar bar = LiveBar.ofSteps("load", dump.totals().lines())) {
+        TreeLoad.load(dump, meta, lines -> bar.show(lines, "lines"));
+      }
+      requireInodes(client, dump.totals().inodes());
+      return new Parked(made, parked);
+    } catch (IOException e) {
+      throw new IOException(
+          "%s; '%s' is not loaded and no object was touched: load again, or 'curvefs fs delete %s'"
+              .formatted(e.getMessage(), name, name),
+          e);
+    }
+  }
+
+  private void requireInodes(AdminClient client, long wanted) throws IOException {
+    ReadRequest.Builder usage = ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
+    long found =
+        client
+            .readAll(client.route(name, FsCommand.SHORT), usage, FsCommand.BOUND)
+            .values()
+            .stream()
+            .mapToLong(ReadReply::getUsedInodes)
+            .sum();
+    if (found != wanted) {
+      throw new IOException("it has %d inodes, the dump %d".formatted(found, wanted));
+    }
+  }
+
+  private void own(AdminClient client, Parked whole, ObjectStoreConfig store, LoadNotes notes)
+      throws IOException {
+    if (takeOver) {
+      notes.write(whole.bucket.token());
+    } else {
+      notes.take(whole.bucket.token());
+    }
+    new Ownership(client, name).own(whole.bucket, whole.fileSystem, store);
+  }
+
+  private void tell(DumpFile dump, List<String> lacking, boolean isTakenBack) {
+    DumpedObjects objects = dump.objects();
+    if (json) {
+      Json.print(
+          DumpCommand.describe(file, name, dump.header(), dump.totals())
+              .with("objects", objects.count())
+              .with("missing_objects", objects.missing())
+              .with("incomplete_files", lacking)
+              .with("taken_back", isTakenBack)
+              .with("dry_run", dryRun));
+      return;
+    }
+    String done = isTakenBack ? "took back" : "loaded";
+    System.out.printf(
+        "%s '%s': %s, in %d objects%n",
+        dryRun ? "would load" : done, name, DumpCommand.text(dump.totals()), objects.count());
+    if (!lacking.isEmpty()) {
+      System.out.printf(
+          "%d objects are missing; these files cannot be read whole%s:%n",
+          objects.missing(), lacking.size() < LACKING_NAMED_MAX ? "" : ", and perhaps more");
+      lacking.forEach(path -> System.out.println("  " + Printable.of(path)));
+    }
+  }
+}

@@ -198,9 +198,11 @@ public final class FileSystemJobs extends Jobs {
     log.info("file system '{}' is gone", fileSystem.getName());
   }
 
-  /** Deletes some of its objects, if it can have any; returns whether none is left. */
+  /** Deletes some of its objects, if it owns any; returns whether none is left. */
   private boolean isWithoutObjects(FileSystem fileSystem) throws IOException {
-    return fileSystem.hasVolumeStorage() || buckets.deleteSome(fileSystem);
+    return fileSystem.hasVolumeStorage()
+        || ParkedBucket.of(fileSystem) != null
+        || buckets.deleteSome(fileSystem);
   }
 
   /** Makes a file system; completes when it can be mounted. */
@@ -231,6 +233,7 @@ public final class FileSystemJobs extends Jobs {
       resume(reign, existing); // asked before, by the same asker
       return;
     }
+    requireNewUuid(request.getUuid(), tables);
     if (!request.getCacheCluster().isEmpty()
         && tables.cacheCluster(request.getCacheCluster()) == null) {
       throw CacheClusters.noSuch(request.getCacheCluster(), tables);
@@ -240,7 +243,7 @@ public final class FileSystemJobs extends Jobs {
       FileSystemVolumes.require(
           VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
     } else {
-      wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
+      wanted = wanted.toBuilder().setObjectStore(checked(this::firstObjectStore, wanted)).build();
     }
     CoordinatorOutcome outcome =
         steps.propose(
@@ -259,6 +262,39 @@ public final class FileSystemJobs extends Jobs {
     makePartitions(reign, wanted.toBuilder().setId(outcome.getId()).build());
   }
 
+  /** Two file systems of one prefix would delete each other's objects. */
+  private static void requireNewUuid(String uuid, CoordinatorTables tables)
+      throws RefusedException {
+    for (FileSystem other : tables.fileSystems()) {
+      if (other.getUuid().equals(uuid)) {
+        throw new RefusedException(
+            Refusal.IN_USE,
+            "file system '%s' has the uuid %s already: use that one"
+                .formatted(other.getName(), uuid));
+      }
+    }
+  }
+
+  /** One that is being loaded finds its objects in the bucket, and leaves them alone. */
+  private ObjectStoreConfig firstObjectStore(FileSystem wanted) throws IOException {
+    ParkedBucket parked = ParkedBucket.of(wanted);
+    if (parked == null) {
+      return buckets.claim(wanted);
+    }
+    ObjectStoreConfig real = withBucket(wanted.getObjectStore(), parked.bucket());
+    return withBucket(recogniseAnew(wanted, real), parked.text());
+  }
+
+  /** For a parked file system, which has no place so far to compare the next one with. */
+  private ObjectStoreConfig recogniseAnew(FileSystem parked, ObjectStoreConfig next)
+      throws IOException {
+    return buckets.recognise(parked.toBuilder().setObjectStore(next).build(), next);
+  }
+
+  private static ObjectStoreConfig withBucket(ObjectStoreConfig store, String bucket) {
+    return store.toBuilder().setBucket(bucket).build();
+  }
+
   /** Gives a file system other credentials for its bucket, once they have proved to work. */
   CompletableFuture<CoordinateReply> setKeys(
       Coordinator.Reign reign, SetBucketKeysRequest request) {
@@ -274,11 +310,75 @@ public final class FileSystemJobs extends Jobs {
     return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
   }
 
-  /** Gives a file system another way to its objects, once they have been seen there. */
+  /**
+   * Gives a file system another way to its objects, once they have been seen there. With the text
+   * of a {@link ParkedBucket} it releases them; called by the address of one, it owns them again.
+   */
   CompletableFuture<CoordinateReply> setBucket(Coordinator.Reign reign, SetBucketRequest request) {
+    ParkedBucket parked = ParkedBucket.parse(request.getBucket());
+    if (parked != null) {
+      return once(request, () -> release(reign, request.getFileSystem(), parked));
+    }
     NextObjectStore next =
-        fileSystem -> buckets.recognise(fileSystem, changed(fileSystem.getObjectStore(), request));
+        fileSystem -> {
+          ObjectStoreConfig changed = changed(fileSystem.getObjectStore(), request);
+          return ParkedBucket.of(fileSystem) == null
+              ? buckets.recognise(fileSystem, changed)
+              : recogniseAnew(fileSystem, changed);
+        };
     return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
+  }
+
+  /** Does not ask the bucket, which may be away. */
+  private void release(Coordinator.Reign reign, String name, ParkedBucket parked)
+      throws IOException {
+    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+    FileSystem fileSystem = tables.requireFileSystem(name);
+    ObjectStoreConfig store = fileSystem.getObjectStore();
+    if (parked.equals(ParkedBucket.of(fileSystem))) {
+      return; // asked before
+    }
+    requireActive(fileSystem);
+    if (!store.getBucket().equals(parked.bucket())) {
+      throw new RefusedException(
+          Refusal.WRONG_STATE,
+          "file system '" + name + "' does not own objects in bucket " + parked.bucket());
+    }
+    List<Session> sessions = tables.sessionsOf(fileSystem.getId());
+    if (sessions.isEmpty()) {
+      propose(reign, fileSystem, withBucket(store, parked.text()));
+      sessions = coordinator.tables().sessionsOf(fileSystem.getId());
+      if (sessions.isEmpty()) {
+        log.info("file system '{}' has released its objects", name);
+        return;
+      }
+      propose(reign, fileSystem, store); // a mount has come in between
+    }
+    throw mounted(name, sessions);
+  }
+
+  private static void requireActive(FileSystem fileSystem) throws RefusedException {
+    if (fileSystem.getState() != FileSystem.State.ACTIVE) {
+      throw new RefusedException(
+          Refusal.WRONG_STATE,
+          "file system '" + fileSystem.getName() + "' is being created or deleted");
+    }
+  }
+
+  /**
+   * @param address a name, or a {@link ParkedBucket#address}
+   */
+  private static FileSystem addressed(CoordinatorTables tables, String address)
+      throws RefusedException {
+    String name = ParkedBucket.nameIn(address);
+    FileSystem fileSystem = tables.requireFileSystem(name);
+    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    if (!address.equals(name) && (parked == null || !address.equals(parked.address(name)))) {
+      throw new RefusedException(
+          Refusal.WRONG_STATE,
+          "file system '" + name + "' was changed meanwhile: see 'curvefs fs list'");
+    }
+    return fileSystem;
   }
 
   private static ObjectStoreConfig changed(ObjectStoreConfig now, SetBucketRequest request) {
@@ -301,15 +401,27 @@ public final class FileSystemJobs extends Jobs {
     ObjectStoreConfig of(FileSystem fileSystem) throws IOException;
   }
 
-  private void setObjectStore(Coordinator.Reign reign, String name, NextObjectStore next)
+  private void setObjectStore(Coordinator.Reign reign, String address, NextObjectStore next)
       throws IOException {
     CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
-    FileSystem fileSystem = tables.requireFileSystem(name);
+    FileSystem fileSystem = addressed(tables, address);
     if (fileSystem.hasVolumeStorage()) {
       throw new RefusedException(
           Refusal.BAD_REQUEST,
           "file system '" + fileSystem.getName() + "' is on volumes and has no bucket");
     }
+    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    if (parked != null) {
+      requireActive(fileSystem); // else the rest of its deletion would take the objects
+      if (address.equals(fileSystem.getName())) {
+        throw new RefusedException(Refusal.WRONG_STATE, parked.explain(address));
+      }
+    }
+    propose(reign, fileSystem, checked(next, fileSystem));
+  }
+
+  private void propose(Coordinator.Reign reign, FileSystem fileSystem, ObjectStoreConfig store)
+      throws IOException {
     CoordinatorOutcome outcome =
         steps.propose(
             reign,
@@ -317,9 +429,9 @@ public final class FileSystemJobs extends Jobs {
                 .setSetObjectStore(
                     SetObjectStore.newBuilder()
                         .setFileSystem(fileSystem.getId())
-                        .setObjectStore(checked(next, fileSystem))));
+                        .setObjectStore(store)));
     if (outcome.getKind() != CoordinatorOutcome.Kind.DONE) {
-      throw coordinator.tables().noSuchFileSystem(name);
+      throw coordinator.tables().noSuchFileSystem(fileSystem.getName());
     }
   }
 
@@ -359,14 +471,20 @@ public final class FileSystemJobs extends Jobs {
     return fileSystem.build();
   }
 
-  /** Begins to remove a file system; what it holds goes in the background. */
+  /**
+   * Begins to remove a file system; what it holds goes in the background, but for objects that it
+   * does not own.
+   *
+   * @param name or a {@link ParkedBucket#address}
+   */
   CompletableFuture<CoordinateReply> delete(Coordinator.Reign reign, String name) {
     return onThread(() -> beginDelete(reign, name));
   }
 
-  private CoordinateReply beginDelete(Coordinator.Reign reign, String name) throws IOException {
+  private CoordinateReply beginDelete(Coordinator.Reign reign, String address) throws IOException {
     CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
-    FileSystem fileSystem = tables.requireFileSystem(name);
+    FileSystem fileSystem = addressed(tables, address);
+    String name = fileSystem.getName();
     CoordinatorOutcome outcome =
         steps.propose(
             reign,

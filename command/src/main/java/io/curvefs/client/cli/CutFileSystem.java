@@ -1,0 +1,134 @@
+package io.curvefs.client.cli;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.partition.PartitionReplica;
+import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.Cluster;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FinishTransaction;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Partition;
+import io.curvefs.proto.PreparedTransaction;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What a {@link ClusterCut} has of one file system, of all raft groups in one temporary store: it
+ * need not fit into memory. For one thread.
+ */
+final class CutFileSystem implements AutoCloseable {
+  private static final long MEMORY_BYTES = 64L << 20;
+
+  /** Names garbage only, which nobody reads here. */
+  private static final long ANY_LOG_INDEX = 1;
+
+  private final int id;
+  private final StoreResources resources = new StoreResources(MEMORY_BYTES, MEMORY_BYTES);
+  private final StateStore store;
+
+  /** Apart from the store: those of several groups have the same key. */
+  private final List<View.Row> prepared = new ArrayList<>();
+
+  private long inodes;
+  private long trashedInodes;
+
+  /**
+   * @param directory an empty one
+   */
+  CutFileSystem(int id, Path directory) throws IOException {
+    this.id = id;
+    this.store = StateStore.open(directory, resources, damage -> {});
+  }
+
+  /** Of the keys that {@link #add} needs. */
+  List<ByteString> prefixes() {
+    return Stream.concat(
+            Keys.tablesOf(id).stream(),
+            Stream.of(
+                Keys.partitions(id),
+                Keys.prepared(),
+                Keys.decisions(),
+                Keys.cluster(),
+                Keys.fileSystem(id)))
+        .map(ByteString::copyFrom)
+        .toList();
+  }
+
+  void add(List<BackupRow> rows) {
+    WriteSet changes = new WriteSet(store);
+    byte[] partitions = Keys.partitions(id);
+    byte[] parts = Keys.prepared();
+    for (BackupRow row : rows) {
+      byte[] key = row.getKey().toByteArray();
+      byte[] value = row.getValue().toByteArray();
+      if (Keys.startsWith(key, parts)) {
+        prepared.add(new View.Row(key, value));
+        continue;
+      }
+      if (Keys.startsWith(key, partitions)) {
+        Partition partition = View.parse(value, Partition.parser());
+        inodes += partition.getInodes();
+        trashedInodes += partition.getTrashedInodes();
+      }
+      changes.put(key, value);
+    }
+    store.write(changes);
+  }
+
+  /**
+   * The files, once all rows are added. A change across groups that its home had decided is carried
+   * out in the others, as they were about to; one that was not decided never happened.
+   */
+  Namespace settle() {
+    for (View.Row row : prepared) {
+      PreparedTransaction part = View.parse(row.value(), PreparedTransaction.parser());
+      if (part.getFileSystem() == id && store.get(Keys.decision(part.getId())) != null) {
+        WriteSet changes = new WriteSet(store);
+        changes.put(row.key(), row.value());
+        FinishTransaction.Builder finish =
+            FinishTransaction.newBuilder().setId(part.getId()).setCommit(true);
+        new PartitionReplica()
+            .apply(LogEntry.newBuilder().setFinish(finish).build(), ANY_LOG_INDEX, changes);
+        store.write(changes);
+      }
+    }
+    prepared.clear();
+    return new Namespace(store, id);
+  }
+
+  /** Null: it was gone. */
+  @Nullable FileSystem fileSystem() {
+    return store.get(Keys.fileSystem(id), FileSystem.parser());
+  }
+
+  /** No session of the cluster had this id, or a higher one. */
+  int nextSession() {
+    Cluster cluster = store.get(Keys.cluster(), Cluster.parser());
+    return cluster == null ? 0 : cluster.getNextSession();
+  }
+
+  /** Outside of the trash. */
+  long inodes() {
+    return inodes - trashedInodes;
+  }
+
+  long trashedInodes() {
+    return trashedInodes;
+  }
+
+  @Override
+  public void close() {
+    store.close();
+    resources.close();
+  }
+}

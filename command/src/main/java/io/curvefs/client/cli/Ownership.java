@@ -1,0 +1,139 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.DeleteFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.SetBucketRequest;
+import java.io.IOException;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+
+/** The requests by which a file system gives up its objects, or comes to own them. */
+final class Ownership {
+  private static final Duration LOOK_EVERY = Duration.ofMillis(200);
+
+  /** Longer than the session of a command that was killed lasts. */
+  private static final Duration SESSION_END_MAX = Duration.ofSeconds(40);
+
+  private static final Duration DELETION_MAX = Duration.ofMinutes(10);
+
+  private final AdminClient client;
+  private final String name;
+
+  Ownership(AdminClient client, String name) {
+    this.client = client;
+    this.name = name;
+  }
+
+  /** Refused while it is mounted. */
+  ParkedBucket release(FileSystem fileSystem) throws IOException {
+    if (fileSystem.hasVolumeStorage()) {
+      throw new IOException(
+          "file system '%s' is on volumes and has no objects: 'curvefs backup' and 'curvefs restore' move it"
+              .formatted(name));
+    }
+    ParkedBucket parked =
+        ParkedBucket.draw(ParkedBucket.Reason.RELEASED, fileSystem.getObjectStore().getBucket());
+    park(
+        CoordinateRequest.newBuilder()
+            .setSetBucket(
+                SetBucketRequest.newBuilder().setFileSystem(name).setBucket(parked.text())),
+        parked);
+    return parked;
+  }
+
+  /**
+   * Makes an empty file system for objects that are in the bucket already, and does not own them.
+   */
+  ParkedBucket create(CreateFsRequest.Builder request) throws IOException {
+    ParkedBucket parked =
+        ParkedBucket.draw(ParkedBucket.Reason.LOADING, request.getObjectStore().getBucket());
+    request.setName(name).getObjectStoreBuilder().setBucket(parked.text());
+    park(CoordinateRequest.newBuilder().setCreateFs(request), parked);
+    return parked;
+  }
+
+  private void park(CoordinateRequest.Builder request, ParkedBucket parked) throws IOException {
+    try {
+      client.ask(request, FsCommand.BOUND);
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.BAD_OBJECT_STORE
+          && String.valueOf(e.getMessage()).contains(parked.text())) {
+        throw tooOld(e);
+      }
+      throw e;
+    }
+  }
+
+  static IOException tooOld(@Nullable Throwable cause) {
+    return new IOException(
+        "the metaservers are of an earlier version: upgrade all of them first", cause);
+  }
+
+  /** From now on it can be mounted, and deletes what its files do not need any more. */
+  void own(ParkedBucket parked, FileSystem fileSystem, ObjectStoreConfig store) throws IOException {
+    SetBucketRequest.Builder request =
+        SetBucketRequest.newBuilder()
+            .setFileSystem(parked.address(name))
+            .setBucket(store.getBucket())
+            .setEndpoint(store.getEndpoint())
+            .setRegion(store.getRegion())
+            .setAccessKey(store.getAccessKey())
+            .setSecretKey(store.getSecretKey())
+            .setVirtualHost(store.getVirtualHost());
+    try {
+      client.ask(CoordinateRequest.newBuilder().setSetBucket(request), FsCommand.BOUND);
+    } catch (RefusedException e) {
+      FileSystemStatus now = e.refusal() == Refusal.WRONG_STATE ? find(fileSystem.getId()) : null;
+      if (now == null || ParkedBucket.of(now.getFileSystem()) != null) {
+        throw e;
+      }
+      // It was carried out, and asked again because the answer was lost.
+    }
+  }
+
+  /** Only while it is parked so: never with its objects. */
+  void delete(ParkedBucket parked) throws IOException {
+    client.ask(
+        CoordinateRequest.newBuilder()
+            .setDeleteFs(DeleteFsRequest.newBuilder().setName(parked.address(name))),
+        FsCommand.BOUND);
+  }
+
+  /** As {@link #delete}, once nobody works on it any more; returns when it is gone. */
+  void discard(ParkedBucket parked, FileSystem fileSystem) throws IOException {
+    long begun = System.nanoTime();
+    for (FileSystemStatus left = find(fileSystem.getId());
+        left != null;
+        left = find(fileSystem.getId())) {
+      Duration waited = Duration.ofNanos(System.nanoTime() - begun);
+      if (left.getSessionsCount() > 0) {
+        if (waited.compareTo(SESSION_END_MAX) > 0) {
+          throw new IOException(
+              "'%s' is in use by '%s' on %s: wait for its end"
+                  .formatted(
+                      name, left.getSessions(0).getMountPoint(), left.getSessions(0).getHost()));
+        }
+      } else if (left.getFileSystem().getState() == FileSystem.State.ACTIVE) {
+        delete(parked);
+      } else if (waited.compareTo(DELETION_MAX) > 0) {
+        throw new IOException(
+            "'" + name + "' is still being deleted: try again when 'curvefs fs list' lacks it");
+      }
+      Interruptible.pause(System.nanoTime() + LOOK_EVERY.toNanos());
+    }
+  }
+
+  private @Nullable FileSystemStatus find(int id) throws IOException {
+    return client.fileSystems("", FsCommand.SHORT).stream()
+        .filter(status -> status.getFileSystem().getId() == id)
+        .findAny()
+        .orElse(null);
+  }
+}

@@ -1,0 +1,157 @@
+package io.curvefs.client.cli;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.dump.DumpEntry;
+import io.curvefs.client.dump.DumpWriter;
+import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.text.RawText;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.slice.Layout;
+import io.curvefs.slice.Overlay;
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/** Walks the rows of a file system from its root, and writes what has a name. For one thread. */
+final class TreeDump {
+  private static final int NAMES_PER_PAGE = 256;
+  private static final int CHUNKS_PER_PAGE = 16;
+
+  private final Namespace rows;
+  private final DumpWriter writer;
+  private final LiveBar bar;
+  private final Deque<Listing> open = new ArrayDeque<>();
+
+  /** Inodes of which more names are to come. */
+  private final Map<Long, Linked> linked = new HashMap<>();
+
+  private long inodes;
+
+  private record Linked(ByteString firstPath, int namesLeft) {}
+
+  TreeDump(Namespace rows, DumpWriter writer, LiveBar bar) {
+    this.rows = rows;
+    this.writer = writer;
+    this.bar = bar;
+  }
+
+  void write() throws IOException {
+    write(DumpEntry.ROOT, inode(DumpEntry.ROOT, InodeId.ROOT.value()));
+    while (!open.isEmpty()) {
+      Listing directory = open.element();
+      DirectoryEntry entry = directory.next();
+      if (entry == null) {
+        open.pop();
+      } else {
+        ByteString path = DumpEntry.below(directory.path, entry.getName());
+        write(
+            path,
+            entry.getInode().isEmpty()
+                ? inode(path, entry.getDentry().getChild())
+                : Inode.parseFrom(entry.getInode()));
+      }
+    }
+  }
+
+  private Inode inode(ByteString path, long id) throws IOException {
+    Inode inode = rows.inode(new InodeId(id));
+    if (inode == null) {
+      throw new IOException(
+          "%s names inode %d, which no metaserver has: 'curvefs backup' saves the rows as they are"
+              .formatted(RawText.of(path.toByteArray()), id));
+    }
+    return inode;
+  }
+
+  private void write(ByteString path, Inode inode) throws IOException {
+    Linked known = linked.remove(inode.getId());
+    if (known != null) {
+      remember(inode, new Linked(known.firstPath, known.namesLeft - 1));
+      writer.add(new DumpEntry.Link(path, known.firstPath));
+      return;
+    }
+    InodeId id = new InodeId(inode.getId());
+    writer.add(new DumpEntry.Node(path, inode));
+    if (inode.getType() == FileType.REGULAR) {
+      writeExtents(path, inode);
+    }
+    for (ByteString name : rows.xattrNames(id)) {
+      byte[] value = Objects.requireNonNull(rows.xattr(id, name));
+      writer.add(new DumpEntry.Xattr(path, name, ByteString.copyFrom(value)));
+    }
+    if (inode.getType() == FileType.DIRECTORY) {
+      open.push(new Listing(path, id));
+    } else {
+      remember(inode, new Linked(path, inode.getNlink() - 1));
+    }
+    bar.show(++inodes, "inodes");
+  }
+
+  private void remember(Inode inode, Linked names) {
+    if (names.namesLeft > 0) {
+      linked.put(inode.getId(), names);
+    }
+  }
+
+  /** Only what shows: objects that are hidden may be deleted at any time. */
+  private void writeExtents(ByteString path, Inode inode) throws IOException {
+    List<DumpEntry.Piece> pieces = new ArrayList<>();
+    Inode uncut = inode.toBuilder().clearCuts().build(); // so that only the last page is short
+    int chunks = Layout.chunkCount(inode.getLength());
+    for (int next = 0; next < chunks; ) {
+      List<Namespace.IndexedChunk> page = rows.chunksFrom(uncut, next, CHUNKS_PER_PAGE);
+      for (Namespace.IndexedChunk row : page) {
+        if (inode.getCutsCount() > 0 && rows.chunk(inode, row.index()) == null) {
+          continue;
+        }
+        long bytesLeft = inode.getLength() - (long) row.index() * Layout.CHUNK_BYTES;
+        int end = (int) Math.max(0, Math.min(Layout.CHUNK_BYTES, bytesLeft));
+        for (Extent extent : Overlay.of(row.chunk().getExtentsList()).pieces(0, end)) {
+          pieces.add(new DumpEntry.Piece(row.index(), extent));
+          if (pieces.size() == DumpEntry.Extents.PIECES_MAX) {
+            writer.add(new DumpEntry.Extents(path, pieces));
+            pieces.clear();
+          }
+        }
+      }
+      next = page.size() < CHUNKS_PER_PAGE ? chunks : page.get(page.size() - 1).index() + 1;
+    }
+    if (!pieces.isEmpty()) {
+      writer.add(new DumpEntry.Extents(path, pieces));
+    }
+  }
+
+  /** A directory of which not all names are written. */
+  private final class Listing {
+    final ByteString path;
+    private final InodeId id;
+    private final Deque<DirectoryEntry> page = new ArrayDeque<>();
+    private ByteString after = ByteString.EMPTY;
+    private boolean isLastPage;
+
+    Listing(ByteString path, InodeId id) {
+      this.path = path;
+      this.id = id;
+    }
+
+    @Nullable DirectoryEntry next() {
+      if (page.isEmpty() && !isLastPage) {
+        page.addAll(rows.list(id, after, NAMES_PER_PAGE));
+        isLastPage = page.size() < NAMES_PER_PAGE;
+        after = isLastPage ? after : page.getLast().getName();
+      }
+      return page.poll();
+    }
+  }
+}

@@ -1,0 +1,71 @@
+package io.curvefs.client.cli;
+
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+
+/**
+ * A file that is written under another name, and replaces what has its name once it is whole and on
+ * the disk. Only its owner may read it.
+ */
+final class WholeFile implements AutoCloseable {
+  private final Path target;
+  private final Path parent;
+  private final Path partial;
+
+  WholeFile(Path file) throws IOException {
+    target = target(file);
+    parent = parent(target);
+    partial = Files.createTempFile(parent, "." + target.getFileName() + ".", ".part");
+    partial.toFile().deleteOnExit(); // also on Ctrl-C
+  }
+
+  /** Where a symbolic link leads; never a device or a directory, which would be replaced. */
+  private static Path target(Path file) throws IOException {
+    if (!Files.exists(file)) {
+      return file;
+    }
+    if (!Files.isRegularFile(file)) {
+      throw new IOException(file + " is no plain file: give the name of a new one");
+    }
+    return file.toRealPath();
+  }
+
+  private static Path parent(Path file) throws IOException {
+    Path parent = file.toAbsolutePath().getParent();
+    if (parent == null || !Files.isDirectory(parent)) {
+      throw new IOException(file + " cannot be made: its directory does not exist");
+    }
+    return parent;
+  }
+
+  Path target() {
+    return target;
+  }
+
+  /** To be written to. */
+  Path partial() {
+    return partial;
+  }
+
+  void publish() throws IOException {
+    force(partial);
+    Files.move(
+        partial, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+    force(parent);
+  }
+
+  private static void force(Path path) throws IOException {
+    try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
+      channel.force(true);
+    }
+  }
+
+  @Override
+  public void close() throws IOException {
+    Files.deleteIfExists(partial);
+  }
+}

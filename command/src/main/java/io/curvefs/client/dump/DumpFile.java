@@ -1,0 +1,79 @@
+package io.curvefs.client.dump;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.function.LongConsumer;
+
+/** A dump on a disk that was found whole, and can be read again. */
+public final class DumpFile {
+  private final String source;
+  private final Path file;
+  private final DumpHeader header;
+  private final DumpTotals totals;
+  private final DumpedObjects objects;
+
+  /** What somebody does with each entry. */
+  @FunctionalInterface
+  public interface Entries {
+    void take(DumpEntry entry) throws IOException;
+  }
+
+  private DumpFile(String source, Path file, DumpReader read, DumpedObjects objects) {
+    this.source = source;
+    this.file = file;
+    this.header = read.header();
+    this.totals = read.totals();
+    this.objects = objects;
+  }
+
+  /**
+   * Reads all of it.
+   *
+   * @param source what messages call it
+   * @param progress hears how many lines are read
+   * @throws IOException as {@link DumpReader}
+   */
+  public static DumpFile check(String source, Path file, LongConsumer progress) throws IOException {
+    DumpedObjects.Gatherer objects = new DumpedObjects.Gatherer();
+    DumpReader read = read(source, file, objects::add, progress);
+    return new DumpFile(source, file, read, objects.end(read.header().nextSession()));
+  }
+
+  private static DumpReader read(String source, Path file, Entries entries, LongConsumer progress)
+      throws IOException {
+    try (InputStream in = Files.newInputStream(file)) {
+      DumpReader reader = new DumpReader(source, in);
+      long lines = 1;
+      for (DumpEntry entry = reader.next(); entry != null; entry = reader.next()) {
+        entries.take(entry);
+        progress.accept(++lines);
+      }
+      return reader;
+    }
+  }
+
+  /**
+   * Reads it again; what was taken counts only if this returns.
+   *
+   * @param progress as above
+   */
+  public void read(Entries entries, LongConsumer progress) throws IOException {
+    if (!read(source, file, entries, progress).totals().equals(totals)) {
+      throw new IOException(source + " was replaced while it was read: load it again");
+    }
+  }
+
+  public DumpHeader header() {
+    return header;
+  }
+
+  public DumpTotals totals() {
+    return totals;
+  }
+
+  public DumpedObjects objects() {
+    return objects;
+  }
+}

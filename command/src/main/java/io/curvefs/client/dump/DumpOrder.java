@@ -1,0 +1,104 @@
+package io.curvefs.client.dump;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.proto.FileType;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/** Checks that the entries of a dump are the walk of a tree. Pure; for one thread. */
+final class DumpOrder {
+  private static final int NAME_BYTES_MAX = 255;
+
+  /** The directories from the last one up to the root. */
+  private final Deque<Directory> open = new ArrayDeque<>();
+
+  /** How many names are still to come, by the first. */
+  private final Map<ByteString, Integer> linked = new HashMap<>();
+
+  private DumpEntry.@Nullable Node last;
+
+  /** Behind the last extent of it. */
+  private long written;
+
+  /**
+   * @param lastName of those in it so far
+   */
+  private record Directory(ByteString path, ByteString lastName) {}
+
+  /**
+   * @throws IllegalArgumentException with why it cannot come now
+   */
+  void add(DumpEntry entry) {
+    if (entry instanceof DumpEntry.Node node) {
+      addNode(node);
+    } else if (entry instanceof DumpEntry.Link link) {
+      addName(link);
+      require(linked.containsKey(link.target()), "its target has no further name");
+      linked.computeIfPresent(link.target(), (target, left) -> left == 1 ? null : left - 1);
+      last = null;
+    } else if (last == null || !last.path().equals(entry.path())) {
+      throw new IllegalArgumentException("it does not follow the line of its file");
+    } else if (entry instanceof DumpEntry.Extents extents) {
+      for (DumpEntry.Piece piece : extents.pieces()) {
+        require(piece.offset() >= written, "its extents overlap or are out of order");
+        written = piece.offset() + piece.extent().getLength();
+      }
+      require(written <= last.inode().getLength(), "an extent lies behind the end of the file");
+    }
+  }
+
+  private void addNode(DumpEntry.Node node) {
+    boolean isDirectory = node.inode().getType() == FileType.DIRECTORY;
+    if (open.isEmpty()) {
+      require(isDirectory && node.path().equals(DumpEntry.ROOT), "the root directory is missing");
+    } else {
+      addName(node);
+    }
+    if (isDirectory) {
+      open.push(new Directory(node.path(), ByteString.EMPTY));
+    } else if (node.inode().getNlink() > 1) {
+      linked.put(node.path(), node.inode().getNlink() - 1);
+    }
+    last = node;
+    written = 0;
+  }
+
+  private void addName(DumpEntry entry) {
+    require(entry.path().startsWith(DumpEntry.ROOT), "its path is none");
+    ByteString name = entry.lastName();
+    ByteString directory = entry.directory();
+    require(
+        isName(name) && entry.path().equals(DumpEntry.below(directory, name)), "its path is none");
+    while (!open.isEmpty() && !open.element().path.equals(directory)) {
+      open.pop();
+    }
+    require(!open.isEmpty(), "it does not follow its directory");
+    require(
+        ByteString.unsignedLexicographicalComparator().compare(open.pop().lastName, name) < 0,
+        "its name comes twice or out of order");
+    open.push(new Directory(directory, name));
+  }
+
+  private static boolean isName(ByteString name) {
+    String text = name.toStringUtf8();
+    return !name.isEmpty()
+        && name.size() <= NAME_BYTES_MAX
+        && !text.equals(".")
+        && !text.equals("..")
+        && text.indexOf(0) < 0;
+  }
+
+  /** As {@link #add}, for the last line. */
+  void end() {
+    require(!open.isEmpty(), "the root directory is missing");
+  }
+
+  private static void require(boolean holds, String otherwise) {
+    if (!holds) {
+      throw new IllegalArgumentException(otherwise);
+    }
+  }
+}

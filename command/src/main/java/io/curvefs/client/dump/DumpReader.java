@@ -1,0 +1,237 @@
+package io.curvefs.client.dump;
+
+import java.io.BufferedInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.EOFException;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.CharsetDecoder;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.Objects;
+import java.util.zip.GZIPInputStream;
+import java.util.zip.ZipException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Reads a dump, compressed or not, and checks all of it. What editors and transfers add is passed
+ * over: a byte order mark, carriage returns, blanks around lines, empty lines. Every failure is one
+ * line that names the place and the remedy. For one thread.
+ */
+public final class DumpReader {
+  private static final int BUFFER_BYTES = 1 << 16;
+
+  /** An extended attribute takes 400 KB at most; the rest is for its path. */
+  private static final int LINE_BYTES_MAX = 8 << 20;
+
+  private static final byte[] GZIP = {0x1f, (byte) 0x8b};
+  private static final byte[] UTF_16_LITTLE = {(byte) 0xff, (byte) 0xfe};
+  private static final byte[] UTF_16_BIG = {(byte) 0xfe, (byte) 0xff};
+  private static final byte[] BACKUP = "CURVEFSB".getBytes(StandardCharsets.US_ASCII);
+  private static final String BYTE_ORDER_MARK = "\uFEFF";
+
+  private final String source;
+  private final InputStream in;
+  private final byte[] buffer = new byte[BUFFER_BYTES];
+  private final CharsetDecoder decoder = StandardCharsets.UTF_8.newDecoder();
+  private final DumpTotals.Counter counter = new DumpTotals.Counter();
+  private final DumpOrder order = new DumpOrder();
+  private final DumpHeader header;
+  private int position;
+  private int limit;
+  private long lineNumber;
+
+  /** Whether the last line had no line feed. */
+  private boolean isExhausted;
+
+  private @Nullable DumpTotals totals;
+
+  /**
+   * Reads the first line.
+   *
+   * @param source what messages call it
+   * @param bytes stays the caller's to close
+   */
+  public DumpReader(String source, InputStream bytes) throws IOException {
+    this.source = source;
+    this.in = plain(new BufferedInputStream(bytes, BUFFER_BYTES));
+    this.header = readHeader();
+  }
+
+  private InputStream plain(BufferedInputStream bytes) throws IOException {
+    if (beginsWith(bytes, BACKUP)) {
+      throw new IOException(source + " is a backup, no dump: 'curvefs restore' reads it");
+    }
+    if (beginsWith(bytes, UTF_16_LITTLE) || beginsWith(bytes, UTF_16_BIG)) {
+      throw new IOException(source + " was saved as UTF-16: 'iconv -f UTF-16 -t UTF-8' undoes it");
+    }
+    try {
+      return beginsWith(bytes, GZIP) ? new GZIPInputStream(bytes, BUFFER_BYTES) : bytes;
+    } catch (EOFException | ZipException e) {
+      throw badlyCompressed(e);
+    }
+  }
+
+  private static boolean beginsWith(BufferedInputStream bytes, byte[] first) throws IOException {
+    bytes.mark(first.length);
+    boolean does = Arrays.equals(bytes.readNBytes(first.length), first);
+    bytes.reset();
+    return does;
+  }
+
+  private DumpHeader readHeader() throws IOException {
+    String text;
+    DumpLine line;
+    try {
+      text = readLine();
+      if (text == null) {
+        throw new IOException(source + " is empty: has 'curvefs dump' failed?");
+      }
+      line = new DumpLine(text);
+    } catch (IllegalArgumentException e) {
+      throw noDump(e);
+    }
+    if (!line.is("curvefs_dump")) {
+      throw noDump(null);
+    }
+    try {
+      if (line.version() != DumpHeader.VERSION) {
+        throw new IOException(
+            "%s is a dump of version %d, this curvefs reads %d: upgrade it"
+                .formatted(source, line.version(), DumpHeader.VERSION));
+      }
+      counter.add(text);
+      return line.header();
+    } catch (IllegalArgumentException e) {
+      throw damaged(e);
+    }
+  }
+
+  public DumpHeader header() {
+    return header;
+  }
+
+  /** Null: that was all, and it is whole. Until then, what was read may be damaged. */
+  public @Nullable DumpEntry next() throws IOException {
+    try {
+      String text = readLine();
+      if (text == null) {
+        throw cutOff(null);
+      }
+      DumpLine line = new DumpLine(text);
+      if (line.is("end")) {
+        end(line.totals());
+        return null;
+      }
+      DumpEntry entry = line.entry();
+      order.add(entry);
+      counter.add(text);
+      counter.add(entry);
+      return entry;
+    } catch (IllegalArgumentException e) {
+      throw isExhausted ? cutOff(e) : damaged(e);
+    }
+  }
+
+  private void end(DumpTotals said) throws IOException {
+    order.end();
+    DumpTotals found = counter.totals();
+    if (!found.equals(said)) {
+      throw new IOException(
+          "%s was changed or is damaged: %s; use another copy, or dump again"
+              .formatted(
+                  source,
+                  found.lines() == said.lines()
+                      ? "checksum or counts differ from those in its last line"
+                      : "it has %d lines before its last, not %d"
+                          .formatted(found.lines(), said.lines())));
+    }
+    if (readLine() != null) {
+      throw damaged(new IllegalArgumentException("it stands behind the end"));
+    }
+    totals = found;
+  }
+
+  /** Once {@link #next} has found the end. */
+  public DumpTotals totals() {
+    return Objects.requireNonNull(totals, "the end was not read");
+  }
+
+  private @Nullable String readLine() throws IOException {
+    while (!isExhausted) {
+      String line = readAnyLine();
+      line =
+          (lineNumber == 1 && line.startsWith(BYTE_ORDER_MARK) ? line.substring(1) : line).trim();
+      if (!line.isEmpty()) {
+        return line;
+      }
+    }
+    return null;
+  }
+
+  private String readAnyLine() throws IOException {
+    lineNumber++;
+    ByteArrayOutputStream line = new ByteArrayOutputStream(256);
+    while (fill()) {
+      int end = position;
+      while (end < limit && buffer[end] != '\n') {
+        end++;
+      }
+      line.write(buffer, position, end - position);
+      position = Math.min(end + 1, limit);
+      if (end < limit) {
+        break;
+      }
+      if (line.size() > LINE_BYTES_MAX) {
+        throw new IllegalArgumentException("it has no end");
+      }
+    }
+    try {
+      return decoder.decode(ByteBuffer.wrap(line.toByteArray())).toString();
+    } catch (CharacterCodingException e) {
+      throw new IllegalArgumentException("it is no UTF-8", e);
+    }
+  }
+
+  /** Whether there are more bytes. */
+  private boolean fill() throws IOException {
+    if (position == limit) {
+      try {
+        limit = Math.max(0, in.read(buffer));
+      } catch (EOFException | ZipException e) {
+        throw badlyCompressed(e);
+      }
+      position = 0;
+      isExhausted = limit == 0;
+    }
+    return !isExhausted;
+  }
+
+  private IOException noDump(@Nullable Throwable cause) {
+    return new IOException(
+        source + " is no dump: give what 'curvefs dump' has written, plain or as gzip", cause);
+  }
+
+  private IOException badlyCompressed(IOException cause) {
+    return cause instanceof EOFException
+        ? cutOff(cause)
+        : new IOException(
+            source + " is damaged, gzip cannot unpack it: use another copy, or dump again", cause);
+  }
+
+  private IOException cutOff(@Nullable Throwable cause) {
+    return new IOException(
+        "%s is cut off in line %d: use another copy, or dump again"
+            .formatted(source, Math.max(1, lineNumber)),
+        cause);
+  }
+
+  private IOException damaged(IllegalArgumentException why) {
+    return new IOException(
+        "%s is damaged in line %d: %s; use another copy, or dump again"
+            .formatted(source, lineNumber, why.getMessage()),
+        why);
+  }
+}

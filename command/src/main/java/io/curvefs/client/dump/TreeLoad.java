@@ -1,0 +1,323 @@
+package io.curvefs.client.dump;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.Promise;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetXattr;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.LongConsumer;
+
+/**
+ * Makes the tree of a dump in an empty file system, by the requests that mounts make. One thread
+ * reads the dump and lines up steps; each runs when those that it needs have, and ends within the
+ * bound of its requests. An inode gets its rights and times last, so that nothing inherits them or
+ * changes them again.
+ */
+public final class TreeLoad {
+  /** Requests in flight: a raft group writes those that arrive together at once. */
+  private static final int THREADS = 96;
+
+  /** Lined up and not done. */
+  private static final int STEPS_MAX = 2048;
+
+  /** Nothing is asked that was said before. */
+  private static final MetaOptions FORGETFUL =
+      new MetaOptions(
+          Duration.ZERO,
+          Duration.ZERO,
+          Duration.ZERO,
+          Duration.ZERO,
+          MetaOptions.DEFAULTS.operationMax(),
+          STEPS_MAX,
+          false);
+
+  private static final CompletableFuture<?> NOTHING = CompletableFuture.completedFuture(null);
+
+  private final NamespaceClient namespace;
+  private final DumpedObjects objects;
+  private final ExecutorService threads;
+  private final Semaphore room = new Semaphore(STEPS_MAX);
+  private final AtomicReference<Throwable> failure = new AtomicReference<>();
+
+  /** The last node, then its directories up to the root. */
+  private final Deque<Unfinished> open = new ArrayDeque<>();
+
+  /** Those of which more names are to come, by the first. */
+  private final Map<ByteString, Unfinished> linked = new HashMap<>();
+
+  /** A node for which more steps may be lined up. */
+  private static final class Unfinished {
+    final DumpEntry.Node node;
+    final CompletableFuture<InodeId> id = new CompletableFuture<>();
+
+    /** Done when all steps so far are that change its inode. */
+    CompletableFuture<?> steps = NOTHING;
+
+    int namesLeft;
+    boolean hasExtents;
+
+    /** Whether the last of these steps leaves its length and times as they are to be. */
+    boolean isStamped;
+
+    Unfinished(DumpEntry.Node node) {
+      this.node = node;
+      this.namesLeft =
+          node.inode().getType() == FileType.DIRECTORY ? 0 : node.inode().getNlink() - 1;
+    }
+
+    /** For steps that come after its creation. */
+    long inode() {
+      return id.join().value();
+    }
+  }
+
+  @FunctionalInterface
+  private interface Step {
+    void run() throws RefusedException;
+  }
+
+  private TreeLoad(MetaClient meta, DumpedObjects objects, ExecutorService threads) {
+    this.namespace = new NamespaceClient(meta, FORGETFUL);
+    this.objects = objects;
+    this.threads = threads;
+  }
+
+  /**
+   * After a failure any part of the tree may be there.
+   *
+   * @param progress hears how many lines are read
+   */
+  public static void load(DumpFile dump, MetaClient meta, LongConsumer progress)
+      throws IOException {
+    ExecutorService threads = Executors.newFixedThreadPool(THREADS);
+    try {
+      TreeLoad load = new TreeLoad(meta, dump.objects(), threads);
+      dump.read(load::add, progress);
+      load.end();
+    } finally {
+      threads.shutdownNow();
+    }
+  }
+
+  private void add(DumpEntry entry) throws IOException {
+    if (entry instanceof DumpEntry.Node node) {
+      addNode(node);
+    } else if (entry instanceof DumpEntry.Link link) {
+      addLink(link);
+    } else if (entry instanceof DumpEntry.Extents extents) {
+      Unfinished file = open.element();
+      file.hasExtents = true;
+      then(file, () -> commit(file, extents));
+      file.isStamped = true;
+    } else if (entry instanceof DumpEntry.Xattr xattr) {
+      Unfinished node = open.element();
+      SetXattr.Builder set = SetXattr.newBuilder().setName(xattr.name()).setValue(xattr.value());
+      then(node, () -> namespace.setXattr(set.setInode(node.inode())));
+    }
+  }
+
+  private void addNode(DumpEntry.Node node) throws IOException {
+    Unfinished made = new Unfinished(node);
+    if (open.isEmpty()) {
+      then(made, () -> created(made, InodeId.ROOT));
+    } else {
+      Unfinished parent = directoryOf(node);
+      made.steps = parent.id;
+      then(made, () -> created(made, create(parent.inode(), node)));
+      parent.steps = CompletableFuture.allOf(parent.steps, made.steps);
+    }
+    // If it was not created, neither is what waits for it.
+    made.steps.whenCompleteAsync((done, failed) -> made.id.cancel(false), threads);
+    open.push(made);
+  }
+
+  private void addLink(DumpEntry.Link link) throws IOException {
+    Unfinished parent = directoryOf(link);
+    Unfinished file = Objects.requireNonNull(linked.remove(link.target()), "checked by the reader");
+    file.steps = CompletableFuture.allOf(file.steps, parent.id);
+    then(file, () -> namespace.names().link(file.id.join(), parent.id.join(), link.lastName()));
+    parent.steps = CompletableFuture.allOf(parent.steps, file.steps);
+    file.namesLeft--;
+    leave(file);
+  }
+
+  /** Leaves what the walk is done with. */
+  private Unfinished directoryOf(DumpEntry entry) throws IOException {
+    ByteString directory = entry.directory();
+    while (!open.element().node.path().equals(directory)) {
+      leave(open.pop());
+    }
+    return open.element();
+  }
+
+  private void leave(Unfinished node) throws IOException {
+    if (node.namesLeft > 0) {
+      linked.put(node.node.path(), node);
+    } else if (!node.isStamped || node.node.inode().hasExtras()) {
+      then(node, () -> finish(node));
+    }
+  }
+
+  private void end() throws IOException {
+    while (!open.isEmpty()) {
+      leave(open.pop());
+    }
+    for (Unfinished file : linked.values()) { // it has fewer names than it says
+      then(file, () -> finish(file));
+    }
+    awaitRoom(STEPS_MAX);
+  }
+
+  /** Lines up a step behind the others of a node. */
+  private void then(Unfinished node, Step step) throws IOException {
+    awaitRoom(1);
+    node.isStamped = false;
+    node.steps =
+        node.steps
+            .thenRunAsync(() -> run(node, step), threads)
+            .whenComplete(
+                (done, failed) -> {
+                  if (failed != null) {
+                    failure.compareAndSet(null, failed);
+                  }
+                  room.release();
+                });
+  }
+
+  private void run(Unfinished node, Step step) {
+    try {
+      if (failure.get() == null) {
+        step.run();
+      }
+    } catch (RefusedException e) {
+      throw new CompletionException(
+          new IOException(DumpText.of(node.node.path()) + " cannot be made: " + e.getMessage(), e));
+    }
+  }
+
+  private void awaitRoom(int steps) throws IOException {
+    try {
+      room.acquire(steps);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw (IOException) new InterruptedIOException("interrupted").initCause(e);
+    }
+    Throwable failed = failure.get();
+    if (failed != null) {
+      throw failed.getCause() instanceof IOException known
+          ? new IOException(known.getMessage(), known)
+          : new IOException("a step has failed: " + failed, failed);
+    }
+  }
+
+  private InodeId create(long parent, DumpEntry.Node node) throws RefusedException {
+    Inode inode = node.inode();
+    Create.Builder create =
+        Create.newBuilder()
+            .setParent(parent)
+            .setName(node.lastName())
+            .setType(inode.getType())
+            // What is created in a directory with the set-group-id bit would take its group.
+            .setMode(inode.getType() == FileType.DIRECTORY ? 0 : inode.getMode())
+            .setUid(inode.getUid())
+            .setGid(inode.getGid())
+            .setRdev(inode.getRdev())
+            .setSymlinkTarget(inode.getSymlinkTarget());
+    return namespace.names().create(create).id();
+  }
+
+  /** A quota comes before what is to count for it. */
+  private void created(Unfinished node, InodeId id) throws RefusedException {
+    InodeExtras extras = node.node.inode().getExtras();
+    if (extras.hasQuota()) {
+      namespace.meta().quotas().set(id, extras.getQuota());
+    }
+    node.id.complete(id);
+  }
+
+  private void commit(Unfinished file, DumpEntry.Extents extents) throws RefusedException {
+    CommitExtents.Builder commit = commit(file).setShared(objects.areShared(extents));
+    ChunkExtents.Builder chunk = null;
+    for (DumpEntry.Piece piece : extents.pieces()) {
+      if (chunk == null || chunk.getIndex() != piece.chunk()) {
+        chunk = commit.addChunksBuilder().setIndex(piece.chunk());
+      }
+      chunk.addExtents(piece.extent());
+    }
+    namespace.commit(commit, attributes(file).clearMtime().build());
+  }
+
+  private static CommitExtents.Builder commit(Unfinished file) {
+    Inode inode = file.node.inode();
+    return CommitExtents.newBuilder()
+        .setInode(file.inode())
+        .setLength(inode.getLength())
+        .setMtime(inode.getMtime())
+        .setChanged(inode.getCtime());
+  }
+
+  private static SetAttributes.Builder attributes(Unfinished node) {
+    Inode inode = node.node.inode();
+    return SetAttributes.newBuilder()
+        .setInode(node.inode())
+        .setMode(inode.getMode())
+        .setAtime(inode.getAtime())
+        .setMtime(inode.getMtime());
+  }
+
+  /** In this order: a change of bytes or of promised space ends a capability. */
+  private void finish(Unfinished node) throws RefusedException {
+    Inode inode = node.node.inode();
+    InodeExtras extras = inode.getExtras();
+    if (inode.getLength() > 0 && !node.hasExtents) {
+      namespace.commit(commit(node));
+    }
+    for (FileSpan span : extras.getPromisedList()) {
+      namespace.promise(
+          Promise.newBuilder()
+              .setInode(node.inode())
+              .setSpan(span)
+              .setKind(Promise.Kind.KEEP_LENGTH));
+    }
+    if (extras.getAcl().size() + extras.getDefaultAcl().size() + extras.getCapability().size()
+        > 0) {
+      namespace.setRights(
+          SetRights.newBuilder()
+              .setInode(node.inode())
+              .setAcl(extras.getAcl())
+              .setDefaultAcl(extras.getDefaultAcl())
+              .setCapability(extras.getCapability()));
+    }
+    SetAttributes.Builder last = attributes(node);
+    if (node.node.path().equals(DumpEntry.ROOT)) {
+      last.setUid(inode.getUid()).setGid(inode.getGid());
+    }
+    namespace.setAttributes(last.build(), inode.getCtime());
+  }
+}
