@@ -262,13 +262,13 @@ class WarmupTest {
 
   @Test
   void without_a_path_the_jobs_of_all_mounts_are_listed() {
-    // Of all that this test class has: where others' are taken away, none of them is waited for.
+    // Mounts of other tests come, go and die: only those of this class are left in sight.
     assertThat(
             Shell.bash(
                 Path.of("/"),
                 "unshare --mount bash -c 'grep \" fuse.curvefs \" /proc/mounts | cut -d \" \" -f 2"
-                    + " | grep -v ^%s/ | xargs -rn 1 umount -cl; %s warmup list'"
-                        .formatted(cluster.directory(), Checkout.CURVEFS)))
+                    + " | grep -vxF -e %s -e %s -e %s | xargs -rn 1 umount -cl; %s warmup list'"
+                        .formatted(mount.root(), readOnly.root(), small.root(), Checkout.CURVEFS)))
         .contains(mount.root() + ":", readOnly.root() + ":", small.root() + ":");
   }
 
