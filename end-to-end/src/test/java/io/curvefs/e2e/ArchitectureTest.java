@@ -49,6 +49,7 @@ class ArchitectureTest {
 
   private static final String[] CONTRACT = {
     "io.curvefs.proto..",
+    "io.curvefs.access..",
     "io.curvefs.id..",
     "io.curvefs.error..",
     "io.curvefs.slice..",
@@ -423,7 +424,8 @@ class ArchitectureTest {
           "io.curvefs.client.cli..");
 
   @ArchTest
-  static final ArchRule nettyStaysInItsTransport = only("io.netty.channel..", "io.curvefs.rpc..");
+  static final ArchRule nettyStaysInItsTransport =
+      only("io.netty.channel..", "io.curvefs.rpc..", "io.curvefs.metaserver.raft..");
 
   @ArchTest
   static final ArchRule nativeCallsStayAtTheEdges =

@@ -324,7 +324,7 @@ class LockTest {
     } finally {
       Shell.bash(here.root(), "kill -CONT " + pids);
     }
-Shell.run("umount", "-l", dying.root()).ok();
+    Shell.run("umount", "-l", dying.root()).ok();
 
     for (int i = 0; i < sleeping.size(); i++) {
       Python sleeper = sleepers.get(i);

@@ -83,7 +83,12 @@ public enum Refusal {
    */
   SPACE_HELD_OPEN(1020, "no space left but what removed files have that are still open"),
   /** A metaserver that is not, or no longer, of the cluster. */
-  NO_MEMBER(1040, "not a metaserver of the cluster");
+  NO_MEMBER(1040, "not a metaserver of the cluster"),
+  /** The cluster is closed, and the asker has shown no token of it. */
+  NO_TOKEN(1050, "the cluster is closed"),
+  /** Forged, expired or revoked; or the server cannot prove that it is the token's cluster. */
+  BAD_TOKEN(1051, "the token is not valid"),
+  NOT_GRANTED(1052, "the token does not allow that");
 
   private static final Map<Integer, Refusal> BY_CODE =
       Stream.of(values()).collect(Collectors.toUnmodifiableMap(Refusal::code, Function.identity()));

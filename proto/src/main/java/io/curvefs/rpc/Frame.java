@@ -5,6 +5,7 @@ import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
+import io.curvefs.error.RefusedException;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import java.io.IOException;
@@ -65,13 +66,26 @@ record Frame(long id, Kind kind, RpcMethod method, int timeoutMillis, MessageLit
     return out;
   }
 
-  /** Reads a frame whose length field is already cut off. */
-  static Frame decode(ByteBuf in, Parser<? extends MessageLite> refusals)
+  /** Says which bodies are parsed. */
+  @FunctionalInterface
+  interface Bodies {
+    void require(RpcMethod method) throws RefusedException;
+  }
+
+  /**
+   * Reads a frame whose length field is already cut off; of one that is refused, the body is why.
+   */
+  static Frame decode(ByteBuf in, Parser<? extends MessageLite> refusals, Bodies bodies)
       throws InvalidProtocolBufferException {
     long id = in.readLong();
     Kind kind = Kind.ofNumber(in.readByte());
     RpcMethod method = RpcMethod.ofNumber(in.readByte());
     int timeoutMillis = in.readInt();
+    try {
+      bodies.require(method);
+    } catch (RefusedException e) {
+      return new Frame(id, Kind.REFUSAL, method, 0, RefusalReply.toMessage(e));
+    }
     Parser<? extends MessageLite> parser =
         switch (kind) {
           case REQUEST -> method.requests();

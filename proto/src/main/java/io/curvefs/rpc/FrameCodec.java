@@ -15,20 +15,30 @@ final class FrameCodec extends ChannelDuplexHandler {
   /** Flushes that are put off while a connection is being read: many replies, one system call. */
   private static final int FLUSHES_CONSOLIDATED = 256;
 
+  private final Frame.Bodies bodies;
+
+  private FrameCodec(Frame.Bodies bodies) {
+    this.bodies = bodies;
+  }
+
   static void install(Channel channel) {
+    install(channel, method -> {});
+  }
+
+  static void install(Channel channel, Frame.Bodies bodies) {
     channel.config().setOption(ChannelOption.TCP_NODELAY, true);
     channel
         .pipeline()
         .addLast(new FlushConsolidationHandler(FLUSHES_CONSOLIDATED, true))
         .addLast(new LengthFieldBasedFrameDecoder(Frame.BYTES_MAX, 0, 4, 0, 4))
-        .addLast(new FrameCodec());
+        .addLast(new FrameCodec(bodies));
   }
 
   @Override
   public void channelRead(ChannelHandlerContext context, Object message) throws Exception {
     ByteBuf in = (ByteBuf) message;
     try {
-      context.fireChannelRead(Frame.decode(in, RefusalMessage.parser()));
+      context.fireChannelRead(Frame.decode(in, RefusalMessage.parser(), bodies));
     } finally {
       in.release();
     }

@@ -72,6 +72,16 @@ public final class RefusalReply {
     }
   }
 
+  /** Whether a future has failed with that refusal. */
+  public static boolean is(Throwable failure, Refusal refusal) {
+    return unwrap(failure) instanceof RefusedException refused && refused.refusal() == refusal;
+  }
+
+  /** Whether a future has failed for want of a valid token. */
+  public static boolean isOfToken(Throwable failure) {
+    return is(failure, Refusal.NO_TOKEN) || is(failure, Refusal.BAD_TOKEN);
+  }
+
   /** What failed, without the wrappers of futures. */
   public static Throwable unwrap(Throwable failure) {
     Throwable cause = failure;

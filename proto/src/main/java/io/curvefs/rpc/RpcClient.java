@@ -25,14 +25,22 @@ public final class RpcClient implements AutoCloseable {
 
   private final Duration silentMax;
 
+  private final Passport passport;
+
+  /** With the tokens of this user. */
   public RpcClient(int ioThreads) {
-    this(ioThreads, SILENT_MAX);
+    this(ioThreads, Passport.ofThisUser());
+  }
+
+  public RpcClient(int ioThreads, Passport passport) {
+    this(ioThreads, passport, SILENT_MAX);
   }
 
   /**
    * @param silentMax see {@link RpcConnection}
    */
-  RpcClient(int ioThreads, Duration silentMax) {
+  RpcClient(int ioThreads, Passport passport, Duration silentMax) {
+    this.passport = passport;
     this.silentMax = silentMax;
     threads = new NioEventLoopGroup(ioThreads, new DefaultThreadFactory("rpc-client", true));
     bootstrap =
@@ -58,7 +66,7 @@ public final class RpcClient implements AutoCloseable {
       Class<T> replyType,
       Duration timeout) {
     return connections
-        .computeIfAbsent(address, a -> new RpcConnection(a, bootstrap, silentMax))
+        .computeIfAbsent(address, a -> new RpcConnection(a, bootstrap, passport, silentMax))
         .call(method, request, timeout)
         .thenApply(replyType::cast);
   }

@@ -1,9 +1,13 @@
 package io.curvefs.rpc;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
+import io.curvefs.access.Tls;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.proto.EnterRequest;
+import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.RefusalMessage;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.Channel;
@@ -11,9 +15,12 @@ import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.SimpleChannelInboundHandler;
+import io.netty.handler.ssl.SslHandler;
 import io.netty.util.concurrent.Future;
+import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
+import java.security.cert.CertificateException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -21,6 +28,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import javax.net.ssl.SSLEngine;
 import org.jspecify.annotations.Nullable;
 
 /** The connection to one server: connects when needed, pairs replies with requests. Thread-safe. */
@@ -28,8 +36,15 @@ final class RpcConnection {
   /** How late a time-out may be noticed. */
   private static final int SWEEP_MILLIS = 50;
 
+  /** What the first handshake of a process may take, however short the request's own bound is. */
+  private static final long FIRST_HANDSHAKE_MILLIS = 5000;
+
+  /** Whether this process has entered any cluster. */
+  private static volatile boolean hasShakenHands;
+
   private final HostPort address;
   private final Bootstrap bootstrap;
+  private final Passport passport;
   private final Duration silentMax;
   private final AtomicLong nextId = new AtomicLong();
 
@@ -40,6 +55,9 @@ final class RpcConnection {
   /** Where the server was last reached; asked for anew when it is not there any more. */
   private volatile @Nullable InetSocketAddress reached;
 
+  /** Whether it is at TLS, which the process has not done before: classes are being loaded. */
+  private volatile boolean isCold;
+
   @GuardedBy("this")
   private boolean closed;
 
@@ -48,7 +66,8 @@ final class RpcConnection {
    *     connection is given up: the next call connects anew, which may work where this leads
    *     nowhere
    */
-  RpcConnection(HostPort address, Bootstrap bootstrap, Duration silentMax) {
+  RpcConnection(HostPort address, Bootstrap bootstrap, Passport passport, Duration silentMax) {
+    this.passport = passport;
     this.address = address;
     this.bootstrap = bootstrap;
     this.silentMax = silentMax;
@@ -72,17 +91,13 @@ final class RpcConnection {
     CompletableFuture<Channel> connected = channel();
     AtomicBoolean decided = new AtomicBoolean(); // what is said not to be sent never is
     if (!connected.isDone()) {
-      bootstrap
-          .config()
-          .group()
-          .schedule(
-              () -> {
-                if (!decided.getAndSet(true)) {
-                  reply.completeExceptionally(unreachable(null));
-                }
-              },
-              millis,
-              TimeUnit.MILLISECONDS);
+      Runnable giveUp =
+          () -> {
+            if (!decided.getAndSet(true)) {
+              reply.completeExceptionally(unreachable(null));
+            }
+          };
+      later(millis, () -> later(isCold ? FIRST_HANDSHAKE_MILLIS - millis : 0, giveUp));
     }
     connected.whenComplete(
         (channel, failure) -> {
@@ -90,12 +105,18 @@ final class RpcConnection {
             return;
           }
           if (failure == null) {
-            send(channel, frame, reply);
+            send(channel, frame, reply, true);
           } else {
-            reply.completeExceptionally(unreachable(failure));
+            Throwable cause = RefusalReply.unwrap(failure);
+            reply.completeExceptionally(
+                cause instanceof RefusedException ? cause : unreachable(cause));
           }
         });
     return reply;
+  }
+
+  private void later(long millis, Runnable task) {
+    bootstrap.config().group().schedule(task, millis, TimeUnit.MILLISECONDS);
   }
 
   private synchronized CompletableFuture<Channel> channel() {
@@ -106,7 +127,7 @@ final class RpcConnection {
     boolean usable =
         current != null
             && (!current.isDone()
-                || (!current.isCompletedExceptionally() && current.join().isActive()));
+                || (!current.isCompletedExceptionally() && isGood(current.join())));
     if (current == null || !usable) {
       current = connect();
       connecting = current;
@@ -114,28 +135,54 @@ final class RpcConnection {
     return current;
   }
 
-  /**
-   * Names are looked up on a thread of their own: that may take long, and those who call must go on
-   * with what other servers answer.
-   */
-  private CompletableFuture<Channel> connect() {
-    CompletableFuture<Channel> connected = new CompletableFuture<>();
-    InetSocketAddress before = reached;
-    if (before != null) {
-      connect(before, connected);
-    } else {
-      Thread resolving = new Thread(() -> connect(address.resolve(), connected), "rpc-resolve");
-      resolving.setDaemon(true);
-      resolving.start();
-    }
-    return connected;
+  /** Whether new requests may go over it: TLS, or another token, may be needed by now. */
+  private boolean isGood(Channel channel) {
+    Replies replies = channel.pipeline().get(Replies.class);
+    return channel.isActive()
+        && replies != null
+        && !replies.isSpent
+        && (!passport.isOfCluster() || channel.pipeline().get(SslHandler.class) != null);
   }
 
-  private void connect(InetSocketAddress target, CompletableFuture<Channel> connected) {
-    if (target.isUnresolved()) {
-      connected.completeExceptionally(new UnknownHostException("unknown host"));
-      return;
+  /**
+   * Names are looked up and tokens read on a thread of their own: that may take long, and those who
+   * call must go on with what other servers answer.
+   */
+  private CompletableFuture<Channel> connect() {
+    InetSocketAddress before = reached;
+    if (before != null && passport.isLoaded()) {
+      return connect(before);
     }
+    return CompletableFuture.completedFuture(address)
+        .thenComposeAsync(
+            named -> {
+              try {
+                passport.load();
+              } catch (RefusedException e) {
+                return CompletableFuture.failedFuture(e);
+              }
+              return connect(before != null ? before : named.resolve());
+            },
+            task -> {
+              Thread resolving = new Thread(task, "rpc-resolve");
+              resolving.setDaemon(true);
+              resolving.start();
+            });
+  }
+
+  private CompletableFuture<Channel> connect(InetSocketAddress target) {
+    if (target.isUnresolved()) {
+      return CompletableFuture.failedFuture(new UnknownHostException("unknown host"));
+    }
+    return switch (passport.way(address, target.getAddress().isLoopbackAddress())) {
+      case PLAIN -> open(target);
+      case KNOCK -> open(target).thenCompose(channel -> knock(channel, target));
+      case TLS -> open(target).thenCompose(this::enter);
+    };
+  }
+
+  private CompletableFuture<Channel> open(InetSocketAddress target) {
+    CompletableFuture<Channel> connected = new CompletableFuture<>();
     ChannelFuture channel =
         bootstrap
             .clone()
@@ -157,14 +204,102 @@ final class RpcConnection {
             connected.completeExceptionally(done.cause());
           }
         });
+    return connected;
   }
 
-  private void send(Channel channel, Frame frame, CompletableFuture<MessageLite> reply) {
+  /** Goes on without TLS unless the server is closed. */
+  private CompletableFuture<Channel> knock(Channel channel, InetSocketAddress target) {
+    return first(channel, RpcMethod.HELLO, HelloRequest.getDefaultInstance())
+        .thenApply(hello -> channel)
+        .exceptionallyCompose(
+            failure -> {
+              channel.close();
+              return RefusalReply.is(failure, Refusal.NO_TOKEN)
+                  ? open(target).thenCompose(this::enter)
+                  : notEntered(failure);
+            });
+  }
+
+  /** Has the server prove who it is, then shows it the tokens of its cluster. */
+  private CompletableFuture<Channel> enter(Channel channel) {
+    isCold = !hasShakenHands;
+    SslHandler tls = FirstByte.handler(ClientTls.ONE.client());
+    CompletableFuture<SSLEngine> shaken = new CompletableFuture<>();
+    channel.pipeline().addFirst(tls);
+    tls.handshakeFuture()
+        .addListener(
+            done -> {
+              if (done.isSuccess()) {
+                shaken.complete(tls.engine());
+              } else {
+                shaken.completeExceptionally(passport.unproved(address));
+              }
+            });
+    return shaken
+        .thenCompose(engine -> show(channel, engine))
+        .whenComplete((entered, failure) -> isCold = false)
+        .exceptionallyCompose(
+            failure -> {
+              channel.close();
+              if (RefusalReply.isOfToken(failure)) {
+                passport.refused();
+              }
+              return notEntered(failure);
+            });
+  }
+
+  private CompletableFuture<Channel> show(Channel channel, SSLEngine shaken) {
+    try {
+      ByteString cluster = Tls.peer(shaken);
+      EnterRequest shown = passport.shownTo(address, cluster);
+      if (shown == null) {
+        return CompletableFuture.completedFuture(channel);
+      }
+      return first(channel, RpcMethod.ENTER, shown)
+          .thenApply(
+              reply -> {
+                hasShakenHands = true;
+                passport.entered(cluster);
+                return channel;
+              });
+    } catch (IOException | CertificateException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+  }
+
+  /** Whatever became of the first request, that of the caller was not sent. */
+  private CompletableFuture<Channel> notEntered(Throwable failure) {
+    return CompletableFuture.failedFuture(
+        RefusalReply.is(failure, Refusal.TIMED_OUT)
+            ? unreachable(RefusalReply.unwrap(failure))
+            : failure);
+  }
+
+  private CompletableFuture<MessageLite> first(
+      Channel channel, RpcMethod method, MessageLite request) {
+    CompletableFuture<MessageLite> reply = new CompletableFuture<>();
+    int millis = (int) FirstByte.HANDSHAKE_MAX.toMillis();
+    send(
+        channel,
+        new Frame(nextId.incrementAndGet(), Frame.Kind.REQUEST, method, millis, request),
+        reply,
+        false);
+    return reply;
+  }
+
+  /** Made when it is first needed, which takes long. */
+  private static final class ClientTls {
+    static final Tls ONE = Tls.withoutKey();
+  }
+
+  private void send(
+      Channel channel, Frame frame, CompletableFuture<MessageLite> reply, boolean isEntered) {
     Replies replies = channel.pipeline().get(Replies.class);
     if (replies == null) {
       reply.completeExceptionally(unreachable(null));
       return;
     }
+    replies.isEntered = isEntered;
     Deadline deadline = Deadline.in(Duration.ofMillis(frame.timeoutMillis()));
     replies.waiting.put(frame.id(), new Waiting(reply, deadline, System.nanoTime()));
     channel.writeAndFlush(frame);
@@ -196,6 +331,12 @@ final class RpcConnection {
     final ConcurrentHashMap<Long, Waiting> waiting = new ConcurrentHashMap<>();
     private @Nullable Future<?> sweep;
 
+    /** Whether the requests are those of callers by now. */
+    volatile boolean isEntered;
+
+    /** Whether its token, or the lack of one, has been refused. */
+    volatile boolean isSpent;
+
     /** When the last reply came. */
     private long heard = System.nanoTime();
 
@@ -216,10 +357,26 @@ final class RpcConnection {
         return; // came too late
       }
       if (frame.body() instanceof RefusalMessage refusal) {
-        asked.reply.completeExceptionally(RefusalReply.toException(refusal));
+        asked.reply.completeExceptionally(refused(context, refusal));
       } else {
         asked.reply.complete(frame.body());
       }
+    }
+
+    /** When the token is what is wrong, the next call begins anew, with what is there by then. */
+    private Exception refused(ChannelHandlerContext context, RefusalMessage message) {
+      Exception refusal = RefusalReply.toException(message);
+      if (!isEntered || !RefusalReply.isOfToken(refusal)) {
+        return refusal;
+      }
+      boolean isPlain = context.pipeline().get(SslHandler.class) == null;
+      boolean hasTokens = passport.hasTokens();
+      passport.refused();
+      isSpent = true;
+      if (isPlain) { // with tokens: it was closed since this connection began
+        return hasTokens ? unreachable(refusal) : passport.missing(address);
+      }
+      return refusal;
     }
 
     @Override
@@ -245,7 +402,7 @@ final class RpcConnection {
           fail(each.getKey(), "no answer from " + address + " in time");
         }
       }
-      if (silent) {
+      if (silent || (isEntered && waiting.isEmpty() && !isGood(context.channel()))) {
         context.close();
       }
     }

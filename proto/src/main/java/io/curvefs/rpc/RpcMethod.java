@@ -6,10 +6,14 @@ import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.EnterReply;
+import io.curvefs.proto.EnterRequest;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.KeyReply;
+import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateReply;
@@ -31,7 +35,9 @@ public enum RpcMethod {
   HELLO(5, HelloRequest.parser(), HelloReply.parser()),
   STATS(6, ServerStatsRequest.parser(), ServerStatsReply.parser()),
   BACKUP(7, BackupRequest.parser(), BackupReply.parser()),
-  STEER(8, SteerRequest.parser(), SteerReply.parser());
+  STEER(8, SteerRequest.parser(), SteerReply.parser()),
+  ENTER(9, EnterRequest.parser(), EnterReply.parser()),
+  KEY(10, KeyRequest.parser(), KeyReply.parser());
 
   private static final RpcMethod[] VALUES = values();
 

@@ -12,14 +12,16 @@ import io.netty.channel.nio.NioEventLoopGroup;
 import io.netty.channel.socket.nio.NioServerSocketChannel;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import javax.net.ssl.SSLException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Listens for requests and hands them to one handler. Thread-safe. */
+/** Listens for requests and hands them to its {@link Door}. Thread-safe. */
 public final class RpcServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(RpcServer.class);
   private static final int BACKLOG = 1024;
@@ -39,8 +41,7 @@ public final class RpcServer implements AutoCloseable {
    *
    * @throws IOException when the address cannot be had; the message names it
    */
-  public static RpcServer start(HostPort address, int threads, RpcHandler handler)
-      throws IOException {
+  public static RpcServer start(HostPort address, int threads, Door door) throws IOException {
     NioEventLoopGroup acceptor =
         new NioEventLoopGroup(1, new DefaultThreadFactory("rpc-accept", true));
     NioEventLoopGroup workers =
@@ -56,8 +57,15 @@ public final class RpcServer implements AutoCloseable {
                 new ChannelInitializer<Channel>() {
                   @Override
                   protected void initChannel(Channel channel) {
-                    FrameCodec.install(channel);
-                    channel.pipeline().addLast(new Requests(handler));
+                    InetAddress from = ((InetSocketAddress) channel.remoteAddress()).getAddress();
+                    Requests requests = new Requests(door.visit(from, false));
+                    channel
+                        .pipeline()
+                        .addLast(
+                            new FirstByte(
+                                door::tls, hasTls -> requests.visit = door.visit(from, hasTls)));
+                    FrameCodec.install(channel, method -> requests.visit.require(method));
+                    channel.pipeline().addLast(requests);
                   }
                 });
     KeepAlive.TIMES.forEach(bootstrap::childOption);
@@ -89,18 +97,22 @@ public final class RpcServer implements AutoCloseable {
 
   /** The requests of one connection. */
   private static final class Requests extends SimpleChannelInboundHandler<Frame> {
-    private final RpcHandler handler;
+    private Door.Visit visit;
 
-    Requests(RpcHandler handler) {
-      this.handler = handler;
+    Requests(Door.Visit visit) {
+      this.visit = visit;
     }
 
     @Override
     protected void channelRead0(ChannelHandlerContext context, Frame request) {
+      if (request.kind() == Frame.Kind.REFUSAL) { // at the door
+        context.writeAndFlush(request);
+        return;
+      }
       Deadline deadline = Deadline.in(Duration.ofMillis(request.timeoutMillis()));
       CompletableFuture<? extends MessageLite> handled;
       try {
-        handled = handler.handle(request.method(), request.body(), deadline);
+        handled = visit.handle(request.method(), request.body(), deadline);
       } catch (RuntimeException e) { // others have their requests on this connection too
         handled = CompletableFuture.failedFuture(e);
       }
@@ -129,7 +141,7 @@ public final class RpcServer implements AutoCloseable {
 
     @Override
     public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
-      if (!(cause instanceof IOException)) {
+      if (!(cause instanceof IOException) && !(cause.getCause() instanceof SSLException)) {
         log.warn("closing the connection of {}", context.channel().remoteAddress(), cause);
       }
       context.close();

@@ -41,8 +41,10 @@ class RpcTest {
   void start() throws IOException {
     server =
         RpcServer.start(
-            new HostPort("127.0.0.1", 0), 1, (m, r, d) -> handler.get().handle(m, r, d));
-    client = new RpcClient(1);
+            new HostPort("127.0.0.1", 0),
+            1,
+            Door.openTo((m, r, d) -> handler.get().handle(m, r, d)));
+    client = new RpcClient(1, Passport.none());
     address = new HostPort("127.0.0.1", server.port());
   }
 
@@ -107,7 +109,7 @@ class RpcTest {
     try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       address = new HostPort("127.0.0.1", silent.getLocalPort());
       client.close();
-      client = new RpcClient(1, Duration.ofMillis(100));
+      client = new RpcClient(1, Passport.none(), Duration.ofMillis(100));
       for (int connections = 0; connections < 2; connections++) {
         CompletableFuture<HelloReply> call = hello(Duration.ofMillis(300));
         try (Socket accepted = silent.accept()) {
@@ -182,7 +184,7 @@ class RpcTest {
     assertThat(refusalOf(inFlight)).isEqualTo(Refusal.TIMED_OUT);
 
     handler.set(answering(HelloReply.getDefaultInstance()));
-    server = RpcServer.start(address, 1, (m, r, d) -> handler.get().handle(m, r, d));
+    server = RpcServer.start(address, 1, Door.openTo((m, r, d) -> handler.get().handle(m, r, d)));
     assertThat(hello(LONG).join()).isNotNull();
   }
 

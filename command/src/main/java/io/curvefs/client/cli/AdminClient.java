@@ -23,6 +23,7 @@ import io.curvefs.proto.Target;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.Passport;
 import io.curvefs.rpc.RefusalReply;
 import io.curvefs.rpc.RpcClient;
 import io.curvefs.rpc.RpcMethod;
@@ -44,15 +45,28 @@ public final class AdminClient implements AutoCloseable {
 
   private static final GroupId COORDINATOR = new GroupId(0);
 
-  private final RpcClient rpc = new RpcClient(1);
+  private final Passport passport;
+  private final RpcClient rpc;
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
   private final List<HostPort> servers;
   private final LeaderClient leaders;
   private volatile Routing routing = Routing.getDefaultInstance();
 
+  /** With the tokens of this user. */
   public AdminClient(List<HostPort> servers) {
+    this(servers, Passport.ofThisUser());
+  }
+
+  public AdminClient(List<HostPort> servers, Passport passport) {
+    this.passport = passport;
+    this.rpc = new RpcClient(1, passport);
     this.servers = servers;
     this.leaders = new LeaderClient(rpc, this::members, timer);
+  }
+
+  /** For further connections of the same command. */
+  Passport passport() {
+    return passport;
   }
 
   private List<HostPort> members(GroupId group) {

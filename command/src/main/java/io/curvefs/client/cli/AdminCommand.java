@@ -1,39 +1,71 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.access.TokenSource;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.mount.KnownClusters;
+import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.Passport;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
+import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.Callable;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /** A command that asks the metaservers. */
 abstract class AdminCommand implements Callable<Integer> {
+  private static final String LOCAL = "127.0.0.1:6700";
+
   @Option(
       names = "--meta",
       paramLabel = "HOST:PORT,...",
-      defaultValue = "${env:CURVEFS_META:-127.0.0.1:6700}",
-      description = "Metaservers. Default: $CURVEFS_META, else 127.0.0.1:6700")
-  private String addresses;
+      defaultValue = "${env:CURVEFS_META}",
+      description =
+          "Metaservers. Default: $CURVEFS_META, else those that a given token names, else " + LOCAL)
+  private @Nullable String addresses;
+
+  @Option(
+      names = "--token-file",
+      paramLabel = "FILE",
+      description =
+          "Holds a token of the cluster. Default: $CURVEFS_TOKEN, else the host's token files")
+  private @Nullable Path tokenFile;
+
+  TokenSource tokens() {
+    return TokenSource.of(tokenFile);
+  }
 
   List<HostPort> metaservers() {
-    return Arrays.stream(addresses.split(",", -1)).map(HostPort::parse).toList();
+    List<String> named = addresses == null ? ofToken() : List.of(addresses.split(",", -1));
+    return (named.isEmpty() ? List.of(LOCAL) : named).stream().map(HostPort::parse).toList();
+  }
+
+  private List<String> ofToken() {
+    try {
+      return tokens().isGiven() ? tokens().read().get(0).content().getServersList() : List.of();
+    } catch (IOException e) {
+      throw new IllegalArgumentException(e.getMessage(), e);
+    }
+  }
+
+  /** The file system that the command is about; empty: the cluster. */
+  String subject() {
+    return "";
   }
 
   AdminClient connect() {
-    return new AdminClient(metaservers());
+    return new AdminClient(metaservers(), Passport.of(tokens(), subject()));
   }
 
   /** As {@link AdminClient#ask}, over a connection of its own. */
@@ -50,15 +82,28 @@ abstract class AdminCommand implements Callable<Integer> {
    */
   MetaClient connect(String fileSystem, String command) throws IOException {
     try {
+      return connect(fileSystem, command, false);
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.EROFS) {
+        throw e;
+      }
+      return connect(fileSystem, command, true); // as its token is
+    }
+  }
+
+  private MetaClient connect(String fileSystem, String command, boolean readOnly)
+      throws RefusedException {
+    try {
       return MetaClient.connect(
           metaservers(),
           fileSystem,
           Session.newBuilder()
               .setHost(hostName())
               .setMountPoint(command)
+              .setReadOnly(readOnly)
               .setPid(ProcessHandle.current().pid())
               .build(),
-          MetaOptions.DEFAULTS,
+          MetaOptions.DEFAULTS.withTokenFile(tokenFile),
           FsCommand.SHORT,
           WallClock.SYSTEM,
           new SimpleMeterRegistry());
@@ -67,7 +112,7 @@ abstract class AdminCommand implements Callable<Integer> {
     }
   }
 
-  private static String hostName() {
+  static String hostName() {
     try {
       return InetAddress.getLocalHost().getHostName();
     } catch (UnknownHostException e) {

@@ -11,7 +11,10 @@ import io.curvefs.client.terminal.Terminal;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.Printable;
 import io.curvefs.client.text.RawText;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
 import io.curvefs.proto.Routing;
+import io.curvefs.rpc.RefusalReply;
 import java.io.IOException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileVisitResult;
@@ -128,6 +131,11 @@ final class CloneCommand implements Callable<Integer> {
       }
       if (!routing.getOneHost()) {
         throw new IOException("there are no clones while " + QuotaAdminCommand.UPGRADE);
+      }
+    } catch (RefusedException e) {
+      // Who may use the mount needs no token: it shares what it can.
+      if (!RefusalReply.isOfToken(e) && e.refusal() != Refusal.NOT_GRANTED) {
+        throw e;
       }
     }
 

@@ -15,7 +15,12 @@ import picocli.CommandLine.Option;
           + " raft group has no leader, or fewer replicas than there are servers for; or the disk of"
           + " one is full (below 1 GiB nothing new is created) or nearly (below 2 GiB)."
     },
-    subcommands = {ClusterRemoveCommand.class, ClusterReplaceCommand.class})
+    subcommands = {
+      TokenCommand.class,
+      ClusterCloseCommand.class,
+      ClusterRemoveCommand.class,
+      ClusterReplaceCommand.class
+    })
 final class ClusterCommand extends AdminCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;

@@ -11,6 +11,7 @@ import io.curvefs.proto.ServerBalance;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.RefusalReply;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -33,17 +34,21 @@ final class ClusterLook {
   private ClusterLook() {}
 
   /**
-   * Never fails: what does not answer is shown as that.
+   * What does not answer is shown as that.
    *
    * @param given addresses of some of the metaservers
+   * @throws IllegalArgumentException when the token is missing or refused
    */
   static ClusterView look(AdminClient client, List<HostPort> given) {
     Routing routing;
     try {
       routing = client.route("", BOUND);
     } catch (IOException e) {
+      if (RefusalReply.isOfToken(e)) {
+        throw new IllegalArgumentException(e.getMessage(), e);
+      }
       return new ClusterView(
-          servers(heardOf(client, given), Routing.getDefaultInstance(), Map.of()),
+          servers(client, heardOf(client, given), Routing.getDefaultInstance(), Map.of()),
           Routing.getDefaultInstance(),
           BalanceReply.getDefaultInstance(),
           String.valueOf(e.getMessage()));
@@ -54,7 +59,8 @@ final class ClusterLook {
             .collect(Collectors.toMap(ServerBalance::getServer, server -> server));
     boolean isNew = routing.getServersCount() == 0; // they have not registered yet
     return new ClusterView(
-        servers(isNew ? heardOf(client, given) : ids(routing.getServersList()), routing, told),
+        servers(
+            client, isNew ? heardOf(client, given) : ids(routing.getServersList()), routing, told),
         routing,
         balance,
         isNew ? "the cluster is being formed: look again in some seconds" : null);
@@ -90,9 +96,12 @@ final class ClusterLook {
   }
 
   private static List<Server> servers(
-      Map<HostPort, Integer> ids, Routing routing, Map<Integer, ServerBalance> told) {
+      AdminClient client,
+      Map<HostPort, Integer> ids,
+      Routing routing,
+      Map<Integer, ServerBalance> told) {
     Map<HostPort, Map<String, Double>> answers;
-    try (RaftCounters counters = new RaftCounters(List.copyOf(ids.keySet()))) {
+    try (RaftCounters counters = new RaftCounters(List.copyOf(ids.keySet()), client.passport())) {
       answers = counters.read();
     }
     Map<Integer, Double> newest = new HashMap<>();

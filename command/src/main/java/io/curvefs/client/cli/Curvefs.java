@@ -25,6 +25,7 @@ import picocli.CommandLine.Command;
       DumpCommand.class,
       LoadCommand.class,
       ClusterCommand.class,
+      ClientsCommand.class,
       BalanceCommand.class,
       BackupCommand.class,
       RestoreCommand.class,

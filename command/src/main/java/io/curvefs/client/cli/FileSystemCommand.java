@@ -6,4 +6,9 @@ import picocli.CommandLine.Parameters;
 abstract class FileSystemCommand extends AdminCommand {
   @Parameters(index = "0", paramLabel = "NAME")
   String name;
+
+  @Override
+  String subject() {
+    return name;
+  }
 }

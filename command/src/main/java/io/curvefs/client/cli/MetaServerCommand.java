@@ -2,6 +2,7 @@ package io.curvefs.client.cli;
 
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.server.AccessConfig;
 import io.curvefs.metaserver.server.EstablishedData;
 import io.curvefs.metaserver.server.MetaServer;
 import io.curvefs.metaserver.server.MetaServerConfig;
@@ -14,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -70,6 +72,22 @@ final class MetaServerCommand implements Callable<Integer> {
           "Add this metaserver to a cluster that runs: the address of any metaserver there. Counts at the"
               + " first start.")
   private List<String> join = List.of();
+
+  @Option(
+      names = "--open",
+      arity = "0..1",
+      fallbackValue = "true",
+      paramLabel = "true|false",
+      description =
+          "A new cluster answers everybody, without tokens or TLS, until 'curvefs cluster close'. Counts at the first start. Default: false")
+  private boolean open;
+
+  @Option(
+      names = "--token-file",
+      paramLabel = "FILE",
+      description =
+          "Gets a token for this host's admins. One that is there lets this server into a closed cluster. Default: one in ~/.config/curvefs/tokens.d")
+  private @Nullable Path tokenFile;
 
   @Option(
       names = "--zone",
@@ -136,6 +154,16 @@ final class MetaServerCommand implements Callable<Integer> {
         metrics == null
             ? null
             : MetricsEndpoint.start(HostPort.parse(metrics), registry, "--metrics");
+    AtomicBoolean isAnnounced = new AtomicBoolean();
+    Runnable announce =
+        () -> {
+          if (!isAnnounced.getAndSet(true)) {
+            if (endpoint != null) {
+              System.out.println("metrics are at " + endpoint.url());
+            }
+            System.out.println("metaserver " + id + " listens on " + address);
+          }
+        };
     MetaServer running =
         MetaServer.start(
             new MetaServerConfig(
@@ -148,8 +176,10 @@ final class MetaServerCommand implements Callable<Integer> {
                 groups,
                 blockCacheMib << 20,
                 writeBufferMib << 20,
-                RaftSettings.DEFAULT.withElectionMillis(electionMillis)),
+                RaftSettings.DEFAULT.withElectionMillis(electionMillis),
+                new AccessConfig(open, tokenFile)),
             registry,
+            announce,
             message -> {
               System.err.println("curvefs: " + message);
               Runtime.getRuntime().halt(CommandLine.ExitCode.SOFTWARE);
@@ -165,10 +195,7 @@ final class MetaServerCommand implements Callable<Integer> {
                   running.close();
                 },
                 "stop"));
-    if (endpoint != null) {
-      System.out.println("metrics are at " + endpoint.url());
-    }
-    System.out.println("metaserver " + id + " listens on " + address);
+    announce.run();
     new CountDownLatch(1).await(); // until the process is ended
     return 0;
   }

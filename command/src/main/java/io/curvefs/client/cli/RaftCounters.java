@@ -3,6 +3,7 @@ package io.curvefs.client.cli;
 import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.Passport;
 import io.curvefs.rpc.RpcClient;
 import io.curvefs.rpc.RpcMethod;
 import java.time.Duration;
@@ -24,10 +25,15 @@ final class RaftCounters implements AutoCloseable {
   /** Bytes free where a server's data directory is. */
   static final String DISK_FREE = "curvefs.server.disk.free.bytes";
 
-  private final RpcClient rpc = new RpcClient(1);
+  private final RpcClient rpc;
   private final List<HostPort> servers;
 
   RaftCounters(List<HostPort> servers) {
+    this(servers, Passport.ofThisUser());
+  }
+
+  RaftCounters(List<HostPort> servers, Passport passport) {
+    this.rpc = new RpcClient(1, passport);
     this.servers = servers;
   }
 

@@ -32,6 +32,7 @@ public final class Cluster implements AutoCloseable {
 
   private final Path directory;
   private final int first;
+  private final List<String> options;
   private final List<Integer> ports;
   private final int s3Port;
   private final Map<Integer, Daemon> metaservers = new TreeMap<>();
@@ -42,7 +43,14 @@ public final class Cluster implements AutoCloseable {
    * @param count metaservers, 1 or 3
    */
   public Cluster(int count) {
-    this(count, null);
+    this(count, List.of());
+  }
+
+  /**
+   * @param options of each metaserver
+   */
+  public Cluster(int count, List<String> options) {
+    this(count, null, options);
   }
 
   /**
@@ -51,10 +59,11 @@ public final class Cluster implements AutoCloseable {
    * @param stored its data directory, which is taken away
    */
   public Cluster(Path stored) {
-    this(1, stored);
+    this(1, stored, List.of());
   }
 
-  private Cluster(int count, Path stored) {
+  private Cluster(int count, Path stored, List<String> options) {
+    this.options = options;
     requireFuse();
     try {
       directory = Files.createTempDirectory("curvefs-e2e");
@@ -128,7 +137,8 @@ public final class Cluster implements AutoCloseable {
         Commands.line(
             Commands.metaserver(id, ports.get(id - 1), dataDirectory(id)),
             id <= first ? Commands.peers(ports.subList(0, first)) : List.of("--join", running()),
-            List.of("--election-millis", 1500, "--metrics", "127.0.0.1:0"));
+            List.of("--election-millis", 1500, "--metrics", "127.0.0.1:0"),
+            options);
     Path log = directory.resolve("metaserver-" + id + ".log");
     metaservers.put(id, Daemon.start(log, "metaserver " + id, command));
   }
@@ -182,10 +192,12 @@ public final class Cluster implements AutoCloseable {
   }
 
   public Shell.Result members(Object... arguments) {
-    List<Object> command = new ArrayList<>(List.of("cluster"));
-    command.addAll(List.of(arguments));
-    command.addAll(List.of("--meta", addresses()));
-    return OwnCommand.run(command);
+    return run(Commands.line("cluster", List.of(arguments)));
+  }
+
+  /** Any command that asks the metaservers. */
+  public Shell.Result run(List<String> command) {
+    return OwnCommand.run(Commands.line(command, "--meta", addresses()));
   }
 
   public Shell.Result volume(Object... arguments) {

@@ -1,6 +1,7 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.access.TokenSource;
 import io.curvefs.client.lease.HeldLeases;
 import io.curvefs.client.lease.LeaseClock;
 import io.curvefs.error.Refusal;
@@ -26,6 +27,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.Passport;
 import io.curvefs.rpc.RpcClient;
 import io.curvefs.rpc.RpcMethod;
 import io.curvefs.time.WallClock;
@@ -43,6 +45,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -84,7 +87,8 @@ public final class MetaClient implements AutoCloseable {
       MetaOptions options,
       WallClock clock,
       MeterRegistry registry) {
-    this.rpc = new RpcClient(IO_THREADS);
+    Passport passport = Passport.of(TokenSource.of(options.tokenFile()), fileSystem);
+    this.rpc = new RpcClient(IO_THREADS, passport);
     this.timer =
         Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("meta-timer", true));
     this.routes = new Routes(servers);
@@ -97,6 +101,7 @@ public final class MetaClient implements AutoCloseable {
             routes,
             cacheServers,
             requests,
+            new OwnToken(passport, routes, timer),
             fileSystem,
             description.toBuilder().setLeases(options.leases()).build(),
             reporter::report,
@@ -187,6 +192,11 @@ public final class MetaClient implements AutoCloseable {
    */
   public void onCacheServers(Consumer<List<HostPort>> listener) {
     cacheServers.listen(listener);
+  }
+
+  /** Each heartbeat says how much is in the write-back journal; asking must not wait. */
+  public void tellOfStaged(LongSupplier bytes) {
+    sessions.tellOfStaged(bytes);
   }
 
   /** What mounts on volumes ask beside files. */

@@ -1,6 +1,8 @@
 package io.curvefs.client.meta;
 
+import java.nio.file.Path;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
  * How metadata is asked for and kept.
@@ -14,6 +16,7 @@ import java.time.Duration;
  * @param knownFiles how many files may be known at the same time; about 1 KiB of heap each
  * @param leases whether what metaservers let this client rely on is answered from memory, however
  *     old it is
+ * @param tokenFile see {@link io.curvefs.access.TokenSource#of}
  */
 public record MetaOptions(
     Duration attributeTimeout,
@@ -22,7 +25,8 @@ public record MetaOptions(
     Duration openCache,
     Duration operationMax,
     int knownFiles,
-    boolean leases) {
+    boolean leases,
+    @Nullable Path tokenFile) {
   public static final int KNOWN_FILES = 400_000;
 
   private static final Duration LONG = Duration.ofSeconds(10);
@@ -50,6 +54,38 @@ public record MetaOptions(
         operationMax,
         KNOWN_FILES,
         false);
+  }
+
+  /** With the tokens of this user. */
+  public MetaOptions(
+      Duration attributeTimeout,
+      Duration entryTimeout,
+      Duration negativeTimeout,
+      Duration openCache,
+      Duration operationMax,
+      int knownFiles,
+      boolean leases) {
+    this(
+        attributeTimeout,
+        entryTimeout,
+        negativeTimeout,
+        openCache,
+        operationMax,
+        knownFiles,
+        leases,
+        null);
+  }
+
+  public MetaOptions withTokenFile(@Nullable Path file) {
+    return new MetaOptions(
+        attributeTimeout,
+        entryTimeout,
+        negativeTimeout,
+        openCache,
+        operationMax,
+        knownFiles,
+        leases,
+        file);
   }
 
   /** Whether answers are still good when somebody comes to need them, leased or not. */

@@ -17,14 +17,17 @@ import io.curvefs.proto.Session;
 import io.curvefs.rpc.ClusterMark;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.RefusalReply;
 import io.curvefs.rpc.RpcMethod;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -51,10 +54,13 @@ final class SessionKeeper implements AutoCloseable {
   private final Routes routes;
   private final CacheServers cacheServers;
   private final MetaRequests requests;
+  private final OwnToken token;
   private final String fileSystem;
   private final Session description;
   private final Consumer<ClientSession> onBeat;
   private final ScheduledExecutorService thread;
+
+  private volatile LongSupplier stagedBytes = () -> 0;
 
   /** Held while the routing is asked for, so that an older answer does not replace a newer one. */
   private final Object refreshing = new Object();
@@ -62,7 +68,7 @@ final class SessionKeeper implements AutoCloseable {
   @GuardedBy("this")
   private @Nullable ClientSession current;
 
-  /** The file system has been deleted: nobody needs to wait for a session. */
+  /** The file system has been deleted, or the token refused: nobody needs to wait for a session. */
   @GuardedBy("this")
   private @Nullable RefusedException gone;
 
@@ -111,6 +117,7 @@ final class SessionKeeper implements AutoCloseable {
       Routes routes,
       CacheServers cacheServers,
       MetaRequests requests,
+      OwnToken token,
       String fileSystem,
       Session description,
       Consumer<ClientSession> onBeat,
@@ -120,7 +127,13 @@ final class SessionKeeper implements AutoCloseable {
     this.cacheServers = cacheServers;
     this.requests = requests;
     this.fileSystem = fileSystem;
-    this.description = description;
+    this.token = token;
+    this.description =
+        description.toBuilder()
+            .setVersion(
+                Objects.requireNonNullElse(
+                    SessionKeeper.class.getPackage().getImplementationVersion(), "unknown"))
+            .build();
     this.onBeat = onBeat;
     this.thread = thread;
   }
@@ -253,6 +266,10 @@ final class SessionKeeper implements AutoCloseable {
     }
   }
 
+  void tellOfStaged(LongSupplier bytes) {
+    stagedBytes = bytes;
+  }
+
   /** Beats soon rather than in its turn: there is something to tell. */
   void beatNow() {
     try {
@@ -286,13 +303,18 @@ final class SessionKeeper implements AutoCloseable {
                   .setHeartbeat(
                       HeartbeatRequest.newBuilder()
                           .setSession(session.id.value())
-                          .setRoutingEpoch(routes.epoch())),
+                          .setRoutingEpoch(routes.epoch())
+                          .setStagedBytes(stagedBytes.getAsLong())),
               Deadline.in(BEAT_MAX));
       session.renewed(askedAt);
       synchronized (this) {
+        gone = null;
         notifyAll();
       }
-      if (reply.getRoutingEpoch() != routes.epoch()) {
+      if (reply.getClosing()) {
+        token.take(fileSystem, description, BEAT_MAX);
+      }
+      if (reply.getClosing() || reply.getRoutingEpoch() != routes.epoch()) {
         refreshRouting(Deadline.in(BEAT_MAX));
       }
       onBeat.accept(session);
@@ -302,7 +324,7 @@ final class SessionKeeper implements AutoCloseable {
       } else {
         log.warn("no answer to a heartbeat: {}", e.getMessage());
       }
-      if (e.refusal() == Refusal.NO_SUCH_FILE_SYSTEM) {
+      if (e.refusal() == Refusal.NO_SUCH_FILE_SYSTEM || RefusalReply.isOfToken(e)) {
         synchronized (this) {
           gone = e;
           notifyAll();

@@ -18,6 +18,12 @@ final class OptionList {
   static final MountOption<Boolean> READ_ONLY = MOUNTED.toggle("ro", "read-only");
   static final MountOption<String> SUBDIR =
       MOUNTED.add("subdir", OptionForm.TREE, "/", "show this directory as the root");
+  static final MountOption<Path> TOKEN_FILE =
+      MOUNTED.add(
+          "token_file",
+          OptionForm.FILE,
+          "none",
+          "holds a token of the cluster, and is read again when that is refused; without it $CURVEFS_TOKEN counts, else the host's token files");
   static final MountOption<Boolean> ALLOW_OTHER =
       MOUNTED.add("allow_other", OptionForm.SWITCH, "root: on, else off", "other users may enter");
   static final MountOption<Boolean> NO_ALLOW_OTHER =

@@ -6,6 +6,7 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.server.AccessConfig;
 import io.curvefs.metaserver.server.MetaServer;
 import io.curvefs.metaserver.server.MetaServerConfig;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
@@ -122,7 +123,8 @@ public final class LocalCluster implements AutoCloseable {
             groups,
             32 << 20,
             32 << 20,
-            new RaftSettings(800, 3600, 0, 5_000));
+            new RaftSettings(800, 3600, 0, 5_000),
+            AccessConfig.OPEN);
     servers.put(
         id,
         MetaServer.start(

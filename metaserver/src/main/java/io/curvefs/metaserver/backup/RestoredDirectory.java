@@ -13,6 +13,7 @@ import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.BackupRows;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.rpc.HostPort;
 import java.io.IOException;
@@ -24,6 +25,7 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Properties;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -173,6 +175,15 @@ public final class RestoredDirectory {
       }
     }
     return properties.getProperty(CLUSTER);
+  }
+
+  /** The key of the cluster that was restored to the directory; empty: it was open. */
+  public static Optional<KeyMaterial> key(Path root) throws IOException {
+    Path rows = root.resolve(RESTORED).resolve(GroupId.COORDINATOR.toString());
+    try (StoreResources resources = new StoreResources(MEMORY_BYTES, MEMORY_BYTES);
+        StateStore store = StateStore.open(rows, resources, damage -> {})) {
+      return Optional.ofNullable(store.get(Keys.clusterKey(), KeyMaterial.parser()));
+    }
   }
 
   /** What was restored is the groups' from now on. */

@@ -10,6 +10,7 @@ import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.rpc.NotLeaderException;
 import io.curvefs.rpc.RefusalReply;
 import io.curvefs.time.WallClock;
@@ -105,6 +106,10 @@ public final class Coordinator {
   public int sessions() {
     Reign current = reign;
     return current == null ? 0 : current.leases().count();
+  }
+
+  Timestamp now() {
+    return clock.now();
   }
 
   /** See {@link WallClock#idSeconds}. */

@@ -11,8 +11,10 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystem.State;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.OpenSession;
+import io.curvefs.proto.PutToken;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBalancing;
@@ -20,6 +22,7 @@ import io.curvefs.proto.SetObjectStore;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.Timestamp;
 import java.util.Arrays;
+import java.util.Objects;
 
 /** The state machine of group 0. Deterministic, stateless. */
 public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
@@ -76,6 +79,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       case FORM_GROUPS -> GrowthChanges.form(change.getFormGroups(), tables, rows);
       case ADD_PARTITIONS -> GrowthChanges.add(change.getAddPartitions(), tables, rows);
       case OPEN_PARTITIONS -> GrowthChanges.open(change.getOpenPartitions(), tables, rows);
+      case PUT_TOKEN -> putToken(change.getPutToken(), tables, rows);
       case KIND_NOT_SET ->
           throw new IllegalStateException("a change of a newer version is in the log");
     };
@@ -227,6 +231,17 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     rows.delete(Keys.liveSession(id));
     rows.put(Keys.endedSession(id), session);
     return done(id);
+  }
+
+  private static CoordinatorOutcome putToken(
+      PutToken put, CoordinatorTables tables, WriteSet rows) {
+    long id = put.getToken().getGrant().getId();
+    IssuedToken known = Objects.requireNonNullElse(tables.token(id), put.getToken());
+    rows.put(
+        Keys.token(id),
+        known.toBuilder().setRevoked(known.getRevoked() || put.getToken().getRevoked()));
+    rows.put(Keys.clusterKey(), put.getKey().toByteArray());
+    return done(0);
   }
 
   /** Makes every mount ask for its routing anew; returns the new epoch. */

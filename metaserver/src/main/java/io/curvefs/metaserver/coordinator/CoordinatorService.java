@@ -1,9 +1,13 @@
 package io.curvefs.metaserver.coordinator;
 
+import io.curvefs.access.ClusterKey;
+import io.curvefs.access.Grants;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.Asker;
 import io.curvefs.proto.CacheCluster;
+import io.curvefs.proto.Client;
 import io.curvefs.proto.CloseSession;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -27,6 +31,8 @@ import io.curvefs.rpc.RefusalReply;
 import io.curvefs.space.VolumeUri;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** What clients, admins and servers ask of the coordinator. Never blocks. Thread-safe. */
 public final class CoordinatorService {
@@ -42,14 +48,20 @@ public final class CoordinatorService {
   private final Membership membership;
   private final LeavingServers leaving;
   private final ClusterLimits limits;
+  private final Tokens tokens;
 
+  /**
+   * @param key that signs tokens; null: the cluster is open
+   */
   public CoordinatorService(
       Coordinator coordinator,
       FileSystemJobs jobs,
       SessionJobs sessions,
       BalanceJobs balance,
       ReplicaMoves moves,
-      LeavingServers leaving) {
+      LeavingServers leaving,
+      Supplier<@Nullable ClusterKey> key) {
+    this.tokens = new Tokens(coordinator, key);
     this.coordinator = coordinator;
     this.jobs = jobs;
     this.sessions = sessions;
@@ -76,14 +88,23 @@ public final class CoordinatorService {
 
   private CompletableFuture<CoordinateReply> handle(
       Coordinator.Reign reign, CoordinateRequest request) throws RefusedException {
+    Permits.require(request, coordinator.tables());
+    Asker asker = request.getAsker();
     return switch (request.getKindCase()) {
-      case GET_ROUTING -> coordinator.answer(tables -> routing(tables, request.getGetRouting()));
-      case LIST_FS -> coordinator.answer(tables -> list(tables, request.getListFs()));
+      case GET_ROUTING ->
+          coordinator.answer(tables -> routing(tables, request.getGetRouting(), asker));
+      case LIST_FS -> coordinator.answer(tables -> list(tables, request.getListFs(), asker));
+      case LIST_CLIENTS ->
+          coordinator.answer(tables -> clients(reign, tables, request.getListClients(), asker));
+      case CREATE_TOKEN -> tokens.create(reign, request.getCreateToken());
+      case LIST_TOKENS -> tokens.list();
+      case REVOKE_TOKEN -> tokens.revoke(reign, request.getRevokeToken());
       case CREATE_FS -> jobs.create(reign, request.getCreateFs());
       case DELETE_FS -> jobs.delete(reign, request.getDeleteFs().getName());
       case OPEN_SESSION ->
-          coordinator.read(tables -> open(reign, tables, request.getOpenSession()));
-      case HEARTBEAT -> coordinator.answer(tables -> renew(reign, tables, request.getHeartbeat()));
+          coordinator.read(tables -> open(reign, tables, request.getOpenSession(), asker));
+      case HEARTBEAT ->
+          coordinator.answer(tables -> renew(reign, tables, request.getHeartbeat(), asker));
       case CLOSE_SESSION -> close(reign, request.getCloseSession().getSession());
       case SERVER_BEAT -> coordinator.read(tables -> hear(reign, tables, request.getServerBeat()));
       case PUT_CACHE_CLUSTER -> cacheClusters.put(reign, request.getPutCacheCluster());
@@ -108,12 +129,12 @@ public final class CoordinatorService {
     };
   }
 
-  private static CoordinateReply routing(CoordinatorTables tables, GetRouting get)
+  private CoordinateReply routing(CoordinatorTables tables, GetRouting get, Asker asker)
       throws RefusedException {
     Routing.Builder routing = tables.routing();
     if (!get.getFileSystem().isEmpty()) {
       FileSystem fileSystem = tables.requireFileSystem(get.getFileSystem());
-      routing.setFileSystem(fileSystem);
+      routing.setFileSystem(fileSystem).setCacheKey(tokens.cacheKey(fileSystem, asker));
       CacheCluster shared = tables.cacheCluster(fileSystem.getCacheCluster());
       if (shared != null) {
         routing.setCacheCluster(shared);
@@ -122,12 +143,37 @@ public final class CoordinatorService {
     return CoordinateReply.newBuilder().setRouting(routing).build();
   }
 
-  private static CoordinateReply list(CoordinatorTables tables, ListFsRequest list)
+  /** The one that is named, or all that the asker's token is for. */
+  private static List<FileSystem> named(CoordinatorTables tables, ListFsRequest list, Asker asker)
       throws RefusedException {
-    String name = list.getName();
+    return list.getName().isEmpty()
+        ? tables.fileSystems().stream()
+            .filter(one -> Grants.covers(asker.getGrant(), one.getId()))
+            .toList()
+        : List.of(tables.requireFileSystem(list.getName()));
+  }
+
+  private static CoordinateReply clients(
+      Coordinator.Reign reign, CoordinatorTables tables, ListFsRequest list, Asker asker)
+      throws RefusedException {
+    CoordinateReply.Builder reply = lease(tables);
+    for (FileSystem fileSystem : named(tables, list, asker)) {
+      for (Session session : tables.sessionsOf(fileSystem.getId())) {
+        reply.addClients(
+            reign
+                .leases()
+                .describe(new SessionId(session.getId()))
+                .setSession(session)
+                .setFileSystem(fileSystem.getName()));
+      }
+    }
+    return reply.build();
+  }
+
+  private static CoordinateReply list(CoordinatorTables tables, ListFsRequest list, Asker asker)
+      throws RefusedException {
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();
-    for (FileSystem fileSystem :
-        name.isEmpty() ? tables.fileSystems() : List.of(tables.requireFileSystem(name))) {
+    for (FileSystem fileSystem : named(tables, list, asker)) {
       reply.addFileSystems(
           FileSystemStatus.newBuilder()
               .setFileSystem(withoutSecrets(fileSystem))
@@ -173,7 +219,7 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> open(
-      Coordinator.Reign reign, CoordinatorTables tables, OpenSessionRequest request)
+      Coordinator.Reign reign, CoordinatorTables tables, OpenSessionRequest request, Asker asker)
       throws RefusedException {
     String name = request.getFileSystem();
     FileSystem fileSystem = tables.requireFileSystem(name);
@@ -183,14 +229,21 @@ public final class CoordinatorService {
     }
     OpenSession.Builder open =
         OpenSession.newBuilder()
-            .setSession(request.getSession().toBuilder().setFileSystem(fileSystem.getId()))
+            .setSession(
+                request.getSession().toBuilder()
+                    .setFileSystem(fileSystem.getId())
+                    .setSince(coordinator.now()))
             .setIdMin(tables.haveEras() ? coordinator.idSeconds() : 0);
     return coordinator.propose(
         reign,
         CoordinatorChange.newBuilder().setOpenSession(open),
         outcome -> {
           switch (outcome.getKind()) {
-            case DONE -> reign.leases().begin(new SessionId(outcome.getId()));
+            case DONE -> {
+              SessionId id = new SessionId(outcome.getId());
+              reign.leases().begin(id);
+              reign.leases().said(id, Client.newBuilder().setAsker(asker).build());
+            }
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
             default ->
                 throw new RefusedException(
@@ -208,7 +261,7 @@ public final class CoordinatorService {
   }
 
   private CoordinateReply renew(
-      Coordinator.Reign reign, CoordinatorTables tables, HeartbeatRequest beat)
+      Coordinator.Reign reign, CoordinatorTables tables, HeartbeatRequest beat, Asker asker)
       throws RefusedException, NotLeaderException {
     boolean live = tables.isLive(beat.getSession());
     if (!reign.equals(coordinator.reign())) { // another leader may have begun the session
@@ -218,8 +271,16 @@ public final class CoordinatorService {
       throw new RefusedException(
           Refusal.SESSION_EXPIRED, "session " + beat.getSession() + " has expired");
     }
-    reign.leases().hasRouting(new SessionId(beat.getSession()), beat.getRoutingEpoch());
-    return lease(tables).build();
+    reign
+        .leases()
+        .said(
+            new SessionId(beat.getSession()),
+            Client.newBuilder()
+                .setAsker(asker)
+                .setRoutingEpoch(beat.getRoutingEpoch())
+                .setStagedBytes(beat.getStagedBytes())
+                .build());
+    return lease(tables).setClosing(tokens.isDueFor(asker)).build();
   }
 
   private CompletableFuture<CoordinateReply> close(Coordinator.Reign reign, int session) {
@@ -248,8 +309,9 @@ public final class CoordinatorService {
     }
     Membership.requireMember(tables, beat.getServer());
     reign.reports().add(beat);
+    CompletableFuture<?> listed = tokens.hear(reign, tables, beat);
     if (tables.servers().contains(beat.getServer())) {
-      return CompletableFuture.completedFuture(welcome(reign, tables));
+      return listed.thenApply(done -> welcome(reign, tables));
     }
     return coordinator.propose(
         reign,
@@ -258,20 +320,21 @@ public final class CoordinatorService {
   }
 
   private static CoordinateReply welcome(Coordinator.Reign reign, CoordinatorTables tables) {
+    List<Session> live = tables.sessions();
     return CoordinateReply.newBuilder()
         .setRouting(tables.routing())
-        .addAllLiveSessions(tables.sessions().stream().map(Session::getId).toList())
-        .addAllFileSystemsInUse(
-            tables.sessions().stream().map(Session::getFileSystem).distinct().toList())
+        .addAllLiveSessions(live.stream().map(Session::getId).toList())
+        .addAllSessionFileSystems(live.stream().map(Session::getFileSystem).toList())
+        .addAllReadOnlySessions(
+            live.stream().filter(Session::getReadOnly).map(Session::getId).toList())
+        .addAllRevokedTokens(Tokens.revoked(tables))
+        .addAllFileSystemsInUse(live.stream().map(Session::getFileSystem).distinct().toList())
         .addAllFileSystemTable(tables.fileSystems())
         .addAllLoads(reign.reports().loads())
         .setEras(tables.haveEras())
         .setLeases(tables.without(ServerFeatures.LEASES).isEmpty())
         .addAllSessionsWithoutLeases(
-            tables.sessions().stream()
-                .filter(session -> !session.getLeases())
-                .map(Session::getId)
-                .toList())
+            live.stream().filter(session -> !session.getLeases()).map(Session::getId).toList())
         .setMoveBytesPerSecond(ClusterLimits.of(tables).getMoveBytesPerSecond())
         .build();
   }

@@ -10,6 +10,7 @@ import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
@@ -176,6 +177,18 @@ final class CoordinatorTables {
 
   List<Session> endedSessions() {
     return all(Keys.endedSessions(), Session.parser());
+  }
+
+  @Nullable Session session(int id) {
+    return view.get(Keys.liveSession(id), Session.parser());
+  }
+
+  List<IssuedToken> tokens() {
+    return all(Keys.tokens(), IssuedToken.parser());
+  }
+
+  @Nullable IssuedToken token(long id) {
+    return view.get(Keys.token(id), IssuedToken.parser());
   }
 
   boolean isLive(int session) {

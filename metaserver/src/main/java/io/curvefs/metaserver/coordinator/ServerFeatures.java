@@ -26,8 +26,11 @@ public final class ServerFeatures {
   /** Replicas keep locks, ACLs, quotas, promised space and shared objects. */
   public static final int ONE_HOST = 6;
 
+  /** Servers take a key, and then demand tokens. */
+  public static final int TOKENS = 7;
+
   /** Those of this version. */
-  public static final int OURS = ONE_HOST;
+  public static final int OURS = TOKENS;
 
   private ServerFeatures() {}
 }

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.Client;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
@@ -22,9 +23,9 @@ final class SessionLeases {
   @GuardedBy("this")
   private final Map<SessionId, Long> heard = new HashMap<>();
 
-  /** The routing that each session has, as it has said in this term. */
+  /** What each session has said last in this term. */
   @GuardedBy("this")
-  private final Map<SessionId, Long> epochs = new HashMap<>();
+  private final Map<SessionId, Client> said = new HashMap<>();
 
   /** Sessions that are being closed: no beat saves them. */
   @GuardedBy("this")
@@ -69,16 +70,26 @@ final class SessionLeases {
     return over.contains(session);
   }
 
-  synchronized void hasRouting(SessionId session, long epoch) {
+  /**
+   * @param news its routing, journal and asker
+   */
+  synchronized void said(SessionId session, Client news) {
     if (heard.containsKey(session)) {
-      epochs.put(session, epoch);
+      said.put(session, news);
     }
+  }
+
+  /** What is known of a session in this term. */
+  synchronized Client.Builder describe(SessionId session) {
+    long now = nanoTime.getAsLong();
+    return said.getOrDefault(session, Client.getDefaultInstance()).toBuilder()
+        .setSilentMillis(Duration.ofNanos(now - heard.getOrDefault(session, now)).toMillis());
   }
 
   /** Whether all of them have the routing of an epoch, or a later one. */
   synchronized boolean haveHeard(Collection<SessionId> sessions, long epoch) {
     for (SessionId session : sessions) {
-      if (epochs.getOrDefault(session, 0L) < epoch) {
+      if (said.getOrDefault(session, Client.getDefaultInstance()).getRoutingEpoch() < epoch) {
         return false;
       }
     }
@@ -88,7 +99,7 @@ final class SessionLeases {
   /** The session is closed. */
   synchronized void end(SessionId session) {
     heard.remove(session);
-    epochs.remove(session);
+    said.remove(session);
     over.remove(session);
   }
 

@@ -1,6 +1,9 @@
 package io.curvefs.metaserver.raft;
 
 import com.alipay.remoting.ConnectionEventType;
+import com.alipay.remoting.ExtendedNettyChannelHandler;
+import com.alipay.remoting.config.BoltClientOption;
+import com.alipay.remoting.config.BoltServerOption;
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.option.NodeOptions;
@@ -9,10 +12,16 @@ import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.rpc.InvokeContext;
 import com.alipay.sofa.jraft.rpc.RpcClient;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
+import com.alipay.sofa.jraft.rpc.RpcServer;
 import com.alipay.sofa.jraft.rpc.impl.BoltRaftRpcFactory;
 import com.alipay.sofa.jraft.rpc.impl.BoltRpcClient;
+import com.alipay.sofa.jraft.rpc.impl.BoltRpcServer;
 import com.alipay.sofa.jraft.util.Endpoint;
 import com.alipay.sofa.jraft.util.SPI;
+import io.curvefs.rpc.PeerGuard;
+import io.netty.channel.ChannelHandler;
+import java.util.List;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -27,9 +36,33 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
   static final class Options extends NodeOptions {
     private final RaftAddresses addresses;
 
-    Options(RaftAddresses addresses) {
+    private final PeerGuard guard;
+
+    Options(RaftAddresses addresses, PeerGuard guard) {
       this.addresses = addresses;
+      this.guard = guard;
     }
+  }
+
+  /** Handlers that each connection has before bolt's own. */
+  private record InFront(Supplier<List<ChannelHandler>> handlers)
+      implements ExtendedNettyChannelHandler {
+    @Override
+    public List<ChannelHandler> frontChannelHandlers() {
+      return handlers.get();
+    }
+
+    @Override
+    public List<ChannelHandler> backChannelHandlers() {
+      return List.of();
+    }
+  }
+
+  /** Before the server listens. */
+  static void guard(RpcServer server, PeerGuard guard) {
+    ((BoltRpcServer) server)
+        .getServer()
+        .option(BoltServerOption.EXTENDED_NETTY_CHANNEL_HANDLER, new InFront(guard::accepted));
   }
 
   @Override
@@ -54,6 +87,9 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
     public boolean init(RpcOptions options) {
       if (options instanceof Options own) {
         addresses = own.addresses;
+        getRpcClient()
+            .option(
+                BoltClientOption.EXTENDED_NETTY_CHANNEL_HANDLER, new InFront(own.guard::dialed));
       }
       return super.init(options);
     }

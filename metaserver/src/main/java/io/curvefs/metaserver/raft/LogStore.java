@@ -18,6 +18,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.rocksdb.CompressionType;
 import org.rocksdb.Options;
@@ -47,6 +48,9 @@ final class LogStore implements AutoCloseable {
 
   /** The same bytes, of a metaserver whose rows earlier versions would take for something else. */
   private static final byte[] FORMAT_ONE_HOST = {3};
+
+  /** The same again, of a metaserver with a key: earlier versions would let everybody in. */
+  private static final byte[] FORMAT_CLOSED = {4};
 
   private static final byte[] NOTHING = {};
 
@@ -149,7 +153,8 @@ final class LogStore implements AutoCloseable {
     byte[] format = db.get(LogKeys.format());
     if (format == null) {
       db.put(synced, LogKeys.format(), FORMAT);
-    } else if (!Arrays.equals(format, FORMAT) && !Arrays.equals(format, FORMAT_ONE_HOST)) {
+    } else if (Stream.of(FORMAT, FORMAT_ONE_HOST, FORMAT_CLOSED)
+        .noneMatch(known -> Arrays.equals(format, known))) {
       throw new IOException(
           "the raft logs in " + directory + " were written by a newer curvefs: start that one");
     }
@@ -168,12 +173,15 @@ final class LogStore implements AutoCloseable {
 
   /**
    * Versions that know no shared objects would delete what clones need: they start here no more.
+   *
+   * @param isClosed nor do those that know no tokens
    */
-  void refuseEarlierVersions() throws IOException {
+  void refuseEarlierVersions(boolean isClosed) throws IOException {
+    byte[] format = isClosed ? FORMAT_CLOSED : FORMAT_ONE_HOST;
     use(
         open -> {
-          if (!Arrays.equals(open.get(LogKeys.format()), FORMAT_ONE_HOST)) {
-            open.put(synced, LogKeys.format(), FORMAT_ONE_HOST);
+          if (Arrays.compare(open.get(LogKeys.format()), format) < 0) {
+            open.put(synced, LogKeys.format(), format);
           }
           return true;
         });

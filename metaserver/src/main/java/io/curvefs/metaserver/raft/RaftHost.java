@@ -14,7 +14,9 @@ import io.curvefs.metaserver.store.Disk;
 import io.curvefs.metaserver.store.Replica;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.proto.Closure;
 import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.PeerGuard;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -81,6 +83,7 @@ public final class RaftHost implements AutoCloseable {
   private final HostPort name;
   private final HostPort listen;
   private final RaftAddresses addresses;
+  private final PeerGuard guard;
   private final String cluster;
   private final StoreResources resources;
   private final RaftSettings settings;
@@ -104,6 +107,7 @@ public final class RaftHost implements AutoCloseable {
    * @param name of this server in all groups, for ever
    * @param listen where the others reach it; the port is listened on
    * @param addresses where the others are
+   * @param guard of all connections
    * @param cluster part of every group's name on the wire: servers of another cluster are not heard
    * @param logs directory for the logs of all groups
    * @param fatal told when a group cannot go on before the process is started again; one line for a
@@ -114,6 +118,7 @@ public final class RaftHost implements AutoCloseable {
       HostPort name,
       HostPort listen,
       RaftAddresses addresses,
+      PeerGuard guard,
       String cluster,
       Path logs,
       StoreResources resources,
@@ -123,12 +128,14 @@ public final class RaftHost implements AutoCloseable {
     this.name = name;
     this.listen = listen;
     this.addresses = addresses;
+    this.guard = guard;
     this.cluster = cluster;
     this.resources = resources;
     this.settings = settings;
     this.fatal = fatal;
     this.logs = new LogWatch(System::nanoTime, fatal);
     this.rpcServer = RaftRpcServerFactory.createRaftRpcServer(peer(listen).getEndpoint());
+    AddressedRpcFactory.guard(rpcServer, guard);
     if (!listening(rpcServer)) {
       throw new IOException("cannot listen for raft on " + listen + ": is it in use?");
     }
@@ -151,7 +158,7 @@ public final class RaftHost implements AutoCloseable {
 
   /** See {@link LogStore#refuseEarlierVersions}. */
   public void refuseEarlierVersions() throws IOException {
-    logStore.refuseEarlierVersions();
+    logStore.refuseEarlierVersions(guard.closure().get() != Closure.CLOSURE_OPEN);
   }
 
   /** JRaft and what it logs know an IPv6 address by its brackets. */
@@ -198,7 +205,7 @@ public final class RaftHost implements AutoCloseable {
     raft.setEnableLogEntryChecksum(true);
     raft.setMaxByteCountPerRpc(SNAPSHOT_PIECE_BYTES);
     raft.setReadOnlyOptions(ReadOnlyOption.ReadOnlySafe);
-    NodeOptions options = new AddressedRpcFactory.Options(addresses);
+    NodeOptions options = new AddressedRpcFactory.Options(addresses, guard);
     options.setRaftOptions(raft);
     options.setFsm(machine);
     options.setInitialConf(joining ? new Configuration() : configuration(members));

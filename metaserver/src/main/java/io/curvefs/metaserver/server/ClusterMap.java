@@ -12,6 +12,7 @@ import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Session;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
@@ -19,6 +20,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
@@ -103,6 +105,22 @@ final class ClusterMap implements Placement {
     return fileSystems.values().stream()
         .filter(fileSystem -> fileSystem.getState() == FileSystem.State.ACTIVE)
         .collect(Collectors.toUnmodifiableMap(FileSystem::getId, f -> f));
+  }
+
+  /** Of a session that was live at the last beat, the file system and whether it only reads. */
+  Optional<Session> session(int id) {
+    return session(id, latest);
+  }
+
+  static Optional<Session> session(int id, CoordinateReply reply) {
+    int at = reply.getLiveSessionsList().indexOf(id);
+    return at < 0 || at >= reply.getSessionFileSystemsCount()
+        ? Optional.empty()
+        : Optional.of(
+            Session.newBuilder()
+                .setFileSystem(reply.getSessionFileSystems(at))
+                .setReadOnly(reply.getReadOnlySessionsList().contains(id))
+                .build());
   }
 
   boolean isLive(SessionId session) {

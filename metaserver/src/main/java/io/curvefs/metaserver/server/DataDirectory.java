@@ -4,6 +4,7 @@ import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.backup.RestoredDirectory;
 import io.curvefs.metaserver.store.Disk;
+import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
@@ -21,6 +22,7 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
+import java.util.Base64;
 import java.util.Collection;
 import java.util.HexFormat;
 import java.util.List;
@@ -75,6 +77,11 @@ final class DataDirectory implements AutoCloseable {
    * is not known, for the directory may have taken the place of one that was lost.
    */
   private static final String GROUPS_KNOWN = "groups.known";
+
+  /**
+   * A {@link KeptKey} in base64. Absent: the cluster is open, or this server has not found out yet.
+   */
+  private static final String KEY = "key";
 
   private final Path root;
   private final FileChannel lockFile;
@@ -290,6 +297,7 @@ final class DataDirectory implements AutoCloseable {
     Path file = root.resolve(IDENTITY);
     Path next = root.resolve(IDENTITY + ".new");
     try (Writer writer = Files.newBufferedWriter(next)) {
+      Files.setPosixFilePermissions(next, PosixFilePermissions.fromString("rw-------"));
       identity.store(writer, "Which server and cluster this directory belongs to");
     } catch (IOException e) {
       throw new IOException(
@@ -308,6 +316,23 @@ final class DataDirectory implements AutoCloseable {
   synchronized void joined(String clusterUuid) throws IOException {
     identity.setProperty(CLUSTER, clusterUuid);
     save();
+  }
+
+  synchronized KeptKey key() throws IOException {
+    try {
+      return KeptKey.parseFrom(Base64.getDecoder().decode(identity.getProperty(KEY, "")));
+    } catch (IOException | IllegalArgumentException e) {
+      throw new IOException(
+          "the line '%s' of %s is damaged: copy it from another metaserver of the cluster"
+              .formatted(KEY, root.resolve(IDENTITY)),
+          e);
+    }
+  }
+
+  synchronized void keep(KeptKey key) throws IOException {
+    identity.setProperty(KEY, Base64.getEncoder().encodeToString(key.toByteArray()));
+    save();
+    Disk.force(root);
   }
 
   /** Whether this server came to a cluster that ran, or is about to. */

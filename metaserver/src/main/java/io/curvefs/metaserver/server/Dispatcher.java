@@ -104,6 +104,7 @@ record Dispatcher(
         SteerRequest steer = (SteerRequest) request;
         yield hinted(new GroupId(steer.getGroup()), handOver.handle(steer));
       }
+      case ENTER, KEY -> RefusalReply.refused(Refusal.BAD_REQUEST, "that is for the door");
       case STATS ->
           CompletableFuture.supplyAsync(
               () -> ServerStatsReply.newBuilder().putAllValues(metrics.values()).build(), readers);

@@ -41,7 +41,7 @@ record Entrance(
   private static final Logger log = LoggerFactory.getLogger(Entrance.class);
 
   /** Long enough for an election. */
-  private static final Duration JOIN_MAX = Duration.ofSeconds(15);
+  static final Duration JOIN_MAX = Duration.ofSeconds(15);
 
   private static final long GREET_PAUSE_NANOS = 200_000_000;
 
@@ -209,10 +209,7 @@ record Entrance(
         return member.get();
       }
       if (deadline.hasPassed()) {
-        throw new IOException(
-            "no metaserver of a cluster answers at --join "
-                + String.join(",", join.stream().map(HostPort::toString).toList())
-                + ": name one that runs, 'curvefs cluster' shows them");
+        throw nobodyAt(join);
       }
       LockSupport.parkNanos(GREET_PAUSE_NANOS);
     }
@@ -226,5 +223,12 @@ record Entrance(
         "the cluster cannot take a server in, for a metaserver"
             + at
             + " is of an older version: upgrade all of them first");
+  }
+
+  static IOException nobodyAt(List<HostPort> join) {
+    return new IOException(
+        "no metaserver of a cluster answers at --join "
+            + String.join(",", join.stream().map(HostPort::toString).toList())
+            + ": name one that runs, 'curvefs cluster' shows them");
   }
 }

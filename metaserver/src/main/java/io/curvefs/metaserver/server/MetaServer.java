@@ -29,6 +29,7 @@ import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SteerReply;
 import io.curvefs.rpc.HostPort;
@@ -103,6 +104,17 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /**
+   * As {@link #start(MetaServerConfig, MeterRegistry, Consumer)}.
+   *
+   * @param waiting told when it listens, but must wait for another server before this returns
+   */
+  public static MetaServer start(
+      MetaServerConfig config, MeterRegistry registry, Runnable waiting, Consumer<String> fatal)
+      throws IOException {
+    return new MetaServer(config, registry).started(waiting, fatal, System::nanoTime);
+  }
+
+  /**
    * As {@link #start(MetaServerConfig, MeterRegistry, Consumer)}, for tests that do not wait until
    * freed blocks have rested.
    *
@@ -114,20 +126,30 @@ public final class MetaServer implements AutoCloseable {
       Consumer<String> fatal,
       LongSupplier caretakerTime)
       throws IOException {
-    MetaServer server = new MetaServer(config, registry);
+    return new MetaServer(config, registry).started(() -> {}, fatal, caretakerTime);
+  }
+
+  private MetaServer started(Runnable waiting, Consumer<String> fatal, LongSupplier caretakerTime)
+      throws IOException {
     try {
-      server.start(fatal, caretakerTime);
-      return server;
+      start(waiting, fatal, caretakerTime);
+      return this;
     } catch (IOException | RuntimeException | Error e) {
-      server.close();
+      close();
       throw e;
     }
   }
 
-  private void start(Consumer<String> fatal, LongSupplier caretakerTime) throws IOException {
+  private void start(Runnable waiting, Consumer<String> fatal, LongSupplier caretakerTime)
+      throws IOException {
     DataDirectory directory = opened(DataDirectory.open(config));
-    beginFromBackup(directory);
-    RpcClient rpc = opened(new RpcClient(1));
+    KeyKeeper keys = new KeyKeeper(directory, config, WallClock.SYSTEM, new SecureRandom());
+    beginFromBackup(directory, keys);
+    if (directory.clusterUuid().isEmpty()) {
+      new FirstKey(config, keys, waiting).find();
+    }
+    keys.begin();
+    RpcClient rpc = opened(new RpcClient(1, keys.passport()));
     ScheduledExecutorService timer = opened(scheduler("timer", 1));
     RaftAddresses raftAddresses = new RaftAddresses();
     KnownServers servers = new KnownServers(directory, raftAddresses, configured());
@@ -155,6 +177,7 @@ public final class MetaServer implements AutoCloseable {
                 directory.raftName(),
                 MetaServerConfig.raftAddress(address()),
                 raftAddresses,
+                keys.guard(),
                 directory.raftTag(),
                 directory.logs(),
                 resources,
@@ -194,6 +217,7 @@ public final class MetaServer implements AutoCloseable {
             rejoining,
             caretakerTime,
             host,
+            keys,
             fatal);
     CoordinatorSpace blockGroups = new CoordinatorSpace(leaders);
     Loans loans = new Loans(new ClusterLenders(map, groupPort), System::nanoTime);
@@ -235,7 +259,7 @@ public final class MetaServer implements AutoCloseable {
             new BalanceJobs(
                 coordinator, steering, moves, leaving, WallClock.SYSTEM, scheduler("balance", 1)));
     CoordinatorService coordinatorService =
-        new CoordinatorService(coordinator, jobs, sessions, balance, moves, leaving);
+        new CoordinatorService(coordinator, jobs, sessions, balance, moves, leaving, keys::key);
     GroupCaretaker caretaker =
         opened(
             new GroupCaretaker(
@@ -297,7 +321,11 @@ public final class MetaServer implements AutoCloseable {
             directory::clusterUuid,
             metrics,
             readers);
-    opened(RpcServer.start(config.listen(), RPC_THREADS, dispatcher));
+    opened(
+        RpcServer.start(
+            config.listen(),
+            RPC_THREADS,
+            new Doorkeeper(keys, config.peers(), beats, readers, dispatcher)));
     jobs.start();
     sessions.start();
     balance.start();
@@ -322,11 +350,15 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /** If the directory was restored since the last start. */
-  private void beginFromBackup(DataDirectory directory) throws IOException {
+  private void beginFromBackup(DataDirectory directory, KeyKeeper keys) throws IOException {
     TreeMap<Integer, HostPort> servers = new TreeMap<>();
     config.peers().forEach((id, address) -> servers.put(id.value(), RaftNames.first(address)));
     String cluster = RestoredDirectory.adopt(config.dataDirectory(), directory::group, servers);
     if (cluster != null) {
+      Optional<KeyMaterial> key = RestoredDirectory.key(config.dataDirectory());
+      if (key.isPresent()) {
+        keys.keep(KeyKeeper.closed(key.get()));
+      }
       directory.joined(cluster);
       directory.used();
       RestoredDirectory.adopted(config.dataDirectory());

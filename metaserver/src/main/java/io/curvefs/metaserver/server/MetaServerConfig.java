@@ -23,6 +23,7 @@ import java.util.regex.Pattern;
  * @param blockCacheBytes for rows read from disk, of all groups together
  * @param writeBufferBytes for rows not yet flushed, of all groups together
  * @param raft how groups are run
+ * @param access who may enter
  */
 public record MetaServerConfig(
     ServerId id,
@@ -34,7 +35,8 @@ public record MetaServerConfig(
     int dataGroups,
     long blockCacheBytes,
     long writeBufferBytes,
-    RaftSettings raft) {
+    RaftSettings raft,
+    AccessConfig access) {
 
   public static final int DATA_GROUPS_DEFAULT = 3;
   public static final long BLOCK_CACHE_BYTES_DEFAULT = 256L << 20;

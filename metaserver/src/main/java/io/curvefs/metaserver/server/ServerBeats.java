@@ -12,6 +12,7 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Session;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
 import io.curvefs.rpc.RefusalReply;
@@ -20,6 +21,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
@@ -54,6 +56,7 @@ final class ServerBeats implements LiveSessions {
   private final Rejoining rejoining;
   private final MovingReplicas moving;
   private final RaftHost raft;
+  private final KeyKeeper keys;
   private final Consumer<String> fatal;
   private final LongSupplier nanoTime;
   private final long started;
@@ -76,7 +79,9 @@ final class ServerBeats implements LiveSessions {
       Rejoining rejoining,
       LongSupplier nanoTime,
       RaftHost raft,
+      KeyKeeper keys,
       Consumer<String> fatal) {
+    this.keys = keys;
     this.self = self;
     this.directory = directory;
     this.leaders = leaders;
@@ -122,6 +127,9 @@ final class ServerBeats implements LiveSessions {
       } else if (cause instanceof RefusedException refused
           && refused.refusal() == Refusal.NO_MEMBER) {
         fatal.accept(String.valueOf(refused.getMessage()));
+      } else if (RefusalReply.isOfToken(cause) && keys.key() == null) {
+        log.error(
+            "other metaservers are closed, and this one has no key. If theirs is this cluster, start this one with an empty --data-dir and an admin's --token-file");
       } else {
         log.debug("the coordinator does not answer: {}", String.valueOf(cause));
       }
@@ -141,6 +149,7 @@ final class ServerBeats implements LiveSessions {
             .setDiskBytes(disk.getTotalSpace())
             .setDiskFreeBytes(disk.getUsableSpace())
             .setRoutingEpoch(map.epoch());
+    keys.ownToken().ifPresent(beat::setOwnToken);
     return leaders
         .coordinate(CoordinateRequest.newBuilder().setServerBeat(beat), ANSWER_MAX)
         .thenApply(
@@ -165,6 +174,7 @@ final class ServerBeats implements LiveSessions {
       if (reply.getFileSystemTableCount() > 0 || hasGrown) {
         directory.used(); // before the map knows the file system, and anything is stored in it
       }
+      keys.revoke(reply.getRevokedTokensList());
       if (reply.getRouting().getOneHost()) {
         raft.refuseEarlierVersions();
       }
@@ -220,5 +230,13 @@ final class ServerBeats implements LiveSessions {
     return map.isLive(session)
         ? CompletableFuture.completedFuture(true)
         : beatOnce().thenApply(reply -> reply.getLiveSessionsList().contains(session.value()));
+  }
+
+  /** See {@link ClusterMap#session(int)}; as sure as {@link #isLive}. */
+  CompletableFuture<Optional<Session>> find(int session) {
+    Optional<Session> known = map.session(session);
+    return known.isPresent()
+        ? CompletableFuture.completedFuture(known)
+        : beatOnce().thenApply(reply -> ClusterMap.session(session, reply));
   }
 }

@@ -89,7 +89,7 @@ final class ServerMetrics implements AutoCloseable {
       case MUTATE -> ((MutateRequest) request).getKindCase().name();
       case PARTICIPATE -> ((ParticipateRequest) request).getKindCase().name();
       case COORDINATE -> ((CoordinateRequest) request).getKindCase().name();
-      case KEEP_OPEN, HELLO, STATS, BACKUP, STEER -> method.name();
+      case KEEP_OPEN, HELLO, STATS, BACKUP, STEER, ENTER, KEY -> method.name();
     };
   }
 

@@ -49,6 +49,8 @@ public final class Keys {
   private static final byte GROWN_BLOCK_GROUP = (byte) 0xA8;
   private static final byte VOLUME_ALLOTMENT = (byte) 0xA9;
   private static final byte REPLICA_MOVE = (byte) 0xAA;
+  private static final byte TOKEN = (byte) 0xAB;
+  private static final byte CLUSTER_KEY = (byte) 0xAC;
 
   private static final int TRANSACTION_BYTES = 1 + 4 + 8 + 8;
 
@@ -442,6 +444,18 @@ public final class Keys {
 
   public static byte[] cluster() {
     return new byte[] {CLUSTER};
+  }
+
+  public static byte[] clusterKey() {
+    return new byte[] {CLUSTER_KEY};
+  }
+
+  public static byte[] token(long id) {
+    return ByteBuffer.allocate(1 + 8).put(TOKEN).putLong(id).array();
+  }
+
+  public static byte[] tokens() {
+    return new byte[] {TOKEN};
   }
 
   public static byte[] server(int server) {

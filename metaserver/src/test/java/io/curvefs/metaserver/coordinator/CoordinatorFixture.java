@@ -162,7 +162,9 @@ abstract class CoordinatorFixture {
             leaving,
             WallClock.SYSTEM,
             Executors.newSingleThreadScheduledExecutor());
-    service = new CoordinatorService(coordinator, fileSystems, sessions, balance, moves, leaving);
+    service =
+        new CoordinatorService(
+            coordinator, fileSystems, sessions, balance, moves, leaving, () -> null);
     fileSystems.start();
     sessions.start();
     until(() -> coordinator.reign() != null && coordinator.tables().isFormed());

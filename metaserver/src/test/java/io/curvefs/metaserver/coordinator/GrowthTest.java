@@ -7,6 +7,7 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.ActivateFileSystem;
+import io.curvefs.proto.Client;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.CreateFileSystem;
@@ -176,10 +177,16 @@ class GrowthTest {
     assertThat(fileSystem().getOpenPartitions()).isEqualTo(14);
     long epoch = fileSystem().getPartitionsEpoch();
     assertThat(epoch).isEqualTo(coordinator.tables().cluster().getRoutingEpoch());
-    coordinator.reign().leases().hasRouting(new SessionId(session), epoch - 1);
+    coordinator
+        .reign()
+        .leases()
+        .said(new SessionId(session), Client.newBuilder().setRoutingEpoch(epoch - 1).build());
     round();
     assertThat(fileSystem().getOpenPartitions()).isEqualTo(14);
-    coordinator.reign().leases().hasRouting(new SessionId(session), epoch);
+    coordinator
+        .reign()
+        .leases()
+        .said(new SessionId(session), Client.newBuilder().setRoutingEpoch(epoch).build());
     round();
     assertThat(fileSystem().getOpenPartitions()).as("metaservers have not heard").isEqualTo(14);
     beat(16);

@@ -15,6 +15,8 @@ import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksIterator;
@@ -48,16 +50,19 @@ class GroupLogTest {
         members);
   }
 
-  @Test
-  void logs_that_earlier_versions_are_to_refuse_have_another_version_and_open() throws Exception {
+  @ParameterizedTest
+  @CsvSource({"false, 3", "true, 4"})
+  void logs_that_earlier_versions_are_to_refuse_have_another_version_and_open(
+      boolean isClosed, int version) throws Exception {
     try (LogStore store = LogStore.open(directory)) {
-      store.refuseEarlierVersions();
+      store.refuseEarlierVersions(isClosed);
+      store.refuseEarlierVersions(false);
     }
     LogStore.open(directory).close();
 
     try (Options options = new Options();
         RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
-      assertThat(db.get(LogKeys.format())).containsExactly(3);
+      assertThat(db.get(LogKeys.format())).containsExactly(version);
     }
   }
 

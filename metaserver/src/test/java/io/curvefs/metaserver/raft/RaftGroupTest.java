@@ -11,6 +11,7 @@ import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.PeerGuard;
 import io.curvefs.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -95,7 +96,16 @@ class RaftGroupTest {
       HostPort listen = moved.getOrDefault(address, address);
       Path logs = directory.resolve("logs-" + address.port());
       host =
-          new RaftHost(address, listen, addresses, "test", logs, resources, SETTINGS, stopped::add);
+          new RaftHost(
+              address,
+              listen,
+              addresses,
+              PeerGuard.OPEN,
+              "test",
+              logs,
+              resources,
+              SETTINGS,
+              stopped::add);
       group =
           host.startGroup(
               new GroupId(1),

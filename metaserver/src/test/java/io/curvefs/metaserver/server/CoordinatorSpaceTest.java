@@ -7,6 +7,7 @@ import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ListBlockGroupsRequest;
+import io.curvefs.rpc.Door;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
 import io.curvefs.rpc.RpcClient;
@@ -43,8 +44,9 @@ class CoordinatorSpaceTest {
             RpcServer.start(
                 new HostPort("127.0.0.1", 0),
                 1,
-                (method, request, deadline) ->
-                    CompletableFuture.completedFuture(answer((CoordinateRequest) request)));
+                Door.openTo(
+                    (method, request, deadline) ->
+                        CompletableFuture.completedFuture(answer((CoordinateRequest) request))));
         RpcClient rpc = new RpcClient(1)) {
       List<HostPort> coordinator = List.of(new HostPort("127.0.0.1", server.port()));
       CoordinatorSpace space =

@@ -38,7 +38,8 @@ class KnownServersTest {
                 1,
                 8 << 20,
                 8 << 20,
-                RaftSettings.DEFAULT));
+                RaftSettings.DEFAULT,
+                AccessConfig.OPEN));
     opened.joined("cluster");
     opened.used();
     return opened;

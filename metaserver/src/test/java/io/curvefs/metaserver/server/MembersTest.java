@@ -74,7 +74,8 @@ class MembersTest {
         1,
         8 << 20,
         8 << 20,
-        new RaftSettings(500, 3600, 0, 5_000));
+        new RaftSettings(500, 3600, 0, 5_000),
+        AccessConfig.OPEN);
   }
 
   private MetaServer start(MetaServerConfig config) throws IOException {

@@ -51,7 +51,8 @@ class MetaServerTest {
         1,
         8 << 20,
         8 << 20,
-        RaftSettings.DEFAULT);
+        RaftSettings.DEFAULT,
+        AccessConfig.OPEN);
   }
 
   private MetaServerConfig alone(int id) {
@@ -206,7 +207,8 @@ class MetaServerTest {
                     1,
                     8 << 20,
                     8 << 20,
-                    RaftSettings.DEFAULT))
+                    RaftSettings.DEFAULT,
+                    AccessConfig.OPEN))
         .hasMessageContaining("--zone")
         .hasMessageContaining("'" + zone + "'");
   }

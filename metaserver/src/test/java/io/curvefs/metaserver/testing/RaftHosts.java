@@ -5,6 +5,7 @@ import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.StoreResources;
 import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.PeerGuard;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.function.Consumer;
@@ -22,6 +23,14 @@ public final class RaftHosts {
       Consumer<String> fatal)
       throws IOException {
     return new RaftHost(
-        address, address, new RaftAddresses(), cluster, logs, resources, settings, fatal);
+        address,
+        address,
+        new RaftAddresses(),
+        PeerGuard.OPEN,
+        cluster,
+        logs,
+        resources,
+        settings,
+        fatal);
   }
 }

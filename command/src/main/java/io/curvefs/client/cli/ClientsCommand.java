@@ -1,0 +1,131 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.access.Token;
+import io.curvefs.client.terminal.TextTable;
+import io.curvefs.client.text.ByteSize;
+import io.curvefs.proto.Client;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.Session;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Who is connected. */
+@Command(
+    name = "clients",
+    description = {
+      "Show the mounts and commands that have a session: where they are, their version and token, and how far they are"
+          + " behind: for how long they were silent (they report every 4 s, and are fenced after 20 s), how many changes of"
+          + " the cluster they have not heard of, and what their write-back journal has not uploaded."
+    })
+final class ClientsCommand extends AdminCommand {
+  @Parameters(
+      index = "0",
+      arity = "0..1",
+      paramLabel = "NAME",
+      description = "Of a file system. Default: all")
+  private String name = "";
+
+  @Option(names = "--json", description = "Print JSON.")
+  private boolean json;
+
+  @Override
+  String subject() {
+    return name;
+  }
+
+  /**
+   * @param fileSystem empty: of all
+   */
+  static CoordinateReply ask(AdminClient client, String fileSystem) throws IOException {
+    return client.askRecent(
+        CoordinateRequest.newBuilder()
+            .setListClients(ListFsRequest.newBuilder().setName(fileSystem)),
+        "upgrade them; until then 'curvefs fs info' shows the mounts");
+  }
+
+  @Override
+  public Integer call() throws IOException {
+    CoordinateReply reply;
+    try (AdminClient client = connect()) {
+      reply = ask(client, name);
+    }
+    if (json) {
+      Json.print(
+          reply.getClientsList().stream()
+              .map(client -> described(client, reply.getRoutingEpoch()))
+              .toList());
+    } else if (reply.getClientsCount() == 0) {
+      System.out.println("nobody is connected");
+    } else {
+      System.out.print(table(reply));
+    }
+    return 0;
+  }
+
+  private static JsonObject described(Client client, long epoch) {
+    Session session = client.getSession();
+    boolean hasBeaten = client.getRoutingEpoch() != 0;
+    boolean isRecent = !session.getVersion().isEmpty();
+    return new JsonObject()
+        .with("session", session.getId())
+        .with("file_system", client.getFileSystem())
+        .with("host", session.getHost())
+        .withIf(client.hasAsker(), "address", client.getAsker().getAddress())
+        .with("mount_point", session.getMountPoint())
+        .with("pid", session.getPid())
+        .with("read_only", session.getReadOnly())
+        .withIf(isRecent, "version", session.getVersion())
+        .withIf(
+            client.getAsker().hasGrant(),
+            "token_id",
+            Token.idText(client.getAsker().getGrant().getId()))
+        .withIf(
+            session.hasSince(),
+            "since",
+            Instant.ofEpochSecond(session.getSince().getSeconds()).toString())
+        .with("silent_seconds", client.getSilentMillis() / 1000.0)
+        .withIf(hasBeaten, "changes_behind", epoch - client.getRoutingEpoch())
+        .withIf(hasBeaten && isRecent, "staged_bytes", client.getStagedBytes());
+  }
+
+  private static TextTable table(CoordinateReply reply) {
+    TextTable table =
+        new TextTable(
+            "SESSION",
+            "FILE SYSTEM",
+            "HOST",
+            "ADDRESS",
+            "MOUNT",
+            "PID",
+            "VERSION",
+            "TOKEN",
+            "SILENT",
+            "BEHIND",
+            "STAGED");
+    for (Client client : reply.getClientsList()) {
+      Session session = client.getSession();
+      JsonObject known = described(client, reply.getRoutingEpoch());
+      table.row(
+          session.getId(),
+          client.getFileSystem(),
+          session.getHost(),
+          known.getOrDefault("address", "-"),
+          session.getMountPoint() + (session.getReadOnly() ? " (ro)" : ""),
+          session.getPid(),
+          known.getOrDefault("version", "earlier"),
+          known.getOrDefault("token_id", "-"),
+          TimeSpan.about(Duration.ofMillis(client.getSilentMillis())),
+          known.getOrDefault("changes_behind", "-"),
+          known.containsKey("staged_bytes")
+              ? ByteSize.text((double) client.getStagedBytes())
+              : "-");
+    }
+    return table;
+  }
+}

@@ -1,0 +1,199 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.access.ClusterKey;
+import io.curvefs.access.TokenSource.Keyring;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.proto.Client;
+import io.curvefs.proto.Closure;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.KeyMaterial;
+import io.curvefs.proto.KeyReply;
+import io.curvefs.proto.KeyRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.Passport;
+import io.curvefs.rpc.RpcClient;
+import io.curvefs.rpc.RpcMethod;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** Takes all metaservers through the steps of {@link Closure}, and the mounts along. */
+@Command(
+    name = "close",
+    description = {
+      "Close a cluster that answers everybody, while it runs: from then on it answers those who have a token, over TLS.",
+      "All metaservers must be up. Each mount that runs takes a token of its file system, and keeps it on its host; this"
+          + " user gets an admin's. Interrupted, it can be run again."
+    })
+final class ClusterCloseCommand extends AdminCommand {
+  /** A mount that has not reported by then is fenced. */
+  private static final Duration MOUNTS_MAX = Duration.ofSeconds(40);
+
+  /** Requests that metaservers have sent each other without TLS are answered by then. */
+  private static final Duration SETTLE = Duration.ofSeconds(2);
+
+  private static final Duration LOOK = Duration.ofMillis(500);
+  private static final Duration ANSWER_MAX = Duration.ofSeconds(15);
+
+  @Option(
+      names = "--force",
+      description = "Close it although mounts cannot take a token: they get errors from then on.")
+  private boolean force;
+
+  @Override
+  public Integer call() throws IOException, InterruptedException {
+    try (AdminClient client = connect();
+        RpcClient anybody = new RpcClient(1, Passport.anonymous())) {
+      Map<HostPort, KeptKey> open = stillOpen(anybody, servers(client));
+      if (open.isEmpty()) {
+        System.out.println("the cluster is closed already");
+        return 0;
+      }
+      requireNone(
+          clients(client, ClusterCloseCommand::isEarlier),
+          "are of a version that knows no tokens: upgrade them and mount again");
+      KeyMaterial key =
+          open.values().stream()
+              .filter(KeptKey::hasKey)
+              .map(KeptKey::getKey)
+              .findFirst()
+              .orElseGet(() -> ClusterKey.generate(new SecureRandom()).material());
+      step(anybody, open.keySet(), key, Closure.CLOSURE_KEYED);
+      step(anybody, open.keySet(), key, Closure.CLOSURE_CLOSING);
+      System.out.println("the metaservers talk to each other over TLS");
+      client.passport().take(new ClusterKey(key).issue(Grant.getDefaultInstance(), List.of()));
+      keepAdminToken(client, new ClusterKey(key));
+      awaitMounts(client);
+      step(anybody, open.keySet(), key, Closure.CLOSURE_CLOSED);
+      System.out.println(
+          "the cluster is closed. 'curvefs cluster token list' shows who has taken a token; other hosts need one of 'curvefs cluster token create'");
+      return 0;
+    }
+  }
+
+  private static boolean isEarlier(Client client) {
+    return client.getSession().getVersion().isEmpty();
+  }
+
+  private static List<ServerInfo> servers(AdminClient client) throws IOException {
+    Routing routing = client.route("", AdminClient.BOUND);
+    Set<Integer> unfit = new TreeSet<>();
+    routing.getGroupsList().forEach(group -> unfit.addAll(group.getServersList()));
+    routing.getServersList().forEach(server -> unfit.add(server.getId()));
+    routing.getServersList().stream()
+        .filter(server -> server.getFeatures() >= ServerFeatures.TOKENS)
+        .map(ServerInfo::getId)
+        .forEach(unfit::remove);
+    if (!unfit.isEmpty()) {
+      throw new IOException(
+          "metaservers "
+              + unfit
+              + " are of an earlier version, or have never run: start this version on each first");
+    }
+    return routing.getServersList();
+  }
+
+  /** What each has that is not closed. */
+  private static Map<HostPort, KeptKey> stillOpen(RpcClient anybody, List<ServerInfo> servers)
+      throws IOException {
+    Map<HostPort, KeptKey> open = new LinkedHashMap<>();
+    for (ServerInfo server : servers) {
+      HostPort address = LeaderClient.address(server);
+      try {
+        open.put(address, ask(anybody, address, KeyRequest.newBuilder()));
+      } catch (RefusedException e) {
+        if (e.refusal() != Refusal.NO_TOKEN) {
+          throw new IOException(
+              "all metaservers must be up; start number %s, or remove it: %s"
+                  .formatted(server.getId(), e.getMessage()),
+              e);
+        }
+      }
+    }
+    return open;
+  }
+
+  private static void step(
+      RpcClient anybody, Set<HostPort> servers, KeyMaterial key, Closure closure)
+      throws IOException {
+    for (HostPort server : servers) {
+      try {
+        ask(
+            anybody,
+            server,
+            KeyRequest.newBuilder().setPut(KeptKey.newBuilder().setKey(key).setClosure(closure)));
+      } catch (RefusedException e) {
+        throw new IOException(
+            "the cluster works, but is not closed yet; run this again: " + e.getMessage(), e);
+      }
+    }
+  }
+
+  private static KeptKey ask(RpcClient rpc, HostPort server, KeyRequest.Builder request)
+      throws IOException {
+    return AdminClient.await(
+            rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, ANSWER_MAX))
+        .getKept();
+  }
+
+  private static void keepAdminToken(AdminClient client, ClusterKey key) throws IOException {
+    Path file = Keyring.ofThisUser().fileFor("cluster-" + key + "-admin");
+    if (Keyring.readable(file).isEmpty()) {
+      String note = "of who closed the cluster, on " + hostName();
+      Keyring.keep(file, TokenCommand.create(client, Grant.newBuilder(), note), note);
+    }
+    System.out.println("an admin's token is in " + file);
+  }
+
+  private void awaitMounts(AdminClient client) throws IOException, InterruptedException {
+    Thread.sleep(SETTLE.toMillis());
+    Deadline deadline = Deadline.in(MOUNTS_MAX);
+    int said = 0;
+    while (true) {
+      List<Client> left = clients(client, one -> !one.getAsker().hasGrant());
+      if (left.stream().allMatch(ClusterCloseCommand::isEarlier) || deadline.hasPassed()) {
+        requireNone(left, "have taken no token: see their logs, and run this again");
+        return;
+      }
+      if (left.size() != said) {
+        said = left.size();
+        System.out.println("mounts that have yet to take a token: " + said);
+      }
+      Thread.sleep(LOOK.toMillis());
+    }
+  }
+
+  private static List<Client> clients(AdminClient client, Predicate<Client> wanted)
+      throws IOException {
+    return ClientsCommand.ask(client, "").getClientsList().stream().filter(wanted).toList();
+  }
+
+  private void requireNone(List<Client> clients, String why) throws IOException {
+    if (!clients.isEmpty() && !force) {
+      String names =
+          clients.stream()
+              .map(one -> one.getSession().getHost() + ":" + one.getSession().getMountPoint())
+              .collect(Collectors.joining(", "));
+      throw new IOException(
+          "the cluster stays open, for these mounts %s, or cut them off with --force: %s"
+              .formatted(why, names));
+    }
+  }
+}

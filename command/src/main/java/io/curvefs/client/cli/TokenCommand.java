@@ -1,0 +1,191 @@
+package io.curvefs.client.cli;
+
+import io.curvefs.access.Grants;
+import io.curvefs.access.Token;
+import io.curvefs.client.terminal.TextTable;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.ListTokensRequest;
+import java.io.IOException;
+import java.security.SecureRandom;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** Who may enter. */
+@Command(
+    name = "token",
+    description =
+        "Make, list and revoke the tokens with which mounts and commands enter a closed cluster.",
+    subcommands = {TokenCommand.Create.class, TokenCommand.Show.class, TokenCommand.Revoke.class})
+final class TokenCommand {
+  private static final String UPGRADE = "upgrade all of them, then run 'curvefs cluster close'";
+
+  /** Asks the cluster for a new one. */
+  static Token create(AdminClient client, Grant.Builder grant, String note) throws IOException {
+    grant.setId(Token.drawId(new SecureRandom()));
+    IssuedToken.Builder wanted = IssuedToken.newBuilder().setGrant(grant).setNote(note);
+    return Token.parse(
+        client
+            .askRecent(CoordinateRequest.newBuilder().setCreateToken(wanted), UPGRADE)
+            .getToken());
+  }
+
+  private static JsonObject described(Grant grant) {
+    return new JsonObject()
+        .with("id", Token.idText(grant.getId()))
+        .withIf(grant.getFileSystem() != 0, "file_system", grant.getFileSystemName())
+        .with("read_only", grant.getReadOnly())
+        .withIf(grant.getExpires() != 0, "expires", time(grant.getExpires()));
+  }
+
+  private static String time(long seconds) {
+    return Instant.ofEpochSecond(seconds).toString();
+  }
+
+  @Command(
+      name = "create",
+      description = {
+        "Print a new token: one line, shown this once. Put it into /etc/curvefs/tokens of a host, into a file that"
+            + " --token-file or the mount option token_file names, or into $CURVEFS_TOKEN.",
+        "Without --fs and --read-only it is an admin's."
+      })
+  static final class Create extends AdminCommand {
+    @Option(names = "--fs", paramLabel = "NAME", description = "For this file system alone.")
+    private @Nullable String fileSystem;
+
+    @Option(names = "--read-only", description = "It changes nothing, and mounts with -o ro alone.")
+    private boolean readOnly;
+
+    @Option(
+        names = "--expires",
+        paramLabel = "TIME",
+        description = "After so long, such as 12h or 30d. Default: never")
+    private @Nullable String expires;
+
+    @Option(names = "--note", paramLabel = "TEXT", description = "Whose it is, for 'token list'.")
+    private String note = "";
+
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      Grant.Builder grant = Grant.newBuilder().setReadOnly(readOnly);
+      if (fileSystem != null) {
+        if (fileSystem.isEmpty()) { // an unset variable of a script must not make an admin
+          throw new IllegalArgumentException(
+              "--fs needs the name of a file system: 'curvefs fs list' shows them");
+        }
+        grant.setFileSystemName(fileSystem);
+      }
+      if (expires != null) {
+        grant.setExpires(Instant.now().getEpochSecond() + TimeSpan.seconds("--expires", expires));
+      }
+      try (AdminClient client = connect()) {
+        Token token = create(client, grant, note);
+        if (json) {
+          Json.print(described(token.grant()).with("token", token.text()));
+        } else {
+          System.out.println(token.text());
+        }
+      }
+      return 0;
+    }
+  }
+
+  @Command(name = "list", description = "Show the tokens that were made, without their secrets.")
+  static final class Show extends AdminCommand {
+    @Option(names = "--json", description = "Print JSON.")
+    private boolean json;
+
+    @Override
+    public Integer call() throws IOException {
+      List<IssuedToken> tokens;
+      try (AdminClient client = connect()) {
+        CoordinateRequest.Builder list =
+            CoordinateRequest.newBuilder().setListTokens(ListTokensRequest.getDefaultInstance());
+        tokens =
+            client.askRecent(list, UPGRADE).getTokensList().stream()
+                .sorted(Comparator.comparing(IssuedToken::getCreated))
+                .toList();
+      }
+      if (json) {
+        Json.print(
+            tokens.stream()
+                .map(
+                    token ->
+                        described(token.getGrant())
+                            .with("state", state(token))
+                            .with("created", time(token.getCreated()))
+                            .with("note", token.getNote()))
+                .toList());
+        return 0;
+      }
+      TextTable table = new TextTable("ID", "FOR", "MAY", "STATE", "CREATED", "EXPIRES", "NOTE");
+      for (IssuedToken token : tokens) {
+        Grant grant = token.getGrant();
+        table.row(
+            Token.idText(grant.getId()),
+            grant.getFileSystem() == 0 ? "(cluster)" : grant.getFileSystemName(),
+            grant.getReadOnly() ? "read" : "write",
+            state(token),
+            time(token.getCreated()),
+            grant.getExpires() == 0 ? "never" : time(grant.getExpires()),
+            token.getNote());
+      }
+      System.out.print(table);
+      return 0;
+    }
+
+    private static String state(IssuedToken token) {
+      if (token.getRevoked()) {
+        return "revoked";
+      }
+      return Grants.hasExpired(token.getGrant(), Instant.now().getEpochSecond())
+          ? "expired"
+          : "valid";
+    }
+  }
+
+  @Command(
+      name = "revoke",
+      description = {
+        "Refuse a token from now on, within two seconds, also to mounts that run.",
+        "Its holder may have kept the keys of a bucket: change them too, with 'curvefs fs set'."
+      })
+  static final class Revoke extends AdminCommand {
+    @Parameters(
+        index = "0",
+        paramLabel = "ID",
+        description = "As 'token list' shows it; or the token itself.")
+    private String named = "";
+
+    @Override
+    public Integer call() throws IOException {
+      long id = id();
+      try (AdminClient client = connect()) {
+        client.askRecent(CoordinateRequest.newBuilder().setRevokeToken(id), UPGRADE);
+      }
+      System.out.println("token " + Token.idText(id) + " is revoked");
+      return 0;
+    }
+
+    private long id() {
+      try {
+        return named.matches("\\p{XDigit}{1,15}")
+            ? Long.parseLong(named, 16)
+            : Token.parse(named).grant().getId();
+      } catch (IllegalArgumentException e) {
+        throw new IllegalArgumentException(
+            "that is neither a token nor the id of one: 'curvefs cluster token list' shows them",
+            e);
+      }
+    }
+  }
+}

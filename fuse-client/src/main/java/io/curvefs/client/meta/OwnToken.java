@@ -1,0 +1,73 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.access.Token;
+import io.curvefs.access.TokenSource.Keyring;
+import io.curvefs.error.RefusedException;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.Session;
+import io.curvefs.rpc.ClusterMark;
+import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.Passport;
+import io.curvefs.rpc.RpcClient;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.concurrent.ScheduledExecutorService;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Gets a token for a mount whose cluster is being closed around it, and keeps it for the next one.
+ */
+record OwnToken(Passport passport, Routes routes, ScheduledExecutorService timer) {
+  private static final Logger log = LoggerFactory.getLogger(OwnToken.class);
+  private static final int NOTE_CHARS_MAX = 200;
+
+  /** It allows what the session does now. */
+  void take(String fileSystem, Session session, Duration bound) throws RefusedException {
+    if (passport.isOfCluster()) {
+      return;
+    }
+    String note = "taken by " + session.getHost() + ":" + session.getMountPoint();
+    IssuedToken.Builder wanted =
+        IssuedToken.newBuilder()
+            .setNote(note.substring(0, Math.min(note.length(), NOTE_CHARS_MAX)))
+            .setGrant(
+                Grant.newBuilder()
+                    .setId(Token.drawId(new SecureRandom()))
+                    .setFileSystemName(fileSystem)
+                    .setReadOnly(session.getReadOnly()));
+    CoordinateRequest.Builder request =
+        CoordinateRequest.newBuilder()
+            .setCluster(ClusterMark.of(routes.cluster()))
+            .setCreateToken(wanted);
+    try (RpcClient rpc = new RpcClient(1, Passport.anonymous())) {
+      Token token =
+          Token.parse(
+              Answers.await(
+                      new LeaderClient(rpc, routes::members, timer).coordinate(request, bound))
+                  .getToken());
+      passport.take(token);
+      keep(token, note);
+    }
+  }
+
+  private static void keep(Token token, String note) {
+    Path file = Keyring.ofThisUser().fileFor("mount-" + Token.idText(token.grant().getId()));
+    try {
+      Keyring.keep(file, token, note);
+      log.info(
+          "the cluster is being closed: this mount goes on with {}, which is kept in {}",
+          token,
+          file);
+    } catch (IOException e) {
+      log.warn(
+          "this mount goes on with {}; the next one needs a token of an admin's making: {}",
+          token,
+          e.toString());
+    }
+  }
+}

@@ -1,0 +1,89 @@
+package io.curvefs.metaserver.coordinator;
+
+import io.curvefs.access.Grants;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.Session;
+import org.jspecify.annotations.Nullable;
+
+/** What a token that is not an admin's may ask of the coordinator. Pure. */
+final class Permits {
+  private Permits() {}
+
+  /**
+   * @throws RefusedException saying what the token is for
+   */
+  static void require(CoordinateRequest request, CoordinatorTables tables) throws RefusedException {
+    Grant grant = request.getAsker().getGrant();
+    if (!Grants.isAdmin(grant) && !allows(grant, request, tables)) {
+      throw Grants.refusal(grant);
+    }
+    if (grant.getReadOnly()
+        && request.hasOpenSession()
+        && !request.getOpenSession().getSession().getReadOnly()) {
+      throw new RefusedException(
+          Refusal.EROFS, Grants.name(grant) + " only reads: mount with '-o ro'");
+    }
+  }
+
+  private static boolean allows(Grant grant, CoordinateRequest request, CoordinatorTables tables) {
+    return switch (request.getKindCase()) {
+      case GET_ROUTING -> covers(grant, request.getGetRouting().getFileSystem(), tables);
+      case LIST_FS -> covers(grant, request.getListFs().getName(), tables);
+      case LIST_CLIENTS -> covers(grant, request.getListClients().getName(), tables);
+      case OPEN_SESSION -> covers(grant, request.getOpenSession().getFileSystem(), tables);
+      case HEARTBEAT -> mayUse(grant, tables.session(request.getHeartbeat().getSession()));
+      case CLOSE_SESSION -> mayUse(grant, tables.session(request.getCloseSession().getSession()));
+      case LIST_BLOCK_GROUPS -> Grants.covers(grant, request.getListBlockGroups().getFileSystem());
+      case LIST_CACHE_CLUSTERS, LIST_TOKENS -> grant.getFileSystem() == 0;
+      case BALANCE ->
+          grant.getFileSystem() == 0 && request.getBalance().getKind() == BalanceRequest.Kind.SHOW;
+      case CREATE_FS,
+          DELETE_FS,
+          SERVER_BEAT,
+          PUT_CACHE_CLUSTER,
+          REMOVE_CACHE_CLUSTER,
+          BIND_CACHE_CLUSTER,
+          ASSIGN_BLOCK_GROUPS,
+          RELEASE_BLOCK_GROUPS,
+          PUT_VOLUMES,
+          SET_TRASH,
+          SET_BUCKET_KEYS,
+          SET_BUCKET,
+          JOIN_SERVER,
+          REMOVE_SERVER,
+          MOVE_REPLICA,
+          EMPTY_SERVER,
+          BALANCE_LIMITS,
+          CREATE_TOKEN,
+          REVOKE_TOKEN,
+          KIND_NOT_SET ->
+          false;
+    };
+  }
+
+  /**
+   * Not a later file system of the same name.
+   *
+   * @param name empty: none, or those that the token covers
+   */
+  private static boolean covers(Grant grant, String name, CoordinatorTables tables) {
+    if (grant.getFileSystem() == 0 || name.isEmpty()) {
+      return true;
+    }
+    FileSystem named = tables.fileSystem(name);
+    return name.equals(grant.getFileSystemName())
+        && (named == null || named.getId() == grant.getFileSystem());
+  }
+
+  /**
+   * @param session null: it has ended, as the asker will hear
+   */
+  private static boolean mayUse(Grant grant, @Nullable Session session) {
+    return session == null || Grants.mayUse(grant, session.getFileSystem(), session.getReadOnly());
+  }
+}

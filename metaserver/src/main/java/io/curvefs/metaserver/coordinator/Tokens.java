@@ -1,0 +1,154 @@
+package io.curvefs.metaserver.coordinator;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.access.ClusterKey;
+import io.curvefs.access.Token;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.Asker;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.PutToken;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.rpc.LeaderClient;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** Issues, lists and revokes tokens. No row has a token's proof. Never blocks. Thread-safe. */
+final class Tokens {
+  private static final int NOTE_CHARS_MAX = 300;
+  private final Coordinator coordinator;
+  private final Supplier<@Nullable ClusterKey> key;
+
+  /**
+   * @param key null: the cluster is open
+   */
+  Tokens(Coordinator coordinator, Supplier<@Nullable ClusterKey> key) {
+    this.coordinator = coordinator;
+    this.key = key;
+  }
+
+  /** Whether the asker will be shut out unless it gets a token. */
+  boolean isDueFor(Asker asker) {
+    return key.get() != null && !asker.hasGrant();
+  }
+
+  /** See {@code Routing.cache_key}. */
+  ByteString cacheKey(FileSystem fileSystem, Asker asker) {
+    ClusterKey known = key.get();
+    return known == null || !asker.hasGrant() ? ByteString.EMPTY : known.cacheKey(fileSystem);
+  }
+
+  private ClusterKey requireKey() throws RefusedException {
+    ClusterKey known = key.get();
+    if (known == null) {
+      throw new RefusedException(
+          Refusal.WRONG_STATE,
+          "this cluster is open to all, and has no tokens: 'curvefs cluster close' closes it");
+    }
+    return known;
+  }
+
+  CompletableFuture<CoordinateReply> create(Coordinator.Reign reign, IssuedToken wanted)
+      throws RefusedException {
+    ClusterKey signer = requireKey();
+    if (wanted.getGrant().getId() == 0 || wanted.getNote().length() > NOTE_CHARS_MAX) {
+      throw new RefusedException(
+          Refusal.EINVAL,
+          "a token needs an id, and its note may have " + NOTE_CHARS_MAX + " characters");
+    }
+    return coordinator.read(
+        tables -> {
+          String name = wanted.getGrant().getFileSystemName();
+          Grant grant =
+              wanted.getGrant().toBuilder()
+                  .clearServer()
+                  .setFileSystem(name.isEmpty() ? 0 : tables.requireFileSystem(name).getId())
+                  .build();
+          List<String> servers =
+              tables.servers().stream()
+                  .map(server -> LeaderClient.address(server).toString())
+                  .toList();
+          return put(
+                  reign, signer, IssuedToken.newBuilder().setGrant(grant).setNote(wanted.getNote()))
+              .thenApply(
+                  done ->
+                      CoordinateReply.newBuilder()
+                          .setToken(signer.issue(grant, servers).text())
+                          .build());
+        });
+  }
+
+  /** Lists the token that a metaserver keeps for its host, unless it is known. */
+  CompletableFuture<?> hear(
+      Coordinator.Reign reign, CoordinatorTables tables, ServerBeatRequest beat) {
+    ClusterKey signer = key.get();
+    if (signer == null || !beat.hasOwnToken() || tables.token(beat.getOwnToken().getId()) != null) {
+      return CompletableFuture.completedFuture(true);
+    }
+    String note = "kept by metaserver " + beat.getServer().getId();
+    return put(reign, signer, IssuedToken.newBuilder().setGrant(beat.getOwnToken()).setNote(note));
+  }
+
+  CompletableFuture<CoordinateReply> list() throws RefusedException {
+    requireKey();
+    return coordinator.answer(
+        tables -> CoordinateReply.newBuilder().addAllTokens(tables.tokens()).build());
+  }
+
+  /** One that is in use may be unlisted: it was made after the backup that the cluster is of. */
+  CompletableFuture<CoordinateReply> revoke(Coordinator.Reign reign, long id)
+      throws RefusedException {
+    ClusterKey signer = requireKey();
+    return coordinator.read(
+        tables -> {
+          IssuedToken token =
+              Stream.concat(
+                      Stream.ofNullable(tables.token(id)),
+                      tables.sessions().stream()
+                          .map(
+                              session ->
+                                  reign
+                                      .leases()
+                                      .describe(new SessionId(session.getId()))
+                                      .getAsker()
+                                      .getGrant())
+                          .filter(grant -> id != 0 && grant.getId() == id)
+                          .map(grant -> IssuedToken.newBuilder().setGrant(grant).build()))
+                  .findFirst()
+                  .orElseThrow(
+                      () ->
+                          new RefusedException(
+                              Refusal.ENOENT,
+                              "no token "
+                                  + Token.idText(id)
+                                  + ": 'curvefs cluster token list' shows those there are"));
+          return put(reign, signer, token.toBuilder().setRevoked(true))
+              .thenApply(done -> CoordinateReply.getDefaultInstance());
+        });
+  }
+
+  static List<Long> revoked(CoordinatorTables tables) {
+    return tables.tokens().stream()
+        .filter(IssuedToken::getRevoked)
+        .map(token -> token.getGrant().getId())
+        .toList();
+  }
+
+  private CompletableFuture<CoordinatorOutcome> put(
+      Coordinator.Reign reign, ClusterKey signer, IssuedToken.Builder token) {
+    token.setCreated(coordinator.now().getSeconds());
+    return coordinator.propose(
+        reign,
+        CoordinatorChange.newBuilder()
+            .setPutToken(PutToken.newBuilder().setToken(token).setKey(signer.material())));
+  }
+}

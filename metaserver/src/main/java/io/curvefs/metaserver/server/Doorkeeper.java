@@ -1,0 +1,248 @@
+package io.curvefs.metaserver.server;
+
+import com.google.protobuf.MessageLite;
+import io.curvefs.access.Grants;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.ServerId;
+import io.curvefs.proto.Asker;
+import io.curvefs.proto.Closure;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.EnterReply;
+import io.curvefs.proto.EnterRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.KeyReply;
+import io.curvefs.proto.KeyRequest;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Target;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.Door;
+import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcHandler;
+import io.curvefs.rpc.RpcMethod;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLEngine;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Judges each request by the token of its connection, before it is parsed as far as that can be.
+ * What the coordinator is asked, that judges by its tables. Thread-safe.
+ *
+ * @param peers of {@code --peers}
+ * @param beats know whose a session is
+ * @param slow for what waits for a disk or a name
+ */
+record Doorkeeper(
+    KeyKeeper keys,
+    Map<ServerId, HostPort> peers,
+    ServerBeats beats,
+    Executor slow,
+    RpcHandler inside)
+    implements Door {
+  private static final Logger log = LoggerFactory.getLogger(Doorkeeper.class);
+
+  @Override
+  public SSLEngine tls() {
+    return keys.tls().server(false);
+  }
+
+  @Override
+  public Visit visit(InetAddress from, boolean hasTls) {
+    return new Visitor(from, hasTls);
+  }
+
+  private static RefusedException closed() {
+    return new RefusedException(
+        Refusal.NO_TOKEN,
+        "this cluster is closed: it answers those who have a token ('curvefs cluster token create'), and no version that knows none");
+  }
+
+  private final class Visitor implements Visit {
+    private final InetAddress from;
+    private final boolean hasTls;
+
+    /** Without a grant until it has entered. */
+    private Asker asker;
+
+    /** The last one that was found to be its own. */
+    private volatile int session;
+
+    Visitor(InetAddress from, boolean hasTls) {
+      this.from = from;
+      this.hasTls = hasTls;
+      this.asker = Asker.newBuilder().setAddress(from.getHostAddress()).build();
+    }
+
+    @Override
+    public void require(RpcMethod method) throws RefusedException {
+      if (method != RpcMethod.ENTER && method != RpcMethod.KEY) {
+        requireEntered();
+      } else if (!hasTls) {
+        throw closed();
+      }
+    }
+
+    private void requireEntered() throws RefusedException {
+      if (asker.hasGrant()) {
+        keys.requireValid(asker.getGrant());
+      } else if (keys.closure() == Closure.CLOSURE_CLOSED) {
+        throw closed();
+      }
+    }
+
+    @Override
+    public CompletableFuture<? extends MessageLite> handle(
+        RpcMethod method, MessageLite request, Deadline deadline) {
+      try {
+        return answer(method, request, deadline);
+      } catch (RefusedException e) {
+        return CompletableFuture.failedFuture(e);
+      }
+    }
+
+    private CompletableFuture<? extends MessageLite> answer(
+        RpcMethod method, MessageLite request, Deadline deadline) throws RefusedException {
+      Grant grant = asker.getGrant();
+      return switch (method) {
+        case ENTER -> enter((EnterRequest) request);
+        case KEY -> key((KeyRequest) request);
+        case COORDINATE ->
+            inside.handle(
+                method,
+                ((CoordinateRequest) request).toBuilder().setAsker(asker).build(),
+                deadline);
+        case READ -> at(((ReadRequest) request).getTarget(), method, request, deadline);
+        case KEEP_OPEN -> at(((KeepOpenRequest) request).getTarget(), method, request, deadline);
+        case MUTATE -> {
+          MutateRequest mutate = (MutateRequest) request;
+          if (grant.getReadOnly() && !mutate.hasSetLock()) { // readers lock too
+            throw new RefusedException(Refusal.EROFS, Grants.name(grant) + " only reads");
+          }
+          yield at(mutate.getTarget(), method, request, deadline);
+        }
+        case STATS -> inside.handle(method, request, deadline);
+        case HELLO -> {
+          if (((HelloRequest) request).hasServer()) {
+            requireAdmin();
+          }
+          yield inside.handle(method, request, deadline);
+        }
+        case PARTICIPATE, STEER, BACKUP -> {
+          requireAdmin();
+          yield inside.handle(method, request, deadline);
+        }
+      };
+    }
+
+    private void requireAdmin() throws RefusedException {
+      if (!Grants.isAdmin(asker.getGrant())) {
+        throw Grants.refusal(asker.getGrant());
+      }
+    }
+
+    /** The file system must be the token's, and so must the session in whose name it is asked. */
+    private CompletableFuture<? extends MessageLite> at(
+        Target target, RpcMethod method, MessageLite request, Deadline deadline)
+        throws RefusedException {
+      Grant grant = asker.getGrant();
+      if (!Grants.covers(grant, target.getFileSystem())) {
+        throw Grants.refusal(grant);
+      }
+      int named = target.getSession();
+      if (named == 0 || named == session || Grants.isAdmin(grant)) {
+        return inside.handle(method, request, deadline);
+      }
+      return beats
+          .find(named)
+          .<MessageLite>thenCompose(
+              found -> {
+                if (found.isEmpty()) {
+                  return RefusalReply.refused(
+                      Refusal.SESSION_EXPIRED, "session " + named + " has expired");
+                }
+                if (!Grants.mayUse(grant, found.get().getFileSystem(), found.get().getReadOnly())) {
+                  return RefusalReply.failed(Grants.refusal(grant));
+                }
+                session = named;
+                return inside.handle(method, request, deadline).thenApply(MessageLite.class::cast);
+              });
+    }
+
+    private CompletableFuture<EnterReply> enter(EnterRequest request) throws RefusedException {
+      Grant grant = keys.admit(request.getTokensList());
+      asker = asker.toBuilder().setGrant(grant).build();
+      session = 0;
+      if (!keys.awaits(grant.getServer())) {
+        return CompletableFuture.completedFuture(EnterReply.getDefaultInstance());
+      }
+      return slowly(
+          () -> {
+            keys.arrived(grant.getServer());
+            return EnterReply.getDefaultInstance();
+          });
+    }
+
+    private CompletableFuture<KeyReply> key(KeyRequest request) throws RefusedException {
+      if (request.getFounder() != 0) {
+        return slowly(() -> forFounder(request.getFounder()));
+      }
+      requireEntered();
+      requireAdmin();
+      return slowly(
+          () -> {
+            if (request.hasPut()) {
+              keys.advance(request.getPut());
+            }
+            return KeyReply.newBuilder().setKept(keys.forOthers()).build();
+          });
+    }
+
+    /** The address is all that the first servers know of each other. */
+    private KeyReply forFounder(int server) throws IOException {
+      HostPort named = keys.awaits(server) ? peers.get(new ServerId(server)) : null;
+      if (named == null) {
+        throw closed();
+      }
+      if (Stream.of(InetAddress.getAllByName(named.host())).noneMatch(this::isFrom)) {
+        log.warn(
+            "{} asks for the key as metaserver {}, which --peers has at {}: it needs a token",
+            from.getHostAddress(),
+            server,
+            named);
+        throw closed();
+      }
+      log.info("metaserver {} at {} gets the cluster's key", server, from.getHostAddress());
+      return KeyReply.newBuilder().setKept(keys.forOthers()).build();
+    }
+
+    private boolean isFrom(InetAddress address) {
+      return address.equals(from)
+          || (from.isLoopbackAddress()
+              && (address.isLoopbackAddress() || address.isAnyLocalAddress()));
+    }
+
+    private <T> CompletableFuture<T> slowly(Callable<T> work) {
+      return CompletableFuture.supplyAsync(
+          () -> {
+            try {
+              return work.call();
+            } catch (Exception e) {
+              throw new CompletionException(e);
+            }
+          },
+          slow);
+    }
+  }
+}

@@ -1,0 +1,208 @@
+package io.curvefs.metaserver.server;
+
+import io.curvefs.access.TokenSource;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.ServerId;
+import io.curvefs.proto.Closure;
+import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.KeyReply;
+import io.curvefs.proto.KeyRequest;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.Door;
+import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.Passport;
+import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcClient;
+import io.curvefs.rpc.RpcMethod;
+import io.curvefs.rpc.RpcServer;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.locks.LockSupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Finds out, for a server that is of no cluster yet, whether it needs a key, and gets it. Of the
+ * servers of {@code --peers}, the one with the lowest id makes it; the others fetch it there. Who
+ * comes later, or with a new disk, fetches it anywhere with an admin's token.
+ *
+ * @param waiting told once, when this server listens and has to wait for another
+ */
+record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
+  private static final Logger log = LoggerFactory.getLogger(FirstKey.class);
+  private static final Duration HELLO_MAX = Duration.ofSeconds(3);
+  private static final Duration KEY_MAX = Duration.ofSeconds(10);
+  private static final Duration PAUSE = Duration.ofMillis(300);
+  private static final Duration REMIND = Duration.ofMinutes(1);
+
+  private enum Seen {
+    OPEN,
+    CLOSED,
+    NOTHING
+  }
+
+  /**
+   * @throws IOException one line that names what is wrong and the remedy
+   */
+  void find() throws IOException {
+    if (isSettled()) {
+      return;
+    }
+    if (config.join().isEmpty()) {
+      awaitFirst();
+      return;
+    }
+    Deadline deadline = Deadline.in(Entrance.JOIN_MAX);
+    while (!isSettledSoon()) {
+      if (deadline.hasPassed()) {
+        throw Entrance.nobodyAt(config.join());
+      }
+    }
+  }
+
+  /** No cluster is formed without all of {@code --peers} anyway. */
+  private void awaitFirst() throws IOException {
+    String why =
+        "metaserver %s waits for metaserver %s at %s, which makes the key of a new cluster: start it"
+            .formatted(config.id(), first(), config.peers().get(first()));
+    RpcServer telling =
+        RpcServer.start(
+            config.listen(),
+            1,
+            Door.openTo((method, request, deadline) -> RefusalReply.refused(Refusal.BUSY, why)));
+    try (telling) {
+      waiting.run();
+      Deadline reminder = Deadline.in(Duration.ZERO);
+      while (!isSettledSoon()) {
+        if (reminder.hasPassed()) {
+          log.warn(
+              "{}. If the cluster is not new, give this one an admin's token with --token-file",
+              why);
+          reminder = Deadline.in(REMIND);
+        }
+      }
+    }
+  }
+
+  private boolean isSettledSoon() throws IOException {
+    LockSupport.parkNanos(PAUSE.toNanos());
+    if (Thread.interrupted()) {
+      throw new InterruptedIOException("interrupted while waiting for other metaservers");
+    }
+    return isSettled();
+  }
+
+  private ServerId first() {
+    return Collections.min(config.peers().keySet(), Comparator.comparing(ServerId::value));
+  }
+
+  private boolean isSettled() throws IOException {
+    Map<HostPort, Seen> others = look();
+    boolean hasKey = keys.closure() != Closure.CLOSURE_OPEN;
+    if (others.containsValue(Seen.CLOSED)) {
+      others.values().removeIf(seen -> seen != Seen.CLOSED);
+      return fetch(others.keySet(), hasKey) || hasKey;
+    }
+    if (others.containsValue(Seen.OPEN) || (config.access().open() && config.join().isEmpty())) {
+      if (hasKey) { // it was started before the others
+        keys.keep(KeptKey.getDefaultInstance());
+      }
+      return true;
+    }
+    if (!hasKey && config.join().isEmpty() && first().equals(config.id())) {
+      keys.found();
+      return true;
+    }
+    return hasKey;
+  }
+
+  private Map<HostPort, Seen> look() {
+    Set<HostPort> others = new LinkedHashSet<>(config.join());
+    others.addAll(config.peers().values());
+    others.remove(config.peers().get(config.id()));
+    Map<HostPort, Seen> seen = new LinkedHashMap<>();
+    try (RpcClient rpc = new RpcClient(1, Passport.none())) {
+      Map<HostPort, CompletableFuture<Seen>> asked = new LinkedHashMap<>();
+      for (HostPort other : others) {
+        asked.put(
+            other,
+            rpc.call(
+                    other,
+                    RpcMethod.HELLO,
+                    HelloRequest.getDefaultInstance(),
+                    HelloReply.class,
+                    HELLO_MAX)
+                .thenApply(hello -> Seen.OPEN)
+                .exceptionally(
+                    failure -> RefusalReply.isOfToken(failure) ? Seen.CLOSED : Seen.NOTHING));
+      }
+      asked.forEach((other, answer) -> seen.put(other, answer.join()));
+    }
+    return seen;
+  }
+
+  /**
+   * @param hasKey of an earlier start: it may be the right one
+   */
+  private boolean fetch(Set<HostPort> closed, boolean hasKey) throws IOException {
+    HostPort maker = config.peers().get(first());
+    if (maker != null && closed.contains(maker)) {
+      try {
+        fetch(maker, Passport.anonymous(), KeyRequest.newBuilder().setFounder(config.id().value()));
+        return true;
+      } catch (RefusedException e) {
+        if (!RefusalReply.isOfToken(e)) {
+          return false;
+        }
+      }
+    }
+    for (HostPort server : closed) {
+      try {
+        fetch(
+            server,
+            Passport.of(TokenSource.of(config.access().tokenFile()), ""),
+            KeyRequest.newBuilder());
+        return true;
+      } catch (RefusedException e) {
+        boolean isFinal = RefusalReply.isOfToken(e) || e.refusal() == Refusal.NOT_GRANTED;
+        if (isFinal && !hasKey && (first().equals(config.id()) || closed.contains(maker))) {
+          throw new IOException(
+              "this metaserver needs an admin's token to enter its cluster (--token-file): "
+                  + e.getMessage(),
+              e);
+        }
+      }
+    }
+    return false;
+  }
+
+  private void fetch(HostPort server, Passport passport, KeyRequest.Builder request)
+      throws IOException {
+    try (RpcClient rpc = new RpcClient(1, passport)) {
+      KeptKey theirs =
+          rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, KEY_MAX)
+              .join()
+              .getKept();
+      if (!theirs.getKey().equals(keys.forOthers().getKey())) {
+        keys.keep(theirs);
+      }
+    } catch (CompletionException e) {
+      if (RefusalReply.unwrap(e) instanceof RefusedException refused) {
+        throw refused;
+      }
+      throw e;
+    }
+  }
+}

@@ -1,0 +1,160 @@
+package io.curvefs.access;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.proto.KeyMaterial;
+import java.net.Socket;
+import java.security.GeneralSecurityException;
+import java.security.KeyFactory;
+import java.security.Principal;
+import java.security.PrivateKey;
+import java.security.cert.CertificateException;
+import java.security.cert.CertificateFactory;
+import java.security.cert.X509Certificate;
+import java.security.spec.PKCS8EncodedKeySpec;
+import java.util.List;
+import java.util.function.Predicate;
+import javax.net.ssl.KeyManager;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLEngine;
+import javax.net.ssl.SSLPeerUnverifiedException;
+import javax.net.ssl.TrustManager;
+import javax.net.ssl.X509ExtendedKeyManager;
+import javax.net.ssl.X509TrustManager;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * TLS 1.3 between our processes. A peer is known by the fingerprint of its certificate: no
+ * authority, name or date counts. Thread-safe.
+ */
+public final class Tls {
+  private static final String VERSION = "TLSv1.3";
+  private final SSLContext context;
+
+  private Tls(KeyManager[] own, Predicate<ByteString> peers) {
+    try {
+      context = SSLContext.getInstance(VERSION);
+      context.init(own, new TrustManager[] {new Pins(peers)}, null);
+    } catch (GeneralSecurityException e) {
+      throw new IllegalStateException("this Java has no " + VERSION, e);
+    }
+  }
+
+  /** Of a metaserver: it shows the cluster's certificate, and takes no other. */
+  public static Tls of(ClusterKey key) {
+    return new Tls(new KeyManager[] {new OneKey(key.material())}, key.fingerprint()::equals);
+  }
+
+  /** Of a client, which sends nothing before it has judged the {@link #peer}. */
+  public static Tls withoutKey() {
+    return new Tls(new KeyManager[0], any -> true);
+  }
+
+  public SSLEngine client() {
+    return engine(true);
+  }
+
+  /**
+   * @param isMutual the client must have the same key
+   */
+  public SSLEngine server(boolean isMutual) {
+    SSLEngine engine = engine(false);
+    engine.setNeedClientAuth(isMutual);
+    return engine;
+  }
+
+  private SSLEngine engine(boolean isClient) {
+    SSLEngine engine = context.createSSLEngine();
+    engine.setUseClientMode(isClient);
+    engine.setEnabledProtocols(new String[] {VERSION});
+    return engine;
+  }
+
+  /** The fingerprint of the certificate whose key the other side has proved to have. */
+  public static ByteString peer(SSLEngine shaken)
+      throws SSLPeerUnverifiedException, CertificateException {
+    return ClusterKey.fingerprint(shaken.getSession().getPeerCertificates()[0].getEncoded());
+  }
+
+  private record Pins(Predicate<ByteString> peers) implements X509TrustManager {
+    @Override
+    public void checkClientTrusted(X509Certificate[] chain, String type)
+        throws CertificateException {
+      checkServerTrusted(chain, type);
+    }
+
+    @Override
+    public void checkServerTrusted(X509Certificate[] chain, String type)
+        throws CertificateException {
+      if (!peers.test(ClusterKey.fingerprint(chain[0].getEncoded()))) {
+        throw new CertificateException("the certificate of another cluster");
+      }
+    }
+
+    @Override
+    public X509Certificate[] getAcceptedIssuers() {
+      return new X509Certificate[0];
+    }
+  }
+
+  private static final class OneKey extends X509ExtendedKeyManager {
+    private static final String TYPE = "EdDSA";
+    private final PrivateKey key;
+    private final X509Certificate certificate;
+
+    OneKey(KeyMaterial material) {
+      try {
+        key =
+            KeyFactory.getInstance("Ed25519")
+                .generatePrivate(new PKCS8EncodedKeySpec(material.getPrivateKey().toByteArray()));
+        certificate =
+            (X509Certificate)
+                CertificateFactory.getInstance("X.509")
+                    .generateCertificate(material.getCertificate().newInput());
+      } catch (GeneralSecurityException e) {
+        throw new IllegalArgumentException("not the key of a cluster", e);
+      }
+    }
+
+    @Override
+    public @Nullable String chooseEngineClientAlias(
+        String[] types, Principal[] issuers, SSLEngine engine) {
+      return List.of(types).contains(TYPE) ? TYPE : null;
+    }
+
+    @Override
+    public @Nullable String chooseEngineServerAlias(
+        String type, Principal[] issuers, SSLEngine engine) {
+      return type.equals(TYPE) ? TYPE : null;
+    }
+
+    @Override
+    public X509Certificate[] getCertificateChain(String alias) {
+      return new X509Certificate[] {certificate};
+    }
+
+    @Override
+    public PrivateKey getPrivateKey(String alias) {
+      return key;
+    }
+
+    @Override
+    public String[] getClientAliases(String type, Principal[] issuers) {
+      return new String[] {TYPE};
+    }
+
+    @Override
+    public String[] getServerAliases(String type, Principal[] issuers) {
+      return new String[] {TYPE};
+    }
+
+    @Override
+    public String chooseClientAlias(String[] types, Principal[] issuers, Socket socket) {
+      return TYPE;
+    }
+
+    @Override
+    public String chooseServerAlias(String type, Principal[] issuers, Socket socket) {
+      return TYPE;
+    }
+  }
+}
