@@ -17,12 +17,18 @@ import org.junit.jupiter.api.Timeout;
 @Tag("long")
 @Timeout(600)
 class ServerLogTest {
+  private static final String KNOWN = "curvefs_raft_leader_known{";
   private static final Duration WAIT_MAX = Duration.ofSeconds(120);
 
   @Test
   void elections_and_a_server_that_is_lost_and_returns_are_told_once_and_no_majority_shows() {
     try (Cluster cluster = new Cluster(3)) {
-      cluster.createFileSystem("watched");
+      for (int id : List.of(1, 2, 3)) {
+        Await.until(
+            "all groups to have a leader",
+            WAIT_MAX,
+            () -> values(cluster, id, KNOWN).equals(List.of(1., 1., 1., 1.)));
+      }
       int lost = Stream.of(1, 2, 3).filter(id -> leadsGroupZero(cluster, id)).findAny().orElse(1);
       List<Integer> others = Stream.of(1, 2, 3).filter(id -> id != lost).toList();
 
@@ -37,8 +43,7 @@ class ServerLogTest {
       Await.until(
           "no group to have a leader",
           WAIT_MAX,
-          () ->
-              values(cluster, last, "curvefs_raft_leader_known{").equals(List.of(0., 0., 0., 0.)));
+          () -> values(cluster, last, KNOWN).equals(List.of(0., 0., 0., 0.)));
 
       for (int id : others) {
         List<String> lines = told(cluster, id);
