@@ -41,6 +41,7 @@ import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BiFunction;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
@@ -182,6 +183,12 @@ public abstract class AskedCluster {
 
   /** Reads of which each is answered before the next is meddled with. */
   protected InodeReads meddled(Meddler meddler) {
+    return meddled(meddler, (request, reply) -> reply);
+  }
+
+  /** The same with other answers. */
+  protected InodeReads meddled(
+      Meddler meddler, BiFunction<ReadRequest.Builder, ReadReply, ReadReply> answers) {
     GroupReader real = reads.reader();
     return new InodeReads(
         new GroupReader() {
@@ -209,7 +216,7 @@ public abstract class AskedCluster {
             }
             CompletableFuture<ReadReply> answer = real.read(group, request);
             answer.exceptionally(failure -> null).join();
-            return answer;
+            return answer.thenApply(reply -> answers.apply(request, reply));
           }
         });
   }

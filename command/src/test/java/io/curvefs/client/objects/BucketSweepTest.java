@@ -15,6 +15,7 @@ import io.curvefs.client.testing.LossySegments;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
@@ -25,6 +26,7 @@ import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Slice;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -358,6 +360,30 @@ class BucketSweepTest extends AskedCluster {
             }));
 
     assertThat(stored()).containsExactly(again);
+  }
+
+  /** By the time chunks are scanned it has left the garbage, for a row that the scan has passed. */
+  @Test
+  void what_a_leader_has_announced_for_a_compaction_stays() throws IOException {
+    long slice = SliceId.of(new GroupId(1), 5, 5).value();
+    String announced = put(ObjectKeys.block(uuid, slice, 0, 100), 100);
+    put(ObjectKeys.block(uuid, SliceId.of(new GroupId(1), 6, 5).value(), 0, 100), 100);
+    age();
+    AtomicBoolean isInUse = new AtomicBoolean();
+
+    BucketSweep sweep =
+        delete(
+            meddled(
+                (group, request) -> isInUse.compareAndSet(false, scansChunks(request)),
+                (request, reply) ->
+                    request.getScanChunks().getGarbage() && !isInUse.get()
+                        ? reply.toBuilder()
+                            .addSlices(Slice.newBuilder().setId(slice).setLength(100).setBlocks(1))
+                            .build()
+                        : reply));
+
+    assertThat(sweep.count(Fate.QUEUED).objects()).isEqualTo(1);
+    assertThat(stored()).containsExactly(announced);
   }
 
   /** Without an age, only the order of the steps stands between a compaction and its objects. */
