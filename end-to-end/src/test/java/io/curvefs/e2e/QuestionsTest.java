@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -60,6 +61,28 @@ class QuestionsTest {
     mount.dropCaches();
     assertThat(Shell.bash(mount.root(), "cat below/file")).isEqualTo("abcdef");
     mount.unmount();
+  }
+
+  @Test
+  void a_token_that_only_reads_may_ask_everything_and_neither_delete_nor_compact(
+      @TempDir Path directory) throws IOException {
+    String text = cluster.members("token", "create", "--fs", fileSystem, "--read-only").ok().out();
+    Path token = Files.writeString(directory.resolve("token"), text);
+    List<Object> where = List.of(fileSystem, "--meta", cluster.addresses(), "--token-file", token);
+
+    for (String question : List.of("info", "summary", "fsck", "gc", "compact --dry-run")) {
+      assertThat(
+              json(Commands.line(List.of(question.split(" ")), where).toArray())
+                  .get("file_system")
+                  .asString())
+          .isEqualTo(fileSystem);
+    }
+    for (String change : List.of("gc --delete", "compact")) {
+      assertThat(
+              InThisJvm.curvefs(Commands.line(List.of(change.split(" ")), where).toArray())
+                  .oneLineError())
+          .contains("the token only reads");
+    }
   }
 
   private JsonNode gc(String... more) {

@@ -1,6 +1,7 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.inspect.GroupReader;
+import io.curvefs.client.meta.MetaClient;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
@@ -16,6 +17,7 @@ import io.curvefs.proto.Session;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /** One file system, for a command that looks at it without a session. Thread-safe. */
 final class AskedFileSystem implements GroupReader {
@@ -67,6 +69,22 @@ final class AskedFileSystem implements GroupReader {
   @Override
   public CompletableFuture<ReadReply> read(int group, ReadRequest.Builder request) {
     return client.read(group, routing.getFileSystem(), request, AdminClient.BOUND);
+  }
+
+  /**
+   * The bucket's keys may allow more than the token does.
+   *
+   * @param own a session of this command; null: it changes nothing
+   */
+  void requireWriting(@Nullable MetaClient own) throws IOException {
+    if (own == null) {
+      return;
+    }
+    int id = own.session().value();
+    if (sessions().stream().anyMatch(session -> session.getId() == id && session.getReadOnly())) {
+      throw new IOException(
+          "the token only reads '" + name + "': give one that may write, with --token-file");
+    }
   }
 
   /**

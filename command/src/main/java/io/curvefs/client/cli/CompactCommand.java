@@ -55,6 +55,7 @@ final class CompactCommand extends PathCommand {
       try (ObjectStore store =
               asked.bucket("'curvefs volume defrag " + fileSystem() + "' puts its files in order");
           MetaClient meta = dryRun ? null : connect(fileSystem(), "curvefs compact")) {
+        asked.requireWriting(meta);
         work =
             new TreeCompaction(
                 reads,

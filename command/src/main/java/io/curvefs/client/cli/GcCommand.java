@@ -72,8 +72,6 @@ final class GcCommand extends FileSystemCommand {
   }
 
   @Override
-  @SuppressWarnings(
-      "try") // the session shows among the mounts, and a token that only reads gets none
   public Integer call() throws IOException {
     BucketSweep.Wish wish =
         new BucketSweep.Wish(
@@ -90,6 +88,7 @@ final class GcCommand extends FileSystemCommand {
       AskedFileSystem asked = new AskedFileSystem(client, name);
       try (ObjectStore store = asked.bucket("'curvefs fsck " + name + "' checks its space");
           MetaClient session = delete ? connect(name, "curvefs gc") : null) {
+        asked.requireWriting(session);
         sweep =
             new BucketSweep(
                 new InodeReads(asked), store, wish, (key, bytes) -> leaked(key, bars), bars);

@@ -91,6 +91,11 @@ abstract class PathCommand extends AdminCommand {
         : MountSpec.parse(mounted.mount.source()).servers();
   }
 
+  @Override
+  String subject() {
+    return fileSystem();
+  }
+
   /** The name of the file system. */
   String fileSystem() {
     return mounted == null ? first : MountSpec.parse(mounted.mount.source()).fileSystem();
