@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Shell;
+import io.curvefs.rpc.testing.FreePorts;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -51,6 +52,32 @@ class PackageTest {
         .satisfiesExactly(
             version -> assertThat(version).startsWith("curvefs "),
             java -> assertThat(java).endsWith("cli.Curvefs quickstart"));
+  }
+
+  /** The unit's own command, with ports and directories of the test. */
+  @Test
+  void the_service_is_ready_when_its_metaserver_listens_with_the_default_configuration() {
+    String script =
+        """
+        mkfifo told
+        exec 5<> told
+        printf '#!/bin/sh\\necho "$@" > told\\n' > systemd-notify
+        chmod +x systemd-notify
+        command=$(sed -n 's/^ExecStart=//p' "$checkout"/packaging/systemd/curvefs-metaserver.service)
+        command=${command/\\/usr\\/lib\\/curvefs/'"$checkout"/packaging'}
+        command=${command/\\/usr\\/bin/'"$checkout"/bin'}
+        command=${command/\\/etc\\/curvefs/'"$checkout"/packaging/examples'}
+        PATH=$PWD:$PATH
+        eval "exec $command --listen 127.0.0.1:$port --data-dir data --token-file token" >&2 &
+        server=$!
+        trap 'kill $server; wait $server || echo "ended with $?"' EXIT
+        read -r -t 300 -u 5 told
+        : < /dev/tcp/127.0.0.1/$port
+        test -s token
+        echo "$told"
+        """;
+    assertThat(run("port=" + FreePorts.pair() + "\n" + script).ok().out().lines())
+        .containsExactly("--ready", "ended with 143");
   }
 
   @Test
