@@ -44,6 +44,7 @@ become_host() {
   pivot_root . mnt
   hash -r
   umount -l /mnt
+  mount --make-rshared / # as after a real boot: else services with a mount namespace would keep what is unmounted
   touch /run/host-is-up
   exec env -i container=curvefs-trial \
     setpriv --bounding-set -sys_time,-sys_module,-sys_rawio,-syslog,-audit_control,-audit_read "$@"
