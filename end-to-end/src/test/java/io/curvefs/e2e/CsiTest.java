@@ -2,6 +2,7 @@ package io.curvefs.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.installation.Commands;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.KubeNode;
 import io.curvefs.e2e.testing.Kubelet;
@@ -36,7 +37,7 @@ class CsiTest {
   @BeforeAll
   static void start() throws IOException {
     fileSystem = SharedCluster.newFileSystem(Storage.BUCKET);
-    token = "";
+    token = newToken("--fs", fileSystem);
     node = new KubeNode(SharedCluster.get());
     mounter = node.startMounter();
     driver = node.startDriver();
@@ -47,6 +48,14 @@ class CsiTest {
   static void stop() {
     kubelet.close();
     node.close();
+  }
+
+  private static String newToken(String... options) {
+    return SharedCluster.get()
+        .members(Commands.line("token", "create", List.of(options)).toArray())
+        .ok()
+        .out()
+        .strip();
   }
 
   private static String create(String name, long bytes) {
@@ -160,6 +169,13 @@ class CsiTest {
     Path target = kubelet.publish(claim, false);
     node.runPod(target, "echo before > file").ok();
 
+    assertThat(
+            mounter.init().descendants().flatMap(process -> KubeNode.arguments(process).stream()))
+        .isNotEmpty()
+        .noneMatch(argument -> argument.contains(token));
+    assertThat(mounter.log() + driver.log()).contains(claim.id()).doesNotContain(token);
+    assertThat(Shell.run("grep", "-rlF", token, node.state()).exit()).as("not found").isOne();
+
     killMount(claim);
     assertThat(node.run("cat", target.resolve("file")).err()).contains("not connected");
     kubelet.publish(claim, target, false);
@@ -168,6 +184,40 @@ class CsiTest {
     killMount(claim);
     kubelet.release(claim, target);
     assertThat(node.mounts()).doesNotContainKeys(claim.staging(), target);
+  }
+
+  @Test
+  void each_call_needs_a_token_that_allows_it() {
+    String id = create("pvc-7", MIB);
+    Map<String, String> parameters = Map.of("fileSystem", fileSystem);
+    try (Kubelet none = new Kubelet(node, "");
+        Kubelet wrong = new Kubelet(node, "no token");
+        Kubelet reader = new Kubelet(node, newToken("--fs", fileSystem, "--read-only"))) {
+      assertThat(
+              List.of(
+                  Kubelet.refusal(() -> none.create("v", MIB, parameters)),
+                  Kubelet.refusal(() -> none.stage(id)),
+                  Kubelet.refusal(() -> wrong.delete(id))))
+          .containsOnly(Status.Code.UNAUTHENTICATED);
+      assertThat(Kubelet.refusal(() -> reader.delete(id))).isEqualTo(Status.Code.PERMISSION_DENIED);
+    }
+    assertThat(kubelet.expand(id, 2 * MIB)).isEqualTo(2 * MIB);
+  }
+
+  @Test
+  @Tag("long")
+  void a_driver_without_a_mounter_serves_readers_with_its_own_read_only_token() throws IOException {
+    try (KubeNode other = new KubeNode(SharedCluster.get());
+        Kubelet withoutSecret = new Kubelet(other, "")) {
+      other.startAlone(
+          Files.writeString(
+              other.state().resolveSibling("token"), newToken("--fs", fileSystem, "--read-only")));
+      Kubelet.Claim claim = withoutSecret.stage("readers:" + fileSystem + "/", "ro");
+      Path target = withoutSecret.publish(claim, false);
+      assertThat(other.runPod(target, "ls && touch new").err()).contains("Read-only file system");
+      withoutSecret.release(claim, target);
+      assertThat(other.mounts()).isEmpty();
+    }
   }
 
   private static void killMount(Kubelet.Claim claim) {

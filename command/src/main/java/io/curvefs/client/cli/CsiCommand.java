@@ -1,5 +1,6 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.access.TokenSource;
 import io.curvefs.client.csi.ControllerService;
 import io.curvefs.client.csi.CsiServer;
 import io.curvefs.client.csi.IdentityService;
@@ -9,13 +10,17 @@ import io.curvefs.client.csi.RemoteStager;
 import io.curvefs.client.csi.Stager;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.text.RawText;
+import io.curvefs.error.RefusedException;
+import io.curvefs.rpc.HostPort;
 import io.grpc.ServerServiceDefinition;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
@@ -30,6 +35,8 @@ import picocli.CommandLine.Spec;
     })
 final class CsiCommand extends AdminCommand {
   private static final String SCHEME = "unix://";
+  private static final String SHOWN = "curvefs csi";
+  private static final Path MEMORY = Path.of("/dev/shm");
 
   /** The most that sockaddr_un holds. */
   private static final int SOCKET_BYTES_MAX = 107;
@@ -52,10 +59,9 @@ final class CsiCommand extends AdminCommand {
   @Option(
       names = "--role",
       paramLabel = "ROLE",
-      defaultValue = "all",
       description =
           "controller, node, all (both; the default), or mounter: runs the mounts of a node.")
-  private Role role;
+  private Role role = Role.ALL;
 
   @Option(
       names = "--name",
@@ -131,13 +137,33 @@ final class CsiCommand extends AdminCommand {
 
   private Stager localStager() {
     Path commands = Path.of(System.getProperty("curvefs.home", "."), "bin").toAbsolutePath();
+    Path tokenFile =
+        tokens() instanceof TokenSource.InFile named ? named.file().toAbsolutePath() : null;
     return new LocalStager(
-        new LocalStager.Settings(metaservers(), commands, state.toAbsolutePath(), options),
+        new LocalStager.Settings(
+            metaservers(), commands, state.toAbsolutePath(), options, tokenFile),
         this::session);
   }
 
+  /** Commands take a token from a file: one in memory has that of a call while it connects. */
   private MetaClient session(String fileSystem, String token) throws IOException {
-    return connect(fileSystem, "curvefs csi");
+    if (token.isEmpty()) {
+      return connect(fileSystem, SHOWN);
+    }
+    Path file = Files.createTempFile(MEMORY, "curvefs-csi", ""); // for its owner alone
+    try {
+      Files.writeString(file, token);
+      String meta = String.join(",", metaservers().stream().map(HostPort::toString).toList());
+      return CommandLine.populateCommand(
+              new CsiCommand(), "--endpoint=" + endpoint, "--meta=" + meta, "--token-file=" + file)
+          .connect(fileSystem, SHOWN);
+    } catch (RefusedException e) {
+      throw new RefusedException(
+          e.refusal(),
+          String.valueOf(e.getMessage()).replace(file.toString(), "the volume's secret"));
+    } finally {
+      Files.delete(file);
+    }
   }
 
   private static Path socket(String option, String text) {

@@ -30,6 +30,10 @@ final class CsiRefusal extends IOException {
 
   /** The status of any failure. */
   static Status status(IOException failure) {
+    if (failure instanceof RefusedException refused && refused.refusal() == Refusal.NO_TOKEN) {
+      return Status.UNAUTHENTICATED.withDescription(
+          "the cluster is closed: name a secret with the key 'token' in the storage class or the volume; see docs/kubernetes.md");
+    }
     Status.Code code = Status.Code.INTERNAL;
     if (failure instanceof CsiRefusal refusal) {
       code = refusal.code;
@@ -45,7 +49,8 @@ final class CsiRefusal extends IOException {
   private static Status.Code code(Refusal refusal) {
     return switch (refusal) {
       case NO_SUCH_FILE_SYSTEM, ENOENT -> Status.Code.NOT_FOUND;
-      case EACCES, EPERM, EROFS -> Status.Code.PERMISSION_DENIED;
+      case NO_TOKEN, BAD_TOKEN -> Status.Code.UNAUTHENTICATED;
+      case NOT_GRANTED, EACCES, EPERM, EROFS -> Status.Code.PERMISSION_DENIED;
       case ENOSPC, EDQUOT -> Status.Code.RESOURCE_EXHAUSTED;
       case TIMED_OUT, UNREACHABLE, BUSY, WRONG_STATE -> Status.Code.UNAVAILABLE;
       default -> Status.Code.INTERNAL;

@@ -1,5 +1,6 @@
 package io.curvefs.client.csi;
 
+import io.curvefs.access.TokenSource;
 import io.curvefs.client.installation.Trees;
 import io.curvefs.client.mount.MountSpec;
 import io.curvefs.client.mount.MountTable;
@@ -16,6 +17,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -37,7 +39,7 @@ public final class LocalStager implements Stager {
 
   /** Of the options that are the driver's to set. */
   private static final List<String> OWN =
-      List.of("subdir", "log_file", "writeback_dir", "remount", "ro");
+      List.of("subdir", "log_file", "writeback_dir", "token_file", "remount", "ro");
 
   private final Settings settings;
   private final CsiSessions sessions;
@@ -47,9 +49,14 @@ public final class LocalStager implements Stager {
    * @param commands the directory of {@code curvefs} and {@code mount.curvefs}
    * @param state outlives the container
    * @param options of every mount, unless its volume says otherwise
+   * @param tokenFile for calls without a token; null: a mount looks where it always does
    */
   public record Settings(
-      List<HostPort> metaservers, Path commands, Path state, List<String> options) {
+      List<HostPort> metaservers,
+      Path commands,
+      Path state,
+      List<String> options,
+      @Nullable Path tokenFile) {
     public Settings {
       options = VolumeAccess.split(options);
       for (String option : options) {
@@ -121,6 +128,9 @@ public final class LocalStager implements Stager {
     options.add("subdir=" + handle.path());
     options.add("log_file=" + logs(handle).resolve("mount.log"));
     options.add("writeback_dir=" + journals(handle));
+    if (token.isEmpty() && settings.tokenFile() != null) {
+      options.add("token_file=" + settings.tokenFile());
+    }
     options.addAll(access.after(settings.options()));
     ProcessBuilder mount =
         NodePrograms.command(
@@ -130,7 +140,7 @@ public final class LocalStager implements Stager {
             "-o",
             String.join(",", options));
     if (!token.isEmpty()) {
-      mount.environment().put("CURVEFS_TOKEN", token); // arguments are for all to read
+      mount.environment().put(TokenSource.VARIABLE, token); // arguments are for all to read
     }
     // What bin/curvefs has put in front for this process would slow a mount down.
     mount

@@ -121,6 +121,26 @@ public final class KubeNode implements AutoCloseable {
         "cache_dir=" + directory.resolve("cache") + ",cache_free=1M");
   }
 
+  /** All in one process, at the socket "csi", with a token for calls that bring none. */
+  public Container startAlone(Path tokenFile) throws IOException {
+    return container(
+        "serving CSI",
+        Checkout.CURVEFS,
+        "csi",
+        "--endpoint",
+        socket("csi"),
+        "--meta",
+        cluster.addresses(),
+        "--node-id",
+        "node-1",
+        "--state-dir",
+        state(),
+        "--token-file",
+        tokenFile,
+        "-o",
+        "cache_size=0");
+  }
+
   /** Controller and node service, at the socket "csi". */
   public Container startDriver() throws IOException {
     return container(
@@ -212,7 +232,14 @@ public final class KubeNode implements AutoCloseable {
     Path log = Files.createTempFile(directory, "container", ".log");
     ProcessBuilder builder =
         Checkout.process(command).redirectErrorStream(true).redirectOutput(log.toFile());
+    // No token of this user is to be found.
     builder.environment().remove("CURVEFS_TOKEN");
+    builder
+        .environment()
+        .merge(
+            "CURVEFS_JAVA_FLAGS",
+            " -Duser.home=" + directory + " -Dcurvefs.log.level=INFO",
+            String::concat);
     Process launcher = builder.start();
     Await.until(
         "the line '" + ready + "' in " + log,
