@@ -52,6 +52,7 @@ class ServerLogTest {
             .doesNotHaveDuplicates()
             .filteredOn(line -> line.contains("group 0:"))
             .hasSizeGreaterThanOrEqualTo(2);
+        assertThat(lines).noneMatch(line -> line.contains("watching the servers"));
         assertThat(lines.stream().filter(line -> line.contains("ServerWatch")))
             .doesNotHaveDuplicates();
       }

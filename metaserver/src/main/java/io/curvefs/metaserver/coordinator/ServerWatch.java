@@ -51,7 +51,11 @@ public final class ServerWatch extends Jobs {
   }
 
   private void look(ServerReports reports) {
-    List<ClusterPicture.Server> servers = reports.servers(coordinator.tables());
+    CoordinatorTables tables = coordinator.tables();
+    if (!tables.isFormed()) {
+      return;
+    }
+    List<ClusterPicture.Server> servers = reports.servers(tables);
     away.retainAll(servers.stream().map(server -> server.id().value()).toList());
     if (servers.stream().allMatch(ServerWatch::isSilent)) {
       return; // this one too: it has been suspended, and knows nothing of the others
