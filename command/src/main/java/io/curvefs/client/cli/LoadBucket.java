@@ -54,11 +54,12 @@ final class LoadBucket {
 
   /** The same once it answers, and with whether the bucket stands in the host name. */
   static ObjectStoreConfig found(ObjectStoreConfig store, String uuid) throws IOException {
+    String marker = ObjectKeys.marker(uuid); // some stores walk all that a prefix has
     if (store.hasVirtualHost()) {
-      BucketFinder.ask(location(store), ObjectKeys.prefix(uuid));
+      BucketFinder.ask(location(store), marker);
       return store;
     }
-    S3Location found = BucketFinder.find(location(store), ObjectKeys.prefix(uuid));
+    S3Location found = BucketFinder.find(location(store), marker);
     return store.toBuilder().setVirtualHost(found.virtualHost()).build();
   }
 

@@ -13,6 +13,7 @@ import io.curvefs.client.terminal.LiveProgress;
 import io.curvefs.client.text.Printable;
 import io.curvefs.client.text.RawText;
 import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.aws.S3Limits;
@@ -134,6 +135,7 @@ final class LoadCommand extends FileSystemCommand {
         }
         List<String> lacking = compare(dump, objects, store);
         if (!dryRun) {
+          BucketProbe.check(objects, ObjectKeys.prefix(header.uuid()));
           Parked whole = same != null ? same : fill(client, dump, store, left, notes);
           own(client, whole, store, notes);
         }

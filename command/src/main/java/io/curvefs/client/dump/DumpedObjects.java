@@ -1,15 +1,24 @@
 package io.curvefs.client.dump;
 
+import io.curvefs.objectstore.BlockKey;
 import io.curvefs.objectstore.ListPage;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.BlockSet;
+import java.io.IOException;
+import java.util.ArrayDeque;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.HashSet;
+import java.util.Objects;
+import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.function.LongConsumer;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
@@ -20,6 +29,10 @@ import java.util.stream.LongStream;
  */
 public final class DumpedObjects {
   private static final int KEYS_PER_PAGE = 1000;
+  private static final int LISTINGS_AT_ONCE = 8;
+
+  /** That {@link ObjectKeys} scatters blocks over; each is listed by itself. */
+  private static final int PREFIXES = 256;
 
   /** See {@link io.curvefs.id.SliceId}. */
   private static final long BY_LEADER = 1L << 62;
@@ -34,6 +47,7 @@ public final class DumpedObjects {
   private final long[] shared;
 
   private final BitSet found = new BitSet();
+  private long foundCount;
   private int sessionMax;
   private int leaderSecondsMax;
 
@@ -127,27 +141,59 @@ public final class DumpedObjects {
    *
    * @param progress hears how many needed ones are found
    */
-  public void findIn(ObjectStore store, String uuid, LongConsumer progress)
-      throws ObjectStoreException {
-    String after = null;
-    do {
-      ListPage page = store.list(ObjectKeys.data(uuid), after, KEYS_PER_PAGE);
-      for (ListPage.Item item : page.objects()) {
-        ObjectKeys.parseBlock(item.key())
-            .ifPresent(
-                block -> {
-                  noteId(block.sliceId());
-                  long print =
-                      fingerprint(block.sliceId(), block.blockIndex(), block.blockLength());
-                  int at = Arrays.binarySearch(needed, print);
-                  if (at >= 0 && item.bytes() == block.blockLength()) {
-                    found.set(at);
-                  }
-                });
+  public void findIn(ObjectStore store, String uuid, LongConsumer progress) throws IOException {
+    ExecutorService threads = Executors.newFixedThreadPool(LISTINGS_AT_ONCE);
+    try {
+      Queue<Listing> listings = new ArrayDeque<>();
+      int begun = 0;
+      while (begun < PREFIXES || !listings.isEmpty()) {
+        while (begun < PREFIXES && listings.size() < LISTINGS_AT_ONCE) {
+          String prefix = ObjectKeys.data(uuid) + "%02x/".formatted(begun++);
+          listings.add(
+              new Listing(prefix, threads.submit(() -> store.list(prefix, null, KEYS_PER_PAGE))));
+        }
+        Listing listing = listings.remove();
+        ListPage page = listing.await();
+        if (page.more()) {
+          listings.add(
+              new Listing(
+                  listing.prefix,
+                  threads.submit(() -> store.list(listing.prefix, page.next(), KEYS_PER_PAGE))));
+        }
+        page.objects().forEach(this::note);
+        progress.accept(foundCount);
       }
-      progress.accept(found.cardinality());
-      after = page.next();
-    } while (after != null);
+    } finally {
+      threads.shutdownNow();
+    }
+  }
+
+  /** A page that is asked for. */
+  private record Listing(String prefix, Future<ListPage> page) {
+    ListPage await() throws IOException {
+      try {
+        return page.get();
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw ObjectStoreException.interrupted("listing '" + prefix + "'", e);
+      } catch (ExecutionException e) {
+        throw new IOException(Objects.requireNonNullElse(e.getCause(), e).getMessage(), e);
+      }
+    }
+  }
+
+  private void note(ListPage.Item item) {
+    BlockKey block = ObjectKeys.parseBlock(item.key()).orElse(null);
+    if (block == null) {
+      return;
+    }
+    noteId(block.sliceId());
+    long print = fingerprint(block.sliceId(), block.blockIndex(), block.blockLength());
+    int at = Arrays.binarySearch(needed, print);
+    if (at >= 0 && item.bytes() == block.blockLength() && !found.get(at)) {
+      found.set(at);
+      foundCount++;
+    }
   }
 
   public long count() {
@@ -156,7 +202,7 @@ public final class DumpedObjects {
 
   /** How many {@link #findIn} has not found, or of another length. */
   public long missing() {
-    return count() - found.cardinality();
+    return count() - foundCount;
   }
 
   /** Whether one of those is among these. */

@@ -242,8 +242,8 @@ public final class FileSystemJobs extends Jobs {
     if (wanted.hasVolumeStorage()) {
       FileSystemVolumes.require(
           VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
-    } else {
-      wanted = wanted.toBuilder().setObjectStore(checked(this::firstObjectStore, wanted)).build();
+    } else if (ParkedBucket.of(wanted) == null) { // who loads it has looked into the bucket
+      wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
     }
     CoordinatorOutcome outcome =
         steps.propose(
@@ -275,26 +275,6 @@ public final class FileSystemJobs extends Jobs {
     }
   }
 
-  /** One that is being loaded finds its objects in the bucket, and leaves them alone. */
-  private ObjectStoreConfig firstObjectStore(FileSystem wanted) throws IOException {
-    ParkedBucket parked = ParkedBucket.of(wanted);
-    if (parked == null) {
-      return buckets.claim(wanted);
-    }
-    ObjectStoreConfig real = withBucket(wanted.getObjectStore(), parked.bucket());
-    return withBucket(recogniseAnew(wanted, real), parked.text());
-  }
-
-  /** For a parked file system, which has no place so far to compare the next one with. */
-  private ObjectStoreConfig recogniseAnew(FileSystem parked, ObjectStoreConfig next)
-      throws IOException {
-    return buckets.recognise(parked.toBuilder().setObjectStore(next).build(), next);
-  }
-
-  private static ObjectStoreConfig withBucket(ObjectStoreConfig store, String bucket) {
-    return store.toBuilder().setBucket(bucket).build();
-  }
-
   /** Gives a file system other credentials for its bucket, once they have proved to work. */
   CompletableFuture<CoordinateReply> setKeys(
       Coordinator.Reign reign, SetBucketKeysRequest request) {
@@ -324,7 +304,7 @@ public final class FileSystemJobs extends Jobs {
           ObjectStoreConfig changed = changed(fileSystem.getObjectStore(), request);
           return ParkedBucket.of(fileSystem) == null
               ? buckets.recognise(fileSystem, changed)
-              : recogniseAnew(fileSystem, changed);
+              : changed;
         };
     return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
   }
@@ -346,7 +326,7 @@ public final class FileSystemJobs extends Jobs {
     }
     List<Session> sessions = tables.sessionsOf(fileSystem.getId());
     if (sessions.isEmpty()) {
-      propose(reign, fileSystem, withBucket(store, parked.text()));
+      propose(reign, fileSystem, store.toBuilder().setBucket(parked.text()).build());
       sessions = coordinator.tables().sessionsOf(fileSystem.getId());
       if (sessions.isEmpty()) {
         log.info("file system '{}' has released its objects", name);
