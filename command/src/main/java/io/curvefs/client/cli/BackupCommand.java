@@ -42,7 +42,7 @@ final class BackupCommand extends AdminCommand {
 
   @Override
   public Integer call() throws IOException {
-    try (WholeFile whole = new WholeFile(file)) {
+    try (ReplacedFile whole = new ReplacedFile(file)) {
       Saved saved;
       try (AdminClient client = connect();
           ClusterCut cut = ClusterCut.take(client)) {

@@ -71,7 +71,7 @@ final class DumpCommand extends FileSystemCommand {
       tell(dump(new CheckedOutput(System.out)), System.err);
       return 0;
     }
-    try (WholeFile whole = new WholeFile(file)) {
+    try (ReplacedFile whole = new ReplacedFile(file)) {
       Dumped dumped;
       try (OutputStream plain = Files.newOutputStream(whole.partial());
           OutputStream out =

@@ -11,12 +11,12 @@ import java.nio.file.StandardOpenOption;
  * A file that is written under another name, and replaces what has its name once it is whole and on
  * the disk. Only its owner may read it.
  */
-final class WholeFile implements AutoCloseable {
+final class ReplacedFile implements AutoCloseable {
   private final Path target;
   private final Path parent;
   private final Path partial;
 
-  WholeFile(Path file) throws IOException {
+  ReplacedFile(Path file) throws IOException {
     target = target(file);
     parent = parent(target);
     partial = Files.createTempFile(parent, "." + target.getFileName() + ".", ".part");
