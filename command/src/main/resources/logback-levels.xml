@@ -7,6 +7,7 @@
   <logger name="com.alipay.sofa.common.log" level="OFF"/>
   <logger name="com.alipay.sofa.jraft.rpc" level="OFF"/>
   <logger name="com.alipay.sofa.jraft.core.Replicator" level="OFF"/>
+  <logger name="com.alipay.sofa.jraft.core.ReplicatorGroupImpl" level="OFF"/>
   <logger name="io.netty" level="WARN"/>
   <logger name="io.netty.channel.AbstractChannelHandlerContext" level="ERROR"/>
   <logger name="io.netty.util.concurrent.DefaultPromise" level="OFF"/>
