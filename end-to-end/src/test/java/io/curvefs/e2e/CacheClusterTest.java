@@ -7,8 +7,13 @@ import io.curvefs.e2e.testing.Cluster;
 import io.curvefs.e2e.testing.Memcached;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
+import io.curvefs.rpc.HostPort;
+import java.io.BufferedReader;
 import java.io.IOException;
+import java.io.InputStreamReader;
 import java.io.RandomAccessFile;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.time.LocalDate;
@@ -193,6 +198,33 @@ class CacheClusterTest {
     assertThat(coldEpoch(reader)).isGreaterThan(FILES);
     assertThat(latest.counted("cmd_get")).isEqualTo(asked);
     assertThat(reader.counted(HITS)).isEqualTo(allHits);
+  }
+
+  @Test
+  void mounts_of_a_closed_cluster_sign_all_that_they_store() throws IOException {
+    Memcached server = memcached();
+    register(server);
+    write(without);
+    awaitFilled(reader);
+
+    List<String> keys = new ArrayList<>();
+    Await.until("a list of the values", FOLLOW_MAX, () -> keys.addAll(keys(server)));
+    assertThat(keys).allMatch(key -> key.startsWith("key=cfs2"));
+  }
+
+  /** None while the server is busy with its own look at them. */
+  private static List<String> keys(Memcached server) throws IOException {
+    HostPort address = HostPort.parse(server.address());
+    try (Socket socket = new Socket(address.host(), address.port())) {
+      socket
+          .getOutputStream()
+          .write("lru_crawler metadump all\r\n".getBytes(StandardCharsets.US_ASCII));
+      return new BufferedReader(
+              new InputStreamReader(socket.getInputStream(), StandardCharsets.US_ASCII))
+          .lines()
+          .takeWhile(line -> line.startsWith("key="))
+          .toList();
+    }
   }
 
   @Test

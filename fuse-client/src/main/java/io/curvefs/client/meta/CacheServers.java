@@ -46,7 +46,7 @@ final class CacheServers {
       key = routing.getCacheKey();
       keyListener.accept(key.toByteArray());
     }
-    update(routing.getCacheCluster());
+    use(routing.getCacheCluster());
   }
 
   /** The listener hears of what is known now, then of each change, in order. */
@@ -58,7 +58,7 @@ final class CacheServers {
   /**
    * @param cluster without servers: the file system uses none
    */
-  synchronized void update(CacheCluster cluster) {
+  private synchronized void use(CacheCluster cluster) {
     List<HostPort> servers =
         cluster.getServersList().stream()
             .map(server -> new HostPort(server.getHost(), server.getPort()))

@@ -194,6 +194,11 @@ public final class MetaClient implements AutoCloseable {
     cacheServers.listen(listener);
   }
 
+  /** As {@link #onCacheServers}, of the key that signs values there: once the cluster is closed. */
+  public void onCacheKey(Consumer<byte[]> listener) {
+    cacheServers.listenForKey(listener);
+  }
+
   /** Each heartbeat says how much is in the write-back journal; asking must not wait. */
   public void tellOfStaged(LongSupplier bytes) {
     sessions.tellOfStaged(bytes);

@@ -152,7 +152,7 @@ final class SessionKeeper implements AutoCloseable {
     synchronized (refreshing) {
       Routing latest = latestRouting(deadline);
       routes.update(latest);
-      cacheServers.update(latest.getCacheCluster());
+      cacheServers.update(latest);
     }
   }
 
