@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
+import io.curvefs.rpc.Deadline;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -11,6 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,6 +50,13 @@ final class HeldOpens {
   /** Messages under way that tell of those. */
   @GuardedBy("this")
   private int telling;
+
+  /** Whether a message with closes is under way. */
+  @GuardedBy("this")
+  private boolean closing;
+
+  @GuardedBy("this")
+  private long closingsEnded;
 
   /** Opens whose answers have not come yet: the metaserver may know more than we do. */
   @GuardedBy("this")
@@ -164,12 +173,35 @@ final class HeldOpens {
           }
         });
     closed.values().removeIf(number -> number < first);
+    closing = !taken.isEmpty();
     return taken;
+  }
+
+  /** After each {@link #takeClosed}: its message has been answered, or has failed. */
+  synchronized void closesTold() {
+    if (closing) {
+      closing = false;
+      closingsEnded++;
+      notifyAll();
+    }
+  }
+
+  /** How many messages with closes have ended. */
+  synchronized long closingsEnded() {
+    return closingsEnded;
+  }
+
+  /** Waits until the closes up to now have been told, or the deadline; not for later ones. */
+  synchronized void awaitClosesTold(Deadline deadline) throws InterruptedException {
+    long awaited = closingsEnded + (closing ? 1 : 0) + (closed.isEmpty() ? 0 : 1);
+    while (closingsEnded < awaited && hasClosed() && deadline.left().toMillis() > 0) {
+      TimeUnit.MILLISECONDS.timedWait(this, deadline.left().toMillis());
+    }
   }
 
   /** Whether the metaservers may take files for open that are closed. */
   synchronized boolean hasClosed() {
-    return !closed.isEmpty();
+    return closing || !closed.isEmpty();
   }
 
   /** Whether the file is open, and the metaservers may not know. */

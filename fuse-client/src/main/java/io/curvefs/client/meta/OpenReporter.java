@@ -79,6 +79,7 @@ final class OpenReporter {
       report(session, closed, byGroup(held), known);
     } finally {
       files.told(known);
+      files.closesTold();
     }
   }
 

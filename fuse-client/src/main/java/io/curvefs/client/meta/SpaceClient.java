@@ -17,6 +17,7 @@ import io.curvefs.proto.ReturnBlocks;
 import io.curvefs.rpc.Deadline;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /** What mounts on volumes ask of the metaservers about blocks that are no file's. Thread-safe. */
@@ -30,6 +31,10 @@ public final class SpaceClient {
   /** How long to wait for the answer to what can be asked again at any time. */
   private static final Duration RETURN_MAX = Duration.ofSeconds(4);
 
+  /** For a beat, and the report of closed files behind it. */
+  private static final Duration TELL_MAX = Duration.ofSeconds(10);
+
+  private final AtomicLong closingsSeen = new AtomicLong();
   private final MetaClient meta;
   private final Routes routes;
   private final HeldOpens openFiles;
@@ -102,18 +107,27 @@ public final class SpaceClient {
   }
 
   /**
-   * Tells of files that were closed here: removed ones keep their blocks until it is known.
+   * Tells of files that were closed here: removed ones keep their blocks until it is known. Returns
+   * when it is, or after {@link #TELL_MAX}.
    *
    * @return whether some were, so that within {@link #CLOSES_SHOW} there may be more space
    */
   public boolean tellClosed() {
-    long now = System.nanoTime();
     if (openFiles.hasClosed()) {
-      closesTold = now;
       sessions.beatNow();
+      try {
+        openFiles.awaitClosesTold(Deadline.in(TELL_MAX));
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt(); // the writer's next pause ends with it
+      }
+    }
+    // Also those of a beat that came by itself, between the refusal and this.
+    long ended = openFiles.closingsEnded();
+    if (closingsSeen.getAndSet(ended) != ended) {
+      closesTold = System.nanoTime();
     }
     Long told = closesTold;
-    return told != null && now - told < CLOSES_SHOW.toNanos();
+    return told != null && System.nanoTime() - told < CLOSES_SHOW.toNanos();
   }
 
   private Reserved reserve(GroupId group, Reserve.Builder reserve) throws RefusedException {

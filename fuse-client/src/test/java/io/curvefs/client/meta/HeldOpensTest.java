@@ -4,8 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
+import io.curvefs.rpc.Deadline;
+import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 class HeldOpensTest {
   private static final InodeId FILE = new InodeId(7);
@@ -16,6 +20,31 @@ class HeldOpensTest {
     long number = files.next();
     files.opened(FILE, number);
     files.answered(number);
+  }
+
+  @Test
+  @Timeout(60)
+  void a_close_is_waited_for_while_its_message_is_under_way() throws Exception {
+    open();
+    files.close(FILE);
+    assertThat(files.takeClosed()).hasSize(1);
+    assertThat(files.hasClosed()).isTrue();
+    FutureTask<Long> waiting =
+        new FutureTask<>(
+            () -> {
+              files.awaitClosesTold(Deadline.in(Duration.ofHours(1)));
+              return files.closingsEnded();
+            });
+    Thread writer = new Thread(waiting);
+    writer.setDaemon(true);
+    writer.start();
+    while (writer.getState() != Thread.State.TIMED_WAITING && !waiting.isDone()) {
+      Thread.sleep(1);
+    }
+
+    files.closesTold();
+    assertThat(waiting.get()).isEqualTo(1);
+    assertThat(files.hasClosed()).isFalse();
   }
 
   @Test
