@@ -249,6 +249,8 @@
           <environmentVariables>
             <!-- The AWS SDK would look for credentials at an address of a cloud's own. -->
             <AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED>
+            <!-- Where the metaservers of tests leave their tokens. -->
+            <XDG_CONFIG_HOME>${project.build.directory}/config</XDG_CONFIG_HOME>
           </environmentVariables>
           <forkCount>${test.forks}</forkCount>
           <trimStackTrace>false</trimStackTrace>

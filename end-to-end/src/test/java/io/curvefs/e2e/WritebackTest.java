@@ -12,10 +12,12 @@ import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.function.BiConsumer;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -124,6 +126,11 @@ class WritebackTest {
       check(in(mount), written);
       assertThat(Files.readString(old)).isEqualTo("as it is now");
       assertThat(pending(mount)).isPositive();
+      Pattern staged = Pattern.compile("\"staged_bytes\" : [1-9]");
+      Await.until(
+          "its admins to see that",
+          Duration.ofSeconds(60),
+          () -> staged.matcher(cluster.run(List.of("clients", "--json")).ok().out()).find());
       for (String name : written.keySet()) {
         assertThat(Files.readAllBytes(in(other).resolve(name))).as("elsewhere: " + name).isEmpty();
       }

@@ -42,7 +42,7 @@ public final class ProcessLabels {
   }
 
   /** As the jar tells it, in its manifest or in what Maven has put beside that. */
-  private static String version() {
+  public static String version() {
     String inManifest = ProcessLabels.class.getPackage().getImplementationVersion();
     if (inManifest != null) {
       return inManifest;

@@ -81,17 +81,23 @@ abstract class AdminCommand implements Callable<Integer> {
    * @param command as it is shown among the mounts
    */
   MetaClient connect(String fileSystem, String command) throws IOException {
+    return connect(fileSystem, command, tokens());
+  }
+
+  /** The same with other tokens than the command's. */
+  MetaClient connect(String fileSystem, String command, TokenSource tokens) throws IOException {
     try {
-      return connect(fileSystem, command, false);
+      return connect(fileSystem, command, tokens, false);
     } catch (RefusedException e) {
       if (e.refusal() != Refusal.EROFS) {
         throw e;
       }
-      return connect(fileSystem, command, true); // as its token is
+      return connect(fileSystem, command, tokens, true); // as its token is
     }
   }
 
-  private MetaClient connect(String fileSystem, String command, boolean readOnly)
+  private MetaClient connect(
+      String fileSystem, String command, TokenSource tokens, boolean readOnly)
       throws RefusedException {
     try {
       return MetaClient.connect(
@@ -103,7 +109,7 @@ abstract class AdminCommand implements Callable<Integer> {
               .setReadOnly(readOnly)
               .setPid(ProcessHandle.current().pid())
               .build(),
-          MetaOptions.DEFAULTS.withTokenFile(tokenFile),
+          MetaOptions.DEFAULTS.with(tokens),
           FsCommand.SHORT,
           WallClock.SYSTEM,
           new SimpleMeterRegistry());

@@ -10,17 +10,13 @@ import io.curvefs.client.csi.RemoteStager;
 import io.curvefs.client.csi.Stager;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.text.RawText;
-import io.curvefs.error.RefusedException;
-import io.curvefs.rpc.HostPort;
 import io.grpc.ServerServiceDefinition;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
@@ -36,7 +32,6 @@ import picocli.CommandLine.Spec;
 final class CsiCommand extends AdminCommand {
   private static final String SCHEME = "unix://";
   private static final String SHOWN = "curvefs csi";
-  private static final Path MEMORY = Path.of("/dev/shm");
 
   /** The most that sockaddr_un holds. */
   private static final int SOCKET_BYTES_MAX = 107;
@@ -145,25 +140,11 @@ final class CsiCommand extends AdminCommand {
         this::session);
   }
 
-  /** Commands take a token from a file: one in memory has that of a call while it connects. */
   private MetaClient session(String fileSystem, String token) throws IOException {
-    if (token.isEmpty()) {
-      return connect(fileSystem, SHOWN);
-    }
-    Path file = Files.createTempFile(MEMORY, "curvefs-csi", ""); // for its owner alone
-    try {
-      Files.writeString(file, token);
-      String meta = String.join(",", metaservers().stream().map(HostPort::toString).toList());
-      return CommandLine.populateCommand(
-              new CsiCommand(), "--endpoint=" + endpoint, "--meta=" + meta, "--token-file=" + file)
-          .connect(fileSystem, SHOWN);
-    } catch (RefusedException e) {
-      throw new RefusedException(
-          e.refusal(),
-          String.valueOf(e.getMessage()).replace(file.toString(), "the volume's secret"));
-    } finally {
-      Files.delete(file);
-    }
+    return connect(
+        fileSystem,
+        SHOWN,
+        token.isEmpty() ? tokens() : new TokenSource.InText(token, "the volume's secret"));
   }
 
   private static Path socket(String option, String text) {

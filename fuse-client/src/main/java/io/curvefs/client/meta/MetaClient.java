@@ -40,6 +40,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
@@ -87,7 +88,8 @@ public final class MetaClient implements AutoCloseable {
       MetaOptions options,
       WallClock clock,
       MeterRegistry registry) {
-    Passport passport = Passport.of(TokenSource.of(options.tokenFile()), fileSystem);
+    Passport passport =
+        Passport.of(Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
     this.rpc = new RpcClient(IO_THREADS, passport);
     this.timer =
         Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("meta-timer", true));

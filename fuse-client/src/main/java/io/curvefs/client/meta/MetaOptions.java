@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import java.nio.file.Path;
+import io.curvefs.access.TokenSource;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * @param knownFiles how many files may be known at the same time; about 1 KiB of heap each
  * @param leases whether what metaservers let this client rely on is answered from memory, however
  *     old it is
- * @param tokenFile see {@link io.curvefs.access.TokenSource#of}
+ * @param tokens of a closed cluster; null: those of this user
  */
 public record MetaOptions(
     Duration attributeTimeout,
@@ -26,7 +26,7 @@ public record MetaOptions(
     Duration operationMax,
     int knownFiles,
     boolean leases,
-    @Nullable Path tokenFile) {
+    @Nullable TokenSource tokens) {
   public static final int KNOWN_FILES = 400_000;
 
   private static final Duration LONG = Duration.ofSeconds(10);
@@ -76,7 +76,7 @@ public record MetaOptions(
         null);
   }
 
-  public MetaOptions withTokenFile(@Nullable Path file) {
+  public MetaOptions with(TokenSource others) {
     return new MetaOptions(
         attributeTimeout,
         entryTimeout,
@@ -85,7 +85,7 @@ public record MetaOptions(
         operationMax,
         knownFiles,
         leases,
-        file);
+        others);
   }
 
   /** Whether answers are still good when somebody comes to need them, leased or not. */

@@ -6,6 +6,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metrics.ProcessLabels;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -21,7 +22,6 @@ import io.curvefs.rpc.RefusalReply;
 import io.curvefs.rpc.RpcMethod;
 import java.time.Duration;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
@@ -128,12 +128,7 @@ final class SessionKeeper implements AutoCloseable {
     this.requests = requests;
     this.fileSystem = fileSystem;
     this.token = token;
-    this.description =
-        description.toBuilder()
-            .setVersion(
-                Objects.requireNonNullElse(
-                    SessionKeeper.class.getPackage().getImplementationVersion(), "unknown"))
-            .build();
+    this.description = description.toBuilder().setVersion(ProcessLabels.version()).build();
     this.onBeat = onBeat;
     this.thread = thread;
   }

@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.access.TokenSource;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.rpc.HostPort;
 import java.nio.file.Path;
@@ -134,7 +135,9 @@ public record MountOptions(
                 OptionList.META_TIMEOUT.in(given),
                 OptionList.KNOWN_FILES.in(given),
                 !isOn(OptionList.NO_LEASES, given),
-                OptionList.TOKEN_FILE.isIn(given) ? OptionList.TOKEN_FILE.in(given) : null),
+                OptionList.TOKEN_FILE.isIn(given)
+                    ? TokenSource.of(OptionList.TOKEN_FILE.in(given))
+                    : null),
             OptionList.S3_TIMEOUT.in(given),
             OptionList.MOUNT_WAIT.in(given),
             OptionList.THREADS.in(given),

@@ -5,7 +5,9 @@ import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.queue.OwnThread;
 import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.content.Backlog;
 import io.curvefs.client.content.Contents;
+import io.curvefs.client.content.StagedUsage;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.fuse.jnr.FuseOptions;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
@@ -134,6 +136,8 @@ public final class MountProcess implements AutoCloseable {
                       watcher::goesOn));
       warn(watcher, path.warnings());
       this.data = path.contents();
+      Backlog backlog = data.backlog();
+      meta.tellOfStaged(() -> backlog.staged().map(StagedUsage::bytes).orElse(0L));
       InodeId root = root(namespace, options);
       this.warmup =
           opened(new MountWarmup(namespace, path, root, this.mountPoint, options, registry));
