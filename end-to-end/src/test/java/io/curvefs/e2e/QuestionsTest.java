@@ -137,4 +137,32 @@ class QuestionsTest {
     assertThat(Shell.bash(mount.root(), "cat kept")).contains("kept");
     mount.unmount();
   }
+
+  @Test
+  @Tag("long")
+  void what_a_killed_mount_has_uploaded_from_its_journal_stays_until_it_is_mounted_again()
+      throws IOException {
+    Mount mount = cluster.mount(fileSystem, "writeback", "writeback_deadline=3600");
+    killWhileWriting(mount, "open");
+    Await.until("the end of its session", LONG, () -> gc().get("session_objects").asInt() == 0);
+
+    JsonNode kept = gc("--delete", "--force");
+    assertThat(kept.get("deleted_objects").asInt()).isZero();
+    assertThat(kept.get("journal_objects").asInt()).isPositive();
+    String id = kept.at("/journals/0/id").asString();
+
+    mount.mount();
+    mount.unmount();
+    assertThat(gc().get("used_objects")).isEqualTo(kept.get("journal_objects"));
+    Await.until(
+        "the end of its claims",
+        LONG,
+        () -> {
+          mount.mount();
+          Shell.bash(mount.root(), "echo more >> other");
+          mount.unmount();
+          return cluster.objects().stream().noneMatch(each -> each.toString().contains(id));
+        });
+    assertThat(cluster.fsck(fileSystem, "--read").ok().out()).contains("is sound");
+  }
 }

@@ -19,6 +19,7 @@ import io.curvefs.client.data.DataClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.staging.Journal;
 import io.curvefs.client.writeback.Writeback;
+import io.curvefs.objectstore.ClaimingStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -82,8 +83,14 @@ final class ObjectDataPath implements DataPath {
     PagePool pool = writeBuffer.pool();
     boolean opened = false;
     try {
-      this.objects = opened(bucket(fileSystem, new BucketLocation(this.fileSystem), options));
+      ObjectStore store = opened(bucket(fileSystem, new BucketLocation(this.fileSystem), options));
       Journal journal = new WritebackJournal(options, fileSystem, mountPoint, progress).open();
+      this.objects =
+          journal == null
+              ? store
+              : opened(
+                  new ClaimingStore(
+                      store, uuid.toString(), journal.name(), () -> journal.usage().blocks() == 0));
       MemcachedTier memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, pageWaitMax);
