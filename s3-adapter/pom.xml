@@ -6,6 +6,7 @@
   <artifactId>curvefs-s3-adapter</artifactId>
   <name>CurveFS: object store</name>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
     <dependency>
       <groupId>software.amazon.awssdk</groupId><artifactId>s3</artifactId>
       <exclusions>

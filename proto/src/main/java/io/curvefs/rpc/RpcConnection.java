@@ -36,11 +36,11 @@ final class RpcConnection {
   /** How late a time-out may be noticed. */
   private static final int SWEEP_MILLIS = 50;
 
-  /** What the first handshake of a process may take, however short the request's own bound is. */
+  /**
+   * What the first handshake with a server may take, however short the request's own bound is: with
+   * code that is not compiled yet, on a busy host, a server that runs would be taken for down.
+   */
   private static final long FIRST_HANDSHAKE_MILLIS = 5000;
-
-  /** Whether this process has entered any cluster. */
-  private static volatile boolean hasShakenHands;
 
   private final HostPort address;
   private final Bootstrap bootstrap;
@@ -55,8 +55,8 @@ final class RpcConnection {
   /** Where the server was last reached; asked for anew when it is not there any more. */
   private volatile @Nullable InetSocketAddress reached;
 
-  /** Whether it is at TLS, which the process has not done before: classes are being loaded. */
-  private volatile boolean isCold;
+  private volatile boolean hasTriedTls;
+  private volatile boolean isAtFirstHandshake;
 
   @GuardedBy("this")
   private boolean closed;
@@ -97,7 +97,7 @@ final class RpcConnection {
               reply.completeExceptionally(unreachable(null));
             }
           };
-      later(millis, () -> later(isCold ? FIRST_HANDSHAKE_MILLIS - millis : 0, giveUp));
+      later(millis, () -> later(isAtFirstHandshake ? FIRST_HANDSHAKE_MILLIS - millis : 0, giveUp));
     }
     connected.whenComplete(
         (channel, failure) -> {
@@ -222,7 +222,8 @@ final class RpcConnection {
 
   /** Has the server prove who it is, then shows it the tokens of its cluster. */
   private CompletableFuture<Channel> enter(Channel channel) {
-    isCold = !hasShakenHands;
+    isAtFirstHandshake = !hasTriedTls;
+    hasTriedTls = true;
     SslHandler tls = FirstByte.handler(ClientTls.ONE.client());
     CompletableFuture<SSLEngine> shaken = new CompletableFuture<>();
     channel.pipeline().addFirst(tls);
@@ -237,7 +238,7 @@ final class RpcConnection {
             });
     return shaken
         .thenCompose(engine -> show(channel, engine))
-        .whenComplete((entered, failure) -> isCold = false)
+        .whenComplete((entered, failure) -> isAtFirstHandshake = false)
         .exceptionallyCompose(
             failure -> {
               channel.close();
@@ -258,7 +259,6 @@ final class RpcConnection {
       return first(channel, RpcMethod.ENTER, shown)
           .thenApply(
               reply -> {
-                hasShakenHands = true;
                 passport.entered(cluster);
                 return channel;
               });
