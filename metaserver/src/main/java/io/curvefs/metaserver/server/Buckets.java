@@ -76,7 +76,7 @@ final class Buckets implements ObjectStores, BucketAccess, AutoCloseable {
   /** The same once it answers, and with whether the bucket stands in the host name. */
   private static ObjectStoreConfig found(ObjectStoreConfig asked, String uuid) throws IOException {
     S3Location location = location(asked);
-    String prefix = ObjectKeys.prefix(uuid);
+    String prefix = ObjectKeys.marker(uuid); // some stores go through all objects of a prefix
     if (asked.hasVirtualHost()) {
       BucketFinder.ask(location, prefix);
       return asked;

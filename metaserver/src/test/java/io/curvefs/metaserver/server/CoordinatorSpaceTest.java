@@ -10,6 +10,7 @@ import io.curvefs.proto.ListBlockGroupsRequest;
 import io.curvefs.rpc.Door;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.Passport;
 import io.curvefs.rpc.RpcClient;
 import io.curvefs.rpc.RpcServer;
 import java.util.List;
@@ -47,7 +48,7 @@ class CoordinatorSpaceTest {
                 Door.openTo(
                     (method, request, deadline) ->
                         CompletableFuture.completedFuture(answer((CoordinateRequest) request))));
-        RpcClient rpc = new RpcClient(1)) {
+        RpcClient rpc = new RpcClient(1, Passport.none())) {
       List<HostPort> coordinator = List.of(new HostPort("127.0.0.1", server.port()));
       CoordinatorSpace space =
           new CoordinatorSpace(new LeaderClient(rpc, group -> coordinator, timer));
