@@ -145,7 +145,8 @@ public final class Passport {
         .filter(token -> token.cluster().equals(fingerprint))
         .sorted(
             Comparator.comparing((Token token) -> !covers(token.grant()))
-                .thenComparing(token -> token.grant().getReadOnly()))
+                .thenComparing(token -> token.grant().getReadOnly())
+                .thenComparing(token -> -reach(token.grant())))
         .limit(SHOWN_MAX)
         .forEach(token -> shown.addTokens(token.content().getSigned()));
     if (shown.getTokensCount() > 0) {
@@ -158,13 +159,23 @@ public final class Passport {
     return grant.getFileSystem() == 0 || grant.getFileSystemName().equals(fileSystem);
   }
 
+  /** One of all file systems allows most; of two of one name, the later has the higher id. */
+  private static int reach(Grant grant) {
+    return grant.getFileSystem() == 0 ? Integer.MAX_VALUE : grant.getFileSystem();
+  }
+
   /** A server has taken what it was shown. */
   void entered(ByteString fingerprint) {
     cluster = fingerprint;
   }
 
-  /** The server does not speak TLS at all. */
+  /** A handshake has failed. */
   RefusedException unproved(HostPort server) {
+    if (isOfCluster()) { // it has before: the token is not to blame
+      return new RefusedException(
+          Refusal.UNREACHABLE,
+          "no TLS handshake with " + server + " comes about: does its metaserver run?");
+    }
     return new RefusedException(
         Refusal.UNREACHABLE,
         "the metaserver at %s does not answer with TLS, as the token in %s demands: if its cluster is open, do without that token"

@@ -23,6 +23,7 @@ import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.KeyReply;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.MutateRequest;
@@ -54,6 +55,7 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -296,6 +298,36 @@ class DoorkeeperTest {
                 .getFileSystemsList())
         .extracting(status -> status.getFileSystem().getName())
         .containsExactly("ours");
+  }
+
+  @Test
+  void of_the_tokens_of_a_host_the_one_that_allows_most_counts_whichever_comes_first()
+      throws Exception {
+    ClusterKey key =
+        new ClusterKey(
+            ((KeyReply) servers.call(admin, 1, RpcMethod.KEY, KeyRequest.getDefaultInstance()))
+                .getKept()
+                .getKey());
+    Token ofEarlier =
+        key.issue(
+            Grant.newBuilder().setId(++ids).setFileSystem(OURS).setFileSystemName("theirs").build(),
+            List.of());
+    Token own = token("theirs", false);
+
+    for (RpcClient host : hosts(ofEarlier, own)) { // a file system of that name was there before
+      assertThat(routing(host, "theirs").getFileSystem().getId()).isEqualTo(THEIRS);
+    }
+    for (RpcClient host : hosts(own, token("", false))) {
+      assertThat(servers.refusal(host, 1, RpcMethod.KEY, KeyRequest.getDefaultInstance())).isNull();
+    }
+  }
+
+  /** Both have both tokens, in one order each. */
+  private static List<RpcClient> hosts(Token one, Token other) {
+    return Stream.of(one.text() + "\n" + other.text(), other.text() + "\n" + one.text())
+        .map(
+            text -> servers.client(Passport.of(new TokenSource.InText(text, "the test"), "theirs")))
+        .toList();
   }
 
   @Test
