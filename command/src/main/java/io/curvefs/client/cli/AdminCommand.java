@@ -21,7 +21,10 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.ParseResult;
+import picocli.CommandLine.Spec;
 
 /** A command that asks the metaservers. */
 abstract class AdminCommand implements Callable<Integer> {
@@ -42,12 +45,26 @@ abstract class AdminCommand implements Callable<Integer> {
           "Holds a token of the cluster. Default: $CURVEFS_TOKEN, else the host's token files")
   private @Nullable Path tokenFile;
 
+  @Spec private @Nullable CommandSpec own;
+
+  /** An option counts before a subcommand too: {@code cluster --meta X close} means X. */
+  private <T> @Nullable T given(String option, @Nullable T otherwise) {
+    for (CommandSpec command = own; command != null; command = command.parent()) {
+      ParseResult parsed = command.commandLine().getParseResult();
+      if (parsed != null && parsed.hasMatchedOption(option)) {
+        return parsed.matchedOption(option).getValue();
+      }
+    }
+    return otherwise;
+  }
+
   TokenSource tokens() {
-    return TokenSource.of(tokenFile);
+    return TokenSource.of(given("--token-file", tokenFile));
   }
 
   List<HostPort> metaservers() {
-    List<String> named = addresses == null ? ofToken() : List.of(addresses.split(",", -1));
+    String typed = given("--meta", addresses);
+    List<String> named = typed == null ? ofToken() : List.of(typed.split(",", -1));
     return (named.isEmpty() ? List.of(LOCAL) : named).stream().map(HostPort::parse).toList();
   }
 
