@@ -221,7 +221,8 @@ class DumpTest {
 
     Shell.bash(directory, Checkout.CURVEFS + " dump back - --release > dump" + meta);
     Mount mount = old.unmounted("back");
-    assertThat(mount.tryMount().oneLineError()).contains("released");
+    assertThat(mount.tryMount().oneLineError())
+        .contains("has released its objects", "'curvefs load'");
     assertThat(
             Shell.tryBash(directory, Checkout.CURVEFS + " dump back - > /dev/full" + meta)
                 .oneLineError())

@@ -227,6 +227,11 @@ public final class CoordinatorService {
     if (!meant.isEmpty() && !meant.equals(fileSystem.getUuid())) {
       throw tables.noSuchFileSystem(name);
     }
+    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    if (parked != null
+        && parked.reason() == ParkedBucket.Reason.RELEASED) { // a load has one while it loads
+      throw new RefusedException(Refusal.WRONG_STATE, parked.explain(name));
+    }
     OpenSession.Builder open =
         OpenSession.newBuilder()
             .setSession(
