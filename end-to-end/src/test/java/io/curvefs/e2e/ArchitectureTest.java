@@ -78,7 +78,6 @@ class ArchitectureTest {
     "io.curvefs.client.dump..",
     "io.curvefs.client.inspect..",
     "io.curvefs.client.installation..",
-    "io.curvefs.client.manual..",
     "io.curvefs.client.objects..",
     "io.curvefs.client.paths..",
     "io.curvefs.client.profile..",
@@ -443,11 +442,7 @@ class ArchitectureTest {
 
   @ArchTest
   static final ArchRule optionsOfCommandsStayInTheCommands =
-      only(
-          "picocli..",
-          "io.curvefs.client.cli..",
-          "io.curvefs.client.manual..",
-          "io.curvefs.bench..");
+      only("picocli..", "io.curvefs.client.cli..", "io.curvefs.bench..");
 
   @ArchTest
   static final ArchRule metaserverPackagesFormNoCycle =

@@ -1,5 +1,6 @@
 package io.curvefs.objectstore;
 
+import io.curvefs.proto.ObjectStoreConfig;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.util.regex.Pattern;
@@ -111,5 +112,19 @@ public record S3Location(
   private static IllegalArgumentException badEndpoint(String endpoint, @Nullable Throwable cause) {
     return new IllegalArgumentException(
         "'" + endpoint + "' is no endpoint such as http://host:9000: check --endpoint", cause);
+  }
+
+  /** Of a file system's bucket; without stored keys, with the credentials of this process. */
+  public static S3Location of(ObjectStoreConfig config) {
+    S3Credentials credentials =
+        config.getAccessKey().isEmpty()
+            ? S3Credentials.defaultChain()
+            : S3Credentials.of(config.getAccessKey(), config.getSecretKey());
+    return new S3Location(
+        config.getBucket(),
+        config.getEndpoint(),
+        config.getRegion(),
+        credentials,
+        config.getVirtualHost());
   }
 }

@@ -3,13 +3,11 @@ package io.curvefs.client.cli;
 import io.curvefs.client.inspect.GroupReader;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.objectstore.ObjectStore;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.aws.S3Limits;
 import io.curvefs.objectstore.aws.S3ObjectStore;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
-import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
@@ -97,16 +95,7 @@ final class AskedFileSystem implements GroupReader {
       throw new IOException(
           "file system '" + name + "' is on volumes, and has no objects: " + instead);
     }
-    ObjectStoreConfig config = routing.getFileSystem().getObjectStore();
     return S3ObjectStore.open(
-        new S3Location(
-            config.getBucket(),
-            config.getEndpoint(),
-            config.getRegion(),
-            config.getAccessKey().isEmpty()
-                ? S3Credentials.defaultChain()
-                : S3Credentials.of(config.getAccessKey(), config.getSecretKey()),
-            config.getVirtualHost()),
-        S3Limits.DEFAULTS);
+        S3Location.of(routing.getFileSystem().getObjectStore()), S3Limits.DEFAULTS);
   }
 }

@@ -23,7 +23,6 @@ import java.util.zip.GZIPOutputStream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
-import tools.jackson.databind.json.JsonMapper;
 
 /** Writes the metadata of one file system as text. */
 @Command(
@@ -172,8 +171,7 @@ final class DumpCommand extends FileSystemCommand {
               .with("released", header.release() != null)
               .with("trashed_inodes", dumped.trashedInodes)
               .with("held_seconds", dumped.held.toMillis() / 1000.0);
-      report.println(
-          new JsonMapper().writerWithDefaultPrettyPrinter().writeValueAsString(described));
+      report.println(Json.text(described));
       return;
     }
     report.println("dumped '" + name + "': " + text(dumped.totals));

@@ -1,12 +1,7 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.dump.DumpHeader;
-import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.objectstore.S3Credentials;
-import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.aws.BucketFinder;
 import io.curvefs.proto.ObjectStoreConfig;
-import java.io.IOException;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
@@ -50,30 +45,6 @@ final class LoadBucket {
       store.setVirtualHost(dumped.virtualHost());
     }
     return store.build();
-  }
-
-  /** The same once it answers, and with whether the bucket stands in the host name. */
-  static ObjectStoreConfig found(ObjectStoreConfig store, String uuid) throws IOException {
-    String marker = ObjectKeys.marker(uuid); // some stores walk all that a prefix has
-    if (store.hasVirtualHost()) {
-      BucketFinder.ask(location(store), marker);
-      return store;
-    }
-    S3Location found = BucketFinder.find(location(store), marker);
-    return store.toBuilder().setVirtualHost(found.virtualHost()).build();
-  }
-
-  static S3Location location(ObjectStoreConfig store) {
-    S3Credentials credentials =
-        store.getAccessKey().isEmpty()
-            ? S3Credentials.defaultChain()
-            : S3Credentials.of(store.getAccessKey(), store.getSecretKey());
-    return new S3Location(
-        store.getBucket(),
-        store.getEndpoint(),
-        store.getRegion(),
-        credentials,
-        store.getVirtualHost());
   }
 
   /** Whether it is the dump's by its name; another name may lead to the same objects too. */

@@ -16,6 +16,8 @@ import io.curvefs.metaserver.coordinator.ParkedBucket;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.aws.BucketFinder;
 import io.curvefs.objectstore.aws.S3Limits;
 import io.curvefs.objectstore.aws.S3ObjectStore;
 import io.curvefs.proto.CreateFsRequest;
@@ -126,9 +128,8 @@ final class LoadCommand extends FileSystemCommand {
                   ? ObjectStoreConfig.getDefaultInstance()
                   : same.fileSystem.getObjectStore());
       String occasion = occasion(header, asked, LoadBucket.isOf(dumped, asked));
-      ObjectStoreConfig store = LoadBucket.found(asked, header.uuid());
-      try (ObjectStore objects =
-          S3ObjectStore.open(LoadBucket.location(store), S3Limits.DEFAULTS)) {
+      ObjectStoreConfig store = BucketFinder.found(asked, header.uuid());
+      try (ObjectStore objects = S3ObjectStore.open(S3Location.of(store), S3Limits.DEFAULTS)) {
         LoadNotes notes = new LoadNotes(objects, header.uuid(), occasion, cluster.getClusterUuid());
         if (!takeOver) {
           notes.requireUntaken(left == null ? null : left.bucket.token());

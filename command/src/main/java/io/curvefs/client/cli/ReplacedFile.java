@@ -1,11 +1,10 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.metaserver.store.Disk;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 
 /**
  * A file that is written under another name, and replaces what has its name once it is whole and on
@@ -52,16 +51,10 @@ final class ReplacedFile implements AutoCloseable {
   }
 
   void publish() throws IOException {
-    force(partial);
+    Disk.force(partial);
     Files.move(
         partial, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
-    force(parent);
-  }
-
-  private static void force(Path path) throws IOException {
-    try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
-      channel.force(true);
-    }
+    Disk.force(parent);
   }
 
   @Override

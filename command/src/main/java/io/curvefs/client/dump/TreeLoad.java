@@ -55,7 +55,8 @@ public final class TreeLoad {
           Duration.ZERO,
           MetaOptions.DEFAULTS.operationMax(),
           STEPS_MAX,
-          false);
+          false,
+          null);
 
   private static final CompletableFuture<?> NOTHING = CompletableFuture.completedFuture(null);
 

@@ -53,26 +53,7 @@ public record MetaOptions(
         openCache,
         operationMax,
         KNOWN_FILES,
-        false);
-  }
-
-  /** With the tokens of this user. */
-  public MetaOptions(
-      Duration attributeTimeout,
-      Duration entryTimeout,
-      Duration negativeTimeout,
-      Duration openCache,
-      Duration operationMax,
-      int knownFiles,
-      boolean leases) {
-    this(
-        attributeTimeout,
-        entryTimeout,
-        negativeTimeout,
-        openCache,
-        operationMax,
-        knownFiles,
-        leases,
+        false,
         null);
   }
 

@@ -1,6 +1,5 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -13,16 +12,7 @@ import java.util.function.Supplier;
 final class BucketLocation implements Supplier<S3Location> {
   private record Known(ObjectStoreConfig config, S3Location location) {
     static Known of(ObjectStoreConfig config) {
-      return new Known(
-          config,
-          new S3Location(
-              config.getBucket(),
-              config.getEndpoint(),
-              config.getRegion(),
-              config.getAccessKey().isEmpty()
-                  ? S3Credentials.defaultChain()
-                  : S3Credentials.of(config.getAccessKey(), config.getSecretKey()),
-              config.getVirtualHost()));
+      return new Known(config, S3Location.of(config));
     }
   }
 

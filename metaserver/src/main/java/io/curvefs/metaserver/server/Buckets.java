@@ -7,7 +7,6 @@ import io.curvefs.objectstore.ListPage;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.aws.BucketFinder;
 import io.curvefs.objectstore.aws.S3Limits;
@@ -37,27 +36,14 @@ final class Buckets implements ObjectStores, BucketAccess, AutoCloseable {
   }
 
   private static ObjectStore open(ObjectStoreConfig config) {
-    return S3ObjectStore.open(location(config), S3Limits.DEFAULTS);
-  }
-
-  private static S3Location location(ObjectStoreConfig config) {
-    S3Credentials credentials =
-        config.getAccessKey().isEmpty()
-            ? S3Credentials.defaultChain()
-            : S3Credentials.of(config.getAccessKey(), config.getSecretKey());
-    return new S3Location(
-        config.getBucket(),
-        config.getEndpoint(),
-        config.getRegion(),
-        credentials,
-        config.getVirtualHost());
+    return S3ObjectStore.open(S3Location.of(config), S3Limits.DEFAULTS);
   }
 
   @Override
   public ObjectStoreConfig claim(FileSystem fileSystem) throws IOException {
     String uuid = fileSystem.getUuid();
     try {
-      ObjectStoreConfig found = found(fileSystem.getObjectStore(), uuid);
+      ObjectStoreConfig found = BucketFinder.found(fileSystem.getObjectStore(), uuid);
       try (ObjectStore store = open(found)) { // it may turn out to be no good
         BucketProbe.check(store, ObjectKeys.prefix(uuid));
         String marker =
@@ -73,28 +59,15 @@ final class Buckets implements ObjectStores, BucketAccess, AutoCloseable {
     }
   }
 
-  /** The same once it answers, and with whether the bucket stands in the host name. */
-  private static ObjectStoreConfig found(ObjectStoreConfig asked, String uuid) throws IOException {
-    S3Location location = location(asked);
-    String prefix = ObjectKeys.marker(uuid); // some stores go through all objects of a prefix
-    if (asked.hasVirtualHost()) {
-      BucketFinder.ask(location, prefix);
-      return asked;
-    }
-    return BucketFinder.find(location, prefix).virtualHost()
-        ? asked.toBuilder().setVirtualHost(true).build()
-        : asked;
-  }
-
   @Override
   public ObjectStoreConfig recognise(FileSystem fileSystem, ObjectStoreConfig next)
       throws IOException {
     String uuid = fileSystem.getUuid();
     try {
-      ObjectStoreConfig found = found(next, uuid);
+      ObjectStoreConfig found = BucketFinder.found(next, uuid);
       try (ObjectStore store = open(found)) {
-        new BucketMatch(fileSystem, location(found).display() + "/" + found.getBucket(), store)
-            .requireObjectsOf(location(fileSystem.getObjectStore()));
+        new BucketMatch(fileSystem, S3Location.of(found).display() + "/" + found.getBucket(), store)
+            .requireObjectsOf(S3Location.of(fileSystem.getObjectStore()));
         BucketProbe.check(store, ObjectKeys.prefix(uuid));
       }
       return found;

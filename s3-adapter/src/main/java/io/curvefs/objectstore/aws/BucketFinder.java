@@ -1,8 +1,10 @@
 package io.curvefs.objectstore.aws;
 
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.proto.ObjectStoreConfig;
 import java.time.Duration;
 
 /** Finds out whether a service answers at all, and where it wants the name of the bucket. */
@@ -63,5 +65,23 @@ public final class BucketFinder {
       telling.addSuppressed(telling == e ? inPath : e);
       throw telling;
     }
+  }
+
+  /**
+   * The same bucket once it answers, and with whether it stands in the host name.
+   *
+   * @param uuid of the file system
+   */
+  public static ObjectStoreConfig found(ObjectStoreConfig asked, String uuid)
+      throws ObjectStoreException {
+    S3Location location = S3Location.of(asked);
+    String prefix = ObjectKeys.marker(uuid); // some stores go through all objects of a prefix
+    if (asked.hasVirtualHost()) {
+      ask(location, prefix);
+      return asked;
+    }
+    return find(location, prefix).virtualHost()
+        ? asked.toBuilder().setVirtualHost(true).build()
+        : asked;
   }
 }
