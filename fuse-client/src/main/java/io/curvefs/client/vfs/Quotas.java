@@ -80,10 +80,16 @@ final class Quotas {
     }
   }
 
-  /** The kernel has looked at an inode before it asks for anything in it. */
-  private List<Long> treesOf(InodeId inode) {
-    Attributes last = namespace.lastSeen(inode);
-    return last == null ? List.of() : last.extras().getTreesList();
+  /** The kernel may keep an inode, and a program a file, longer than this mount its attributes. */
+  private List<Long> treesOf(InodeId inode) throws RefusedException {
+    try {
+      return namespace.lastKnown(inode).extras().getTreesList();
+    } catch (RefusedException e) {
+      if (e.refusal() != Refusal.ENOENT) {
+        throw e;
+      }
+      return List.of(); // what is done with it is refused for that
+    }
   }
 
   private void take(List<Long> directories, long bytes, int inodes, @Nullable InodeId file)
@@ -195,7 +201,7 @@ final class Quotas {
       for (Iterator<InodeId> each = grown.iterator(); each.hasNext(); ) {
         InodeId inode = each.next();
         FileContent file = files.find(inode);
-        Attributes committed = namespace.lastSeen(inode);
+        Attributes committed = file == null ? null : namespace.lastKnown(inode);
         if (file == null || committed == null || committed.nlink() == 0) {
           each.remove();
         } else {
