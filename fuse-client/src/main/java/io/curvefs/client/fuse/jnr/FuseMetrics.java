@@ -7,6 +7,7 @@ import io.micrometer.core.instrument.Timer;
 import java.util.EnumMap;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /** Counts and times the kernel's requests. Thread-safe. */
 final class FuseMetrics {
@@ -14,6 +15,15 @@ final class FuseMetrics {
   private final Counter bytesRead;
   private final Counter bytesWritten;
   private final Counter localOpens;
+  private final ThreadLocal<Running> running = ThreadLocal.withInitial(Running::new);
+
+  /** The request that one thread carries out. */
+  private static final class Running {
+    /** Null: it is counted. */
+    @Nullable Timer timer;
+
+    long begun;
+  }
 
   FuseMetrics(MeterRegistry registry) {
     for (Callbacks.Place place : Callbacks.Place.values()) {
@@ -26,10 +36,23 @@ final class FuseMetrics {
     localOpens = registry.counter("curvefs.fuse.opens.local");
   }
 
-  void done(Callbacks.Place operation, long nanos) {
-    Timer timer = operations.get(operation);
+  /** This thread begins a request. */
+  void begun(Callbacks.Place operation) {
+    Running own = running.get();
+    own.timer = operations.get(operation);
+    own.begun = System.nanoTime();
+  }
+
+  /**
+   * Counts this thread's request, unless that has happened. Called before the answer leaves: a
+   * program that has it finds it counted.
+   */
+  void done() {
+    Running own = running.get();
+    Timer timer = own.timer;
     if (timer != null) {
-      timer.record(nanos, TimeUnit.NANOSECONDS);
+      own.timer = null;
+      timer.record(System.nanoTime() - own.begun, TimeUnit.NANOSECONDS);
     }
   }
 

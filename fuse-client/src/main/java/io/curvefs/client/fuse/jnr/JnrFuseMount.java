@@ -64,12 +64,14 @@ public final class JnrFuseMount {
     AccessTrace trace =
         accessLog == null ? null : new AccessTrace(accessLog, libFuse, InstantSource.system());
 
+    FuseMetrics metrics = new FuseMetrics(registry);
     Replies replies =
         new Replies(
             libFuse,
             seconds(options.attributeTimeout()),
             seconds(options.entryTimeout()),
             seconds(options.negativeTimeout()),
+            metrics,
             trace == null ? errno -> {} : trace::failed);
     this.place = string(RawText.bytes(mountPoint));
     long args = arguments(options);
@@ -84,7 +86,7 @@ public final class JnrFuseMount {
     if (options.noOpen()) {
       vfs.tellStalePages(pages);
     }
-    FuseMetrics metrics = new FuseMetrics(registry);
+
     NewerRequests newer = new NewerRequests();
     LocalFiles localFiles =
         options.localFiles().isEmpty()

@@ -70,6 +70,7 @@ final class Replies {
   private final double attributeSeconds;
   private final double entrySeconds;
   private final double negativeSeconds;
+  private final FuseMetrics metrics;
   private final IntConsumer failed;
   private final ThreadLocal<Scratch> scratch = ThreadLocal.withInitial(Scratch::new);
 
@@ -89,30 +90,38 @@ final class Replies {
       double attributeSeconds,
       double entrySeconds,
       double negativeSeconds,
+      FuseMetrics metrics,
       IntConsumer failed) {
     this.libFuse = libFuse;
+    this.metrics = metrics;
     this.failed = failed;
     this.attributeSeconds = attributeSeconds;
     this.entrySeconds = entrySeconds;
     this.negativeSeconds = negativeSeconds;
   }
 
+  /** Every answer leaves through here. */
+  private LibFuse answer() {
+    metrics.done();
+    return libFuse;
+  }
+
   void error(long request, int errno) {
     failed.accept(errno);
-    libFuse.fuse_reply_err(request, errno);
+    answer().fuse_reply_err(request, errno);
   }
 
   /** There is no such operation: the kernel does without, and never asks for it again. */
   void notThere(long request) {
-    libFuse.fuse_reply_err(request, ENOSYS);
+    answer().fuse_reply_err(request, ENOSYS);
   }
 
   void done(long request) {
-    libFuse.fuse_reply_err(request, 0);
+    answer().fuse_reply_err(request, 0);
   }
 
   void entry(long request, Attributes attributes) {
-    libFuse.fuse_reply_entry(request, entry(attributes));
+    answer().fuse_reply_entry(request, entry(attributes));
   }
 
   private long entry(Attributes attributes) {
@@ -130,7 +139,7 @@ final class Replies {
     long entry = entry(attributes);
     Memory.putLong(entry, Requests.KERNEL_ROOT);
     Memory.putLong(entry + 8, 0);
-    libFuse.fuse_reply_entry(request, entry);
+    answer().fuse_reply_entry(request, entry);
   }
 
   /** No such name; the kernel may remember that. */
@@ -143,19 +152,19 @@ final class Replies {
     long entry = scratch.get().entry;
     Memory.clear(entry, ENTRY_BYTES);
     Memory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, negativeSeconds);
-    libFuse.fuse_reply_entry(request, entry);
+    answer().fuse_reply_entry(request, entry);
   }
 
   void attributes(long request, Attributes attributes) {
     long stat = scratch.get().entry + ENTRY_ATTR;
     StatLayout.write(stat, attributes);
-    libFuse.fuse_reply_attr(request, stat, attributeSeconds);
+    answer().fuse_reply_attr(request, stat, attributeSeconds);
   }
 
   void link(long request, byte[] target) {
     long data = scratch.get().data;
     Memory.putString(data, target);
-    libFuse.fuse_reply_readlink(request, data);
+    answer().fuse_reply_readlink(request, data);
   }
 
   /**
@@ -163,7 +172,7 @@ final class Replies {
    */
   boolean opened(long request, long fileInfo, long handle, boolean keepPages) {
     setHandle(fileInfo, handle, keepPages);
-    return libFuse.fuse_reply_open(request, fileInfo) == 0;
+    return answer().fuse_reply_open(request, fileInfo) == 0;
   }
 
   /**
@@ -185,13 +194,13 @@ final class Replies {
     Memory.putLong(out, handle);
     Memory.putInt(out + 8, isLocked ? kind : kind | FOPEN_NO_FLUSH);
     Memory.putInt(out + 12, localFile);
-    return libFuse.fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
+    return answer().fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
   }
 
   /** See {@link #opened}. */
   boolean created(long request, long fileInfo, long handle, Attributes attributes) {
     setHandle(fileInfo, handle, true);
-    return libFuse.fuse_reply_create(request, entry(attributes), fileInfo) == 0;
+    return answer().fuse_reply_create(request, entry(attributes), fileInfo) == 0;
   }
 
   private static void setHandle(long fileInfo, long handle, boolean keepPages) {
@@ -213,7 +222,7 @@ final class Replies {
    * @param lock a struct flock
    */
   void lock(long request, long lock) {
-    libFuse.fuse_reply_lock(request, lock);
+    answer().fuse_reply_lock(request, lock);
   }
 
   /** Whether a signal has come for whoever waits for the answer. */
@@ -222,7 +231,7 @@ final class Replies {
   }
 
   void offset(long request, long offset) {
-    libFuse.fuse_reply_bmap(request, offset);
+    answer().fuse_reply_bmap(request, offset);
   }
 
   /** O_ flags of open(2). */
@@ -236,7 +245,7 @@ final class Replies {
   }
 
   void written(long request, int count) {
-    libFuse.fuse_reply_write(request, count);
+    answer().fuse_reply_write(request, count);
   }
 
   /** This thread's buffer for {@link #data}, empty and writable to its end. */
@@ -247,7 +256,7 @@ final class Replies {
   /** Answers with what has been put into {@link #dataBuffer}. */
   void data(long request) {
     Scratch own = scratch.get();
-    libFuse.fuse_reply_buf(request, own.data, own.dataBuffer.position());
+    answer().fuse_reply_buf(request, own.data, own.dataBuffer.position());
   }
 
   /**
@@ -269,7 +278,7 @@ final class Replies {
   }
 
   void xattrBytes(long request, int count) {
-    libFuse.fuse_reply_xattr(request, count);
+    answer().fuse_reply_xattr(request, count);
   }
 
   /** How full the file system is; see statvfs(3). */
@@ -287,7 +296,7 @@ final class Replies {
     statvfs.f_ffree.set(Math.max(0, totalFiles - usedFiles));
     statvfs.f_favail.set(Math.max(0, totalFiles - usedFiles));
     statvfs.f_namemax.set(NAME_BYTES_MAX);
-    libFuse.fuse_reply_statfs(request, address);
+    answer().fuse_reply_statfs(request, address);
   }
 
   /** The thread that asks, by the kernel's number. */

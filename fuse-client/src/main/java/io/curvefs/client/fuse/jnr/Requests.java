@@ -51,7 +51,7 @@ final class Requests {
 
   /** Carries out a request; one that fails is answered with its errno. */
   void run(Place operation, long request, Work work) {
-    long begun = System.nanoTime();
+    metrics.begun(operation);
     threads.begun();
     try {
       work.run();
@@ -67,7 +67,7 @@ final class Requests {
       replies.error(request, errno);
     } finally {
       threads.ended();
-      metrics.done(operation, System.nanoTime() - begun);
+      metrics.done(); // some have no answer
     }
   }
 

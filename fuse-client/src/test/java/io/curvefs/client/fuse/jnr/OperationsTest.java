@@ -10,6 +10,7 @@ import io.curvefs.client.vfs.Caller;
 import io.curvefs.error.Refusal;
 import io.curvefs.proto.FileType;
 import io.curvefs.time.WallClock;
+import io.micrometer.core.instrument.Timer;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
@@ -41,6 +42,7 @@ class OperationsTest {
   /** What libfuse was told, in order. */
   private final List<String> answers = new ArrayList<>();
 
+  private final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   private Callbacks callbacks;
   private Answer answerToOpen = () -> GONE;
 
@@ -66,8 +68,8 @@ class OperationsTest {
 
   @BeforeEach
   void wire() {
-    Replies replies = new Replies(libFuse(), 1, 1, 0, errno -> {});
-    FuseMetrics metrics = new FuseMetrics(new SimpleMeterRegistry());
+    FuseMetrics metrics = new FuseMetrics(registry);
+    Replies replies = new Replies(libFuse(), 1, 1, 0, metrics, errno -> {});
     Requests requests =
         new Requests(
             mount.vfs.root(), replies, metrics, new RequestThreads(1, () -> true, Duration.ZERO));
@@ -173,5 +175,21 @@ class OperationsTest {
 
     assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_err");
     assertThat(mount.vfs.openHandles()).isZero();
+  }
+
+  @Test
+  void a_request_is_counted_once_and_before_its_caller_has_the_answer() throws IOException {
+    Timer opens = registry.get("curvefs.fuse.operations").tag("operation", "OPEN").timer();
+    List<Long> counts = new ArrayList<>();
+    answerToOpen =
+        () -> {
+          counts.add(opens.count());
+          return GONE;
+        };
+
+    open(Place.OPEN, file("f"));
+
+    assertThat(counts).containsExactly(1L);
+    assertThat(opens.count()).isOne();
   }
 }
