@@ -47,18 +47,19 @@ class CloneTest {
       find . -print0 | sort -z | xargs -0 getfattr -h -d -m - -e hex
       """;
 
-  private static final Cluster CLUSTER = SharedCluster.get();
+  private static Cluster cluster;
   private static Mount one;
   private static Mount other;
   private static String uuid;
 
   @BeforeAll
   static void mount() {
-    one = CLUSTER.mount(SharedCluster.newFileSystem(Storage.BUCKET));
-    other = CLUSTER.mount(one.fileSystem());
+    cluster = SharedCluster.get();
+    one = cluster.mount(SharedCluster.newFileSystem(Storage.BUCKET));
+    other = cluster.mount(one.fileSystem());
     uuid =
         JsonMapper.shared()
-            .readTree(CLUSTER.fs("info", one.fileSystem(), "--json").ok().out())
+            .readTree(cluster.fs("info", one.fileSystem(), "--json").ok().out())
             .at("/uuid")
             .asString();
   }
@@ -70,7 +71,7 @@ class CloneTest {
   }
 
   private static Set<Path> objects() {
-    return CLUSTER.objects().stream()
+    return cluster.objects().stream()
         .filter(object -> object.toString().contains(uuid + "/data/"))
         .collect(Collectors.toSet());
   }
@@ -171,7 +172,7 @@ class CloneTest {
     Shell.bash(
         one.root(),
         "mkdir -p kill/src; cd kill/src; echo same > 0; for i in $(seq 150); do cp 0 $i; done");
-    Mount killed = CLUSTER.mount(one.fileSystem());
+    Mount killed = cluster.mount(one.fileSystem());
     String script =
         """
         %s clone --threads 1 %s/kill/src %2$s/kill/dst &
@@ -254,7 +255,7 @@ class CloneTest {
     assertThat(Shell.bash(one.path("no"), "find . | sort | xargs"))
         .isEqualTo(". ./link ./src ./src/d\n");
 
-    Mount volume = CLUSTER.mount(SharedCluster.newFileSystem(Storage.VOLUME));
+    Mount volume = cluster.mount(SharedCluster.newFileSystem(Storage.VOLUME));
     Shell.bash(volume.root(), "echo bytes > f; cp f g; cmp f g");
     assertThat(cloneTree(volume.path("f"), volume.path("h")).oneLineError()).contains("on volumes");
     volume.unmount();

@@ -37,6 +37,7 @@ public final class Cluster implements AutoCloseable {
   private final int s3Port;
   private final Map<Integer, Daemon> metaservers = new TreeMap<>();
   private final List<Mount> mounts = new ArrayList<>();
+  private int mountsMade;
   private Daemon s3;
 
   /**
@@ -294,7 +295,7 @@ public final class Cluster implements AutoCloseable {
 
   /** A mount of a file system in a new directory, not mounted yet. */
   public Mount unmounted(String fileSystem, String... options) {
-    Mount mount = new Mount(this, fileSystem, mounts.size(), List.of(options));
+    Mount mount = new Mount(this, fileSystem, mountsMade++, List.of(options));
     mounts.add(mount);
     return mount;
   }
@@ -308,12 +309,18 @@ public final class Cluster implements AutoCloseable {
     }
   }
 
+  /** Living or dead. */
+  void endMounts() {
+    mounts.forEach(Mount::forget);
+    mounts.clear();
+  }
+
   @Override
   public void close() {
     if (Files.notExists(directory)) {
       return; // closed before, and the JVM ends
     }
-    mounts.forEach(Mount::forget);
+    endMounts();
     metaservers.values().forEach(Daemon::kill);
     s3.kill();
     try {
