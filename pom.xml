@@ -67,6 +67,13 @@
     <spotless-plugin.version>2.46.1</spotless-plugin.version>
     <protobuf-plugin.version>0.6.1</protobuf-plugin.version>
 
+    <!-- It runs in Maven's JVM, which .mvn/jvm.config opens to it. -->
+    <errorprone>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -Xep:StringSplitter:OFF -Xep:MissingSummary:OFF -Xep:InvalidBlockTag:OFF -Xep:FutureReturnValueIgnored:OFF -Xep:StatementSwitchToExpressionSwitch:OFF</errorprone>
+    <!-- Tests that are older than its check of tests, and would not pass. No name is added. -->
+    <unlinted.tests>BlockFormatTest|CacheClusterTest|CopyRateTest|CostTest|CrashTest|DelayedLine|EpochsTest|EvictionTracesTest|FakeTiers|FakeVolumeMeta|FreePorts|GroupsComparison|GrowingClusterTest|HttpFaultProxy|JournalTest|LeaderKillTest|LeaseTest|LeasedRepliesTest|LifeTest|Memcached|MemcachedProcess|MemoryObjectStore|NbdMappingTest|NbdServer|OwnCommand|PutQueueTest|RandomAccessTest|ReadOrderTest|ReadPaceTest|ReadPathTest|RunsTest|S3WireTest|ServerLossTest|ServerProcess|SignerTest|SpaceAllocatorModelTest|SpaceAllocatorTest|SpaceModelTest|StagedUploadsTest|StateStoreTest|StoreWatchTest|StoredInodesTest|Threads|TierFixture|VfsTest|VolumeDefragTest|VolumeTest|VolumeTrialTest|VolumeVfsTest|WarmupJobsTest|WorkUnderWay|WritebackTest</unlinted.tests>
+    <!-- bin/build has no use for the classes of tests. -->
+    <skip.test.compile>false</skip.test.compile>
+
     <!-- Most tests end before the second compiler would have paid. -->
     <test.jvm.args>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</test.jvm.args>
     <!-- Test classes that run at a time, each in a JVM of its own. -->
@@ -198,7 +205,6 @@
         <groupId>org.apache.maven.plugins</groupId><artifactId>maven-compiler-plugin</artifactId><version>${compiler-plugin.version}</version>
         <configuration>
           <release>17</release>
-          <fork>true</fork>
           <parameters>true</parameters>
           <showWarnings>true</showWarnings>
           <compilerArgs>
@@ -206,20 +212,7 @@
             <arg>-Werror</arg>
             <arg>-XDcompilePolicy=simple</arg>
             <arg>--should-stop=ifError=FLOW</arg>
-            <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/target/generated.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=io.curvefs -XepOpt:NullAway:UnannotatedSubPackages=io.curvefs.proto -XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Parameters,picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.ParentCommand,org.junit.jupiter.api.io.TempDir -Xep:StringSplitter:OFF -Xep:MissingSummary:OFF -Xep:InvalidBlockTag:OFF -Xep:FutureReturnValueIgnored:OFF -Xep:StatementSwitchToExpressionSwitch:OFF</arg>
-            <!-- It ends before the second compiler would have paid. -->
-            <arg>-J-XX:TieredStopAtLevel=1</arg>
-            <arg>-J-XX:+UseSerialGC</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.api=ALL-UNNAMED</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.file=ALL-UNNAMED</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.main=ALL-UNNAMED</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.model=ALL-UNNAMED</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.parser=ALL-UNNAMED</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.processing=ALL-UNNAMED</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.tree=ALL-UNNAMED</arg>
-            <arg>-J--add-exports=jdk.compiler/com.sun.tools.javac.util=ALL-UNNAMED</arg>
-            <arg>-J--add-opens=jdk.compiler/com.sun.tools.javac.code=ALL-UNNAMED</arg>
-            <arg>-J--add-opens=jdk.compiler/com.sun.tools.javac.comp=ALL-UNNAMED</arg>
+            <arg>${errorprone} -XepExcludedPaths:.*/target/generated.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=io.curvefs -XepOpt:NullAway:UnannotatedSubPackages=io.curvefs.proto -XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Parameters,picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.ParentCommand,org.junit.jupiter.api.io.TempDir</arg>
           </compilerArgs>
           <annotationProcessorPaths>
             <path><groupId>com.google.errorprone</groupId><artifactId>error_prone_core</artifactId><version>${errorprone.version}</version></path>
@@ -230,12 +223,17 @@
           <execution>
             <id>default-testCompile</id>
             <configuration>
+              <skip>${skip.test.compile}</skip>
               <!-- Null checks guard what ships; a test that meets a null fails by itself. -->
               <compilerArgs combine.self="override">
                 <arg>-Xlint:all,-processing,-serial,-classfile,-options,-path</arg>
                 <arg>-Werror</arg>
+                <arg>-XDcompilePolicy=simple</arg>
+                <arg>--should-stop=ifError=FLOW</arg>
+                <arg>${errorprone} -XepCompilingTestOnlyCode -XepExcludedPaths:.*/(target/generated.*|(${unlinted.tests})[.]java)</arg>
               </compilerArgs>
               <annotationProcessorPaths combine.self="override">
+                <path><groupId>com.google.errorprone</groupId><artifactId>error_prone_core</artifactId><version>${errorprone.version}</version></path>
                 <path><groupId>org.openjdk.jmh</groupId><artifactId>jmh-generator-annprocess</artifactId><version>${jmh.version}</version></path>
               </annotationProcessorPaths>
             </configuration>

@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.function.Predicate;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -33,9 +34,9 @@ class CloneTest {
 
   /** Requests to the bucket, and bytes through the kernel: a cache may spare the former. */
   private static final Predicate<String> MOVED =
-      name ->
-          name.matches(
-              "curvefs\\.s3\\.requests\\{verb=(GET|PUT)}|curvefs\\.fuse\\.bytes\\.(read|written)");
+      Pattern.compile(
+              "curvefs\\.s3\\.requests\\{verb=(GET|PUT)}|curvefs\\.fuse\\.bytes\\.(read|written)")
+          .asMatchPredicate();
 
   /** All that is to be kept of the tree in the working directory. */
   private static final String DESCRIBE =

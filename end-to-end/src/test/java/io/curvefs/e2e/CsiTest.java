@@ -24,7 +24,7 @@ import org.junit.jupiter.api.Test;
 
 /** The driver for Kubernetes, over its socket, with processes in namespaces as its pods. */
 class CsiTest {
-  private static final Duration SOON = Duration.ofSeconds(120);
+  private static final Duration SOON = Duration.ofMinutes(2);
   private static final long MIB = 1 << 20;
 
   private static String fileSystem;

@@ -35,7 +35,7 @@ import tools.jackson.databind.json.JsonMapper;
 /** File systems that move from one cluster to another, and whose objects stay where they are. */
 @Timeout(400)
 class DumpTest {
-  private static final Duration SOON = Duration.ofSeconds(120);
+  private static final Duration SOON = Duration.ofMinutes(2);
 
   private static final String FILL =
       """

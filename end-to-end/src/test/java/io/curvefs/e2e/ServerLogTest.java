@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(600)
 class ServerLogTest {
   private static final String KNOWN = "curvefs_raft_leader_known{";
-  private static final Duration WAIT_MAX = Duration.ofSeconds(120);
+  private static final Duration WAIT_MAX = Duration.ofMinutes(2);
 
   @Test
   void elections_and_a_server_that_is_lost_and_returns_are_told_once_and_no_majority_shows() {

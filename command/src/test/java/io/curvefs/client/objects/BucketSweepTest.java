@@ -409,7 +409,7 @@ class BucketSweepTest extends AskedCluster {
     try {
       for (int i = 0; i < 60; i++) {
         byte[] news = random(i, 300);
-        overwrite(file, 500 * i, news);
+        overwrite(file, 500L * i, news);
         System.arraycopy(news, 0, content, 500 * i, news.length);
         write(root, "passing", news);
         vfs.unlink(root, name("passing"));

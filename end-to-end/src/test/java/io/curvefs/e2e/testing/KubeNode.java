@@ -19,7 +19,7 @@ import java.util.stream.Collectors;
  * nothing of it shows on this host, and all of it ends with it or with this JVM.
  */
 public final class KubeNode implements AutoCloseable {
-  private static final Duration SOON = Duration.ofSeconds(120);
+  private static final Duration SOON = Duration.ofMinutes(2);
 
   /**
    * Lets go of the mounts of other tests, which would not end; then waits for the end of its input.

@@ -45,6 +45,7 @@ abstract class JournalFixture {
   }
 
   /** A block that was put into a journal. */
+  @SuppressWarnings("ArrayRecordComponent") // puts are never compared
   record Put(long sequence, BlockId id, byte[] bytes, CompletableFuture<Void> safe) {
     void await() {
       try {

@@ -12,6 +12,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -44,7 +45,7 @@ class ServerWatchTest {
   void elect() throws Exception {
     Coordinator.Reign before = coordinator.reign();
     group = new LoneGroup(Files.createTempDirectory(directory, "term"), coordinator);
-    while (coordinator.reign() == null || coordinator.reign() == before) {
+    while (coordinator.reign() == null || Objects.equals(coordinator.reign(), before)) {
       Thread.sleep(1);
     }
     change(CoordinatorChange.newBuilder().setFormCluster(FormCluster.newBuilder().setUuid("some")));

@@ -160,7 +160,7 @@ class BlockMovesTest extends SpaceFixture {
     assertThat(all).hasSize(1);
     long first = all.get(0).getAddress();
     for (int i = 0; i < 5; i++) {
-      giveBack(List.of(range(first + i * 200, 100))); // free: five pieces of 100
+      giveBack(List.of(range(first + i * 200L, 100))); // free: five pieces of 100
     }
     long index = index();
     assertRefused(Refusal.SPACE_RESTS, () -> reserveToMove(file, 150, 1));
