@@ -36,7 +36,8 @@ import org.jspecify.annotations.NullMarked;
     packages = "io.curvefs",
     importOptions = {
       ImportOption.DoNotIncludeTests.class,
-      ArchitectureTest.DoNotIncludeTestJars.class
+      ArchitectureTest.DoNotIncludeTestJars.class,
+      ArchitectureTest.DoNotIncludeMessages.class
     })
 class ArchitectureTest {
   /** With what modules lend each other for tests. */
@@ -44,6 +45,14 @@ class ArchitectureTest {
     @Override
     public boolean includes(Location location) {
       return !location.contains("-tests.jar");
+    }
+  }
+
+  /** What protoc has written takes longer to read than all else; rules need its names alone. */
+  static final class DoNotIncludeMessages implements ImportOption {
+    @Override
+    public boolean includes(Location location) {
+      return !location.contains("/io/curvefs/proto/");
     }
   }
 
@@ -207,7 +216,6 @@ class ArchitectureTest {
     assertThat(
             ours.stream()
                 .filter(JavaClass::isTopLevelClass)
-                .filter(one -> !one.getPackageName().equals("io.curvefs.proto"))
                 .map(JavaClass::getSimpleName)
                 .filter(name -> !name.equals("package-info")))
         .doesNotHaveDuplicates();
@@ -468,9 +476,7 @@ class ArchitectureTest {
 
   @ArchTest
   static final ArchRule everyPackageDeclaresItsNulls =
-      classes()
-          .that(resideInAPackage(OURS).and(not(resideInAPackage("io.curvefs.proto.."))))
-          .should(resideInANullMarkedPackage());
+      classes().that(resideInAPackage(OURS)).should(resideInANullMarkedPackage());
 
   private static ArchRule mayKnowOfOurs(String[] who, String[] whom) {
     return noClasses()
