@@ -22,6 +22,8 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -267,6 +269,43 @@ class DumpTest {
       moving.join();
     }
     mount.unmount();
+  }
+
+  @Test
+  @Tag("long")
+  void a_load_that_is_interrupted_or_killed_is_done_by_the_same_command() throws Exception {
+    old.createFileSystem(Storage.BUCKET, "many");
+    Mount mount = old.mount("many");
+    Shell.bash(mount.root(), "echo kept > a; touch f{1..5000}");
+    mount.unmount();
+    Path dump = directory.resolve("dump");
+    JsonNode dumped = json(run(old, "dump", "many", dump, "--release", "--json"));
+
+    for (String signal : List.of("TERM", "KILL")) {
+      String before = loadingMark();
+      Process load =
+          Checkout.process(
+                  Commands.line(
+                      List.of(Checkout.CURVEFS, "load", "many", dump, "--meta", next.addresses()),
+                      Commands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY)))
+              .start();
+      Await.until("its begin", SOON, () -> !List.of("", before).contains(loadingMark()));
+      Shell.run("kill", "-" + signal, load.pid()).ok();
+      assertThat(load.waitFor()).isNotZero();
+      assertThat(next.unmounted("many").tryMount().oneLineError()).contains("load");
+    }
+    load(next, "many", dump).ok();
+
+    Path again = directory.resolve("again");
+    run(next, "dump", "many", again).ok();
+    assertThat(body(again)).isEqualTo(body(dump));
+    assertThat(objects(old, dumped)).hasSize(1);
+  }
+
+  /** What tells one unfinished load from another; empty: there is none. */
+  private static String loadingMark() {
+    Matcher mark = Pattern.compile("loading-[^:]+").matcher(next.fs("list").ok().out());
+    return mark.find() ? mark.group() : "";
   }
 
   @Test
