@@ -11,6 +11,11 @@
   <logger name="io.netty" level="WARN"/>
   <logger name="io.netty.channel.AbstractChannelHandlerContext" level="ERROR"/>
   <logger name="io.netty.util.concurrent.DefaultPromise" level="OFF"/>
+  <!-- Without a network card, as in a container, Netty warns that it finds no hardware address for ids of its own. -->
+  <logger name="io.netty.util.NetUtilInitializations" level="ERROR"/>
+  <logger name="io.netty.util.internal.MacAddressUtil" level="ERROR"/>
+  <logger name="io.grpc.netty.shaded.io.netty.util.NetUtilInitializations" level="ERROR"/>
+  <logger name="io.grpc.netty.shaded.io.netty.util.internal.MacAddressUtil" level="ERROR"/>
   <logger name="software.amazon.awssdk" level="WARN"/>
   <!-- xmemcached (and "remoting", a part of it) reports every lost connection with a stack trace; ServerNode says it once. -->
   <logger name="net.rubyeye.xmemcached" level="OFF"/>

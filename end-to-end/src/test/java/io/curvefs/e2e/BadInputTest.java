@@ -32,6 +32,9 @@ class BadInputTest {
   /** Takes 15 s, in which the others go on. */
   private static CompletableFuture<Shell.Result> askingNobody;
 
+  /** The same. */
+  private static CompletableFuture<Shell.Result> withoutNetwork;
+
   @TempDir private Path dir;
 
   /** A mount keeps nothing of its own in the directory that it is mounted on. */
@@ -42,6 +45,11 @@ class BadInputTest {
     askingNobody =
         CompletableFuture.supplyAsync(
             () -> InThisJvm.curvefs("fs", "list", "--meta", "127.0.0.1:1"));
+    withoutNetwork =
+        CompletableFuture.supplyAsync(
+            () ->
+                Shell.run(
+                    "unshare", "-n", Checkout.CURVEFS, "fs", "list", "--meta", "127.0.0.1:1"));
     cluster = SharedCluster.get();
     fileSystem = SharedCluster.newFileSystem();
     mount = cluster.mount(fileSystem);
@@ -213,6 +221,11 @@ class BadInputTest {
   @Test
   void asking_metaservers_that_do_not_answer() {
     assertThat(askingNobody.join().oneLineError()).contains("127.0.0.1:1", "is it running?");
+  }
+
+  @Test
+  void asking_from_a_host_without_a_network_card() {
+    assertThat(withoutNetwork.join().oneLineError()).contains("127.0.0.1:1");
   }
 
   @Test
