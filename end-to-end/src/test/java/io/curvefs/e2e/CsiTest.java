@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.installation.Commands;
 import io.curvefs.e2e.testing.Await;
+import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.KubeNode;
 import io.curvefs.e2e.testing.Kubelet;
 import io.curvefs.e2e.testing.SharedCluster;
@@ -21,6 +22,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** The driver for Kubernetes, over its socket, with processes in namespaces as its pods. */
 class CsiTest {
@@ -202,6 +204,29 @@ class CsiTest {
       assertThat(Kubelet.refusal(() -> reader.delete(id))).isEqualTo(Status.Code.PERMISSION_DENIED);
     }
     assertThat(kubelet.expand(id, 2 * MIB)).isEqualTo(2 * MIB);
+  }
+
+  @Test
+  void a_driver_has_loaded_what_a_connection_needs_before_it_serves(@TempDir Path directory)
+      throws Exception {
+    Path classes = directory.resolve("classes");
+    ProcessBuilder command =
+        Checkout.process(
+            Commands.line(
+                List.of(Checkout.CURVEFS, "csi", "--role", "controller"),
+                List.of("--endpoint", directory.resolve("csi.sock")),
+                List.of("--meta", SharedCluster.get().addresses())));
+    command
+        .environment()
+        .merge("CURVEFS_JAVA_FLAGS", " -Xlog:class+load:" + classes, String::concat);
+    Process fresh = command.start();
+    try {
+      assertThat(fresh.inputReader().readLine()).startsWith("serving CSI");
+      assertThat(Files.readString(classes).contains(".NettyServerHandler ")).isTrue();
+    } finally {
+      fresh.destroy();
+      fresh.waitFor();
+    }
   }
 
   @Test

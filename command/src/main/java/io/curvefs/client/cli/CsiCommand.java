@@ -96,7 +96,9 @@ final class CsiCommand extends AdminCommand {
   @Override
   public Integer call() throws IOException, InterruptedException {
     Path socket = socket("--endpoint", endpoint);
-    CsiServer server = new CsiServer(socket, services());
+    List<ServerServiceDefinition> services = services();
+    CsiServer.warmUp();
+    CsiServer server = new CsiServer(socket, services);
     Runtime.getRuntime().addShutdownHook(new Thread(server::close, "stop"));
     System.out.println("serving CSI at " + socket);
     new CountDownLatch(1).await(); // until the process is ended

@@ -27,6 +27,8 @@ public final class CsiServer implements AutoCloseable {
   /** Callers repeat what was cut off. */
   private static final Duration END_MAX = Duration.ofSeconds(10);
 
+  private static final Duration WARM_UP_MAX = Duration.ofMinutes(1);
+
   private final EventLoopGroup loop =
       new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
   private final Server server;
@@ -48,6 +50,23 @@ public final class CsiServer implements AutoCloseable {
             .build()
             .start();
     Files.setPosixFilePermissions(socket, PosixFilePermissions.fromString("rw-------"));
+  }
+
+  /**
+   * Answers a first call on a socket that nobody else knows. Kubernetes' sidecars exit when their
+   * connection is not greeted within a second, and a busy node needs longer for a JVM's first.
+   */
+  public static void warmUp() throws IOException {
+    Path directory = Files.createTempDirectory("csi");
+    Path socket = directory.resolve("s");
+    CsiServer own = new CsiServer(socket, List.of(IdentityService.of("warm-up", "")));
+    try (own;
+        CsiClient client = new CsiClient(socket)) {
+      client.call(CsiMethods.PROBE, CsiMethods.NOTHING, WARM_UP_MAX);
+    } finally {
+      Files.deleteIfExists(socket);
+      Files.delete(directory);
+    }
   }
 
   private static void prepare(Path socket) throws IOException {
