@@ -10,6 +10,7 @@ import io.curvefs.e2e.testing.Shell;
 import io.curvefs.e2e.testing.Storage;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.OutputStream;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -58,6 +59,17 @@ class TwoMountsTest {
       Arrays.fill(content, (byte) round);
       Files.write(here.path("closed"), content);
       assertThat(Files.readAllBytes(there.path("closed"))).as("round %d", round).isEqualTo(content);
+    }
+  }
+
+  @Test
+  void a_file_that_stays_open_there_is_seen_to_grow_here() throws IOException {
+    try (OutputStream log = Files.newOutputStream(there.path("still-open"))) {
+      log.write(new byte[100]);
+      Await.until(
+          "its bytes",
+          Duration.ofMinutes(1),
+          () -> here.path("still-open").toFile().length() == 100);
     }
   }
 

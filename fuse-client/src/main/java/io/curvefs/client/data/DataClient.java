@@ -30,8 +30,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The data path of a mount. Thread-safe. */
 public final class DataClient implements Contents {
-  /** A file that stays open gets its bytes committed after so long, so that others see it grow. */
-  private static final Duration COMMIT_AGE = Duration.ofSeconds(5);
 
   private static final int BACKGROUND_THREADS = 4;
 
@@ -50,6 +48,7 @@ public final class DataClient implements Contents {
 
   /**
    * @param objects and {@code cache} stay the caller's
+   * @param commitAge a file that stays open gets its bytes committed after so long
    * @param opener opens where written bytes become durable
    */
   public DataClient(
@@ -58,6 +57,7 @@ public final class DataClient implements Contents {
       BlockCache cache,
       WriteBuffer buffer,
       WallClock clock,
+      Duration commitAge,
       ContentListener listener,
       BlockPlaces.Opener opener) {
     this.listener = listener;
@@ -81,7 +81,7 @@ public final class DataClient implements Contents {
     this.places = opener.open(store, timer, files::settled);
     this.siblings = new SiblingReadAhead(namespace, this::fetchAhead);
     places.left().forEach(files::keep);
-    timer.scheduleWithFixedDelay(this::flushOld, 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(() -> flushOlderThan(commitAge), 1, 1, TimeUnit.SECONDS);
   }
 
   /** Blocks as the object store has them. */
@@ -130,8 +130,8 @@ public final class DataClient implements Contents {
     }
   }
 
-  private void flushOld() {
-    files.all().forEach(file -> file.flushOlderThan(COMMIT_AGE));
+  private void flushOlderThan(Duration age) {
+    files.all().forEach(file -> file.flushOlderThan(age));
   }
 
   @Override
