@@ -42,18 +42,28 @@ public final class Daemon {
               .start();
       Daemon daemon = new Daemon(process, log);
       Runtime.getRuntime().addShutdownHook(new Thread(process::destroyForcibly));
+      daemon.awaitLine(ready, arguments);
+      return daemon;
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  /** One that is too slow is killed: it would hold its ports and its directory. */
+  private void awaitLine(String ready, List<?> arguments) {
+    try {
       Await.until(
           "the line '" + ready + "' of " + arguments,
           START_MAX,
           () -> {
             if (!process.isAlive()) {
-              throw new AssertionError("it ended: " + daemon.log());
+              throw new AssertionError("it ended");
             }
-            return daemon.log().lines().anyMatch(line -> line.startsWith(ready));
+            return log().lines().anyMatch(line -> line.startsWith(ready));
           });
-      return daemon;
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
+    } catch (AssertionError e) {
+      kill();
+      throw new AssertionError(e.getMessage() + ": " + log(), e);
     }
   }
 
