@@ -107,7 +107,7 @@ class TreeCompactionTest extends AskedCluster {
         compactWhile(
             file,
             () -> {
-              change(file, 950, 500);
+              change(file, 1050, 500); // hides no whole object: metaservers would cut the chunk
               age();
               return curvefs("gc", fileSystem, "--delete", "--json")
                       .json()
