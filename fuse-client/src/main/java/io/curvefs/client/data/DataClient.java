@@ -30,7 +30,6 @@ import org.jspecify.annotations.Nullable;
 
 /** The data path of a mount. Thread-safe. */
 public final class DataClient implements Contents {
-
   private static final int BACKGROUND_THREADS = 4;
 
   private final FileStore store;

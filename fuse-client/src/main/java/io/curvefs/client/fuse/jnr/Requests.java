@@ -67,7 +67,7 @@ final class Requests {
       replies.error(request, errno);
     } finally {
       threads.ended();
-      metrics.done(); // some have no answer
+      metrics.done(); // a lock that waits is answered later, by another thread
     }
   }
 
