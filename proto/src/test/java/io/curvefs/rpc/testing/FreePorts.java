@@ -3,21 +3,26 @@ package io.curvefs.rpc.testing;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.ArrayList;
+import java.util.List;
 
 /**
- * Ports of loopback for servers that a test starts, stops and starts again. They are below the
- * range from which Linux takes the ports of outgoing connections (32768 and above unless {@code
- * net.ipv4.ip_local_port_range} was changed), so none of those takes a port while its server is
- * down; and no port is given twice, neither by a process nor by the one that Surefire runs beside
- * it. Thread-safe.
+ * Ports of loopback for servers that a test starts, stops and starts again. Nobody else takes one
+ * while its server is down: they are above the fixed ports of other tests, below the range from
+ * which Linux takes the ports of outgoing connections (32768 and above unless {@code
+ * net.ipv4.ip_local_port_range} was changed), and come from blocks that a process owns until it
+ * ends. Thread-safe.
  */
 public final class FreePorts {
-  private static final int EACH = 5_200;
-  private static final int FIRST =
-      21_500 + EACH * (Integer.getInteger("surefire.forkNumber", 1) % 2);
-  private static final int END = FIRST + EACH;
-  private static int next = ThreadLocalRandom.current().nextInt(FIRST, END);
+  private static final int FIRST = 27_000;
+  private static final int END = 32_700;
+  private static final int BLOCK_PORTS = 50;
+
+  /** Who listens at the first port of a block owns the others. */
+  private static final List<ServerSocket> guards = new ArrayList<>();
+
+  private static int next;
+  private static int blockEnd;
 
   private FreePorts() {}
 
@@ -32,9 +37,9 @@ public final class FreePorts {
   }
 
   private static synchronized int run(int length) {
-    for (int tried = FIRST; tried < END; tried++) {
-      if (next + length > END) {
-        next = FIRST;
+    while (true) {
+      if (next + length > blockEnd) {
+        claimBlock();
       }
       int first = next;
       next += length;
@@ -42,14 +47,31 @@ public final class FreePorts {
         return first;
       }
     }
+  }
+
+  private static void claimBlock() {
+    for (int block = FIRST; block < END; block += BLOCK_PORTS) {
+      try {
+        guards.add(listen(block));
+      } catch (IOException e) {
+        continue; // it has an owner
+      }
+      next = block + 1;
+      blockEnd = block + BLOCK_PORTS;
+      return;
+    }
     throw new AssertionError("no free port from " + FIRST + " to " + END);
   }
 
   private static boolean free(int port) {
-    try (ServerSocket probe = new ServerSocket(port, 1, InetAddress.getByName("127.0.0.1"))) {
+    try (ServerSocket probe = listen(port)) {
       return probe.isBound();
     } catch (IOException e) {
       return false;
     }
+  }
+
+  private static ServerSocket listen(int port) throws IOException {
+    return new ServerSocket(port, 1, InetAddress.getByName("127.0.0.1"));
   }
 }
