@@ -60,7 +60,7 @@
 
     <!-- Plugins. -->
     <compiler-plugin.version>3.14.1</compiler-plugin.version>
-    <surefire-plugin.version>3.5.4</surefire-plugin.version>
+    <surefire-plugin.version>3.6.1</surefire-plugin.version>
     <dependency-plugin.version>3.9.0</dependency-plugin.version>
     <jar-plugin.version>3.4.2</jar-plugin.version>
     <os-plugin.version>1.7.1</os-plugin.version>
