@@ -4,11 +4,15 @@ import io.curvefs.cache.LastingTiers;
 import io.curvefs.client.content.Contents;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** How a mount gets at the bytes of its files. */
 interface DataPath extends AutoCloseable {
+  /** A file that stays open gets its bytes committed after so long, so that others see it grow. */
+  Duration COMMIT_AGE = Duration.ofSeconds(5);
+
   /** Where they are kept, for people. */
   String place();
 

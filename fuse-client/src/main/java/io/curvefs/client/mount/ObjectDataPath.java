@@ -46,9 +46,6 @@ import org.slf4j.LoggerFactory;
 
 /** Bytes in the objects of a bucket, read through the tiers of the cache. Thread-safe. */
 final class ObjectDataPath implements DataPath {
-  /** A file that stays open gets its bytes committed after so long, so that others see it grow. */
-  private static final Duration COMMIT_AGE = Duration.ofSeconds(5);
-
   private static final Logger log = LoggerFactory.getLogger(ObjectDataPath.class);
 
   /** Others keep their pages as long as the object store may take. */

@@ -55,6 +55,7 @@ final class VolumeDataPath implements DataPath {
             options.readOnly() ? volumes : volumes.forWriting(),
             writeBuffer,
             WallClock.SYSTEM,
+            COMMIT_AGE,
             listener,
             meters);
     boolean opened = false;

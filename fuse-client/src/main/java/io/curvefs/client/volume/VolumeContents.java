@@ -30,9 +30,6 @@ import org.slf4j.LoggerFactory;
 public final class VolumeContents implements Contents {
   private static final Logger log = LoggerFactory.getLogger(VolumeContents.class);
 
-  /** A file that stays open gets its bytes committed after so long, so that others see it grow. */
-  private static final Duration COMMIT_AGE = Duration.ofSeconds(5);
-
   private static final int BACKGROUND_THREADS = 4;
   private static final int TRANSFER_THREADS = 8;
 
@@ -70,12 +67,14 @@ public final class VolumeContents implements Contents {
 
   /**
    * @param volumes opens the file system's volumes
+   * @param commitAge a file that stays open gets its bytes committed after so long
    */
   public VolumeContents(
       NamespaceClient namespace,
       VolumeOpener volumes,
       WriteBuffer buffer,
       WallClock clock,
+      Duration commitAge,
       ContentListener listener,
       VolumeMeters meters) {
     this.background =
@@ -111,7 +110,7 @@ public final class VolumeContents implements Contents {
             readAhead,
             LeaseClock::nanos);
     this.siblings = new SiblingReadAhead(namespace, file -> {});
-    timer.scheduleWithFixedDelay(this::tidy, 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(() -> tidy(commitAge), 1, 1, TimeUnit.SECONDS);
     this.discarder = new Discarder(meta, devices, freshness, LeaseClock::nanos);
   }
 
@@ -197,9 +196,9 @@ public final class VolumeContents implements Contents {
     return siblings;
   }
 
-  private void tidy() {
+  private void tidy(Duration commitAge) {
     try {
-      files.all().forEach(file -> file.writer.flushOlderThan(COMMIT_AGE));
+      files.all().forEach(file -> file.writer.flushOlderThan(commitAge));
       readAhead.dropUnusedFor(READ_AHEAD_KEPT.toNanos());
       pools
           .values()

@@ -38,7 +38,7 @@ public final class LocalMount implements AutoCloseable {
   private static final Duration JOURNAL_DEADLINE = Duration.ofSeconds(30);
 
   /** Longer than a test: what it costs must not depend on how slowly it runs. */
-  private static final Duration COMMIT_AGE = Duration.ofHours(1);
+  static final Duration COMMIT_AGE = Duration.ofHours(1);
 
   private static final long MEMORY_CACHE_BYTES = 53 << 20;
   private static final long PASSING_BYTES = 11 << 20;

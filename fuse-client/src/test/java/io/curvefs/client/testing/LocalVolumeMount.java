@@ -50,6 +50,7 @@ public final class LocalVolumeMount implements AutoCloseable {
             (number, bound) -> faults.apply(volumes.open(number, bound)),
             new WriteBuffer(pool, 48 << 20),
             WallClock.SYSTEM,
+            LocalMount.COMMIT_AGE,
             seen.listener(),
             meters);
     meters.register(registry, contents);
