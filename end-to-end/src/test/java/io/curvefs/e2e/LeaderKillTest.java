@@ -138,7 +138,12 @@ class LeaderKillTest {
     assertThat(InThisJvm.curvefs("stats", impatient.root(), "--once").ok().out())
         .contains("curvefs.");
     // Mounts of other tests are asked too, and those on volumes have no warmups.
-    assertThat(InThisJvm.curvefs("warmup", "list").out()).contains("" + impatient.root());
+    Shell.Result listed = InThisJvm.curvefs("warmup", "list");
+    if (Storage.CHOSEN == Storage.BUCKET) {
+      assertThat(listed.out()).contains("" + impatient.root());
+    } else {
+      assertThat(listed.err()).containsPattern(impatient.root() + ".*its files are on volumes");
+    }
     assertThat(impatient.tryMount().oneLineError()).contains("mounted already", "curvefs umount");
     assertThat(impatient.isMounted()).isTrue();
     Shell.Result unmounted = InThisJvm.curvefs("umount", impatient.root()).ok();
