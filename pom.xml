@@ -26,7 +26,7 @@
     <!-- The build needs no network once its artifacts are there; reproducible jars. -->
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
 
-    <!-- Run time. docs/decisions.md says why some of these are not the newest. -->
+    <!-- Run time. docs/internals/decisions.md says why some of these are not the newest. -->
     <jnr-fuse.version>0.5.8</jnr-fuse.version>
     <jnr-ffi.version>2.2.16</jnr-ffi.version>
     <awssdk.version>2.57.8</awssdk.version>

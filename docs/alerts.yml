@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: name this file under rule_files. docs/metrics.md explains them.
+# Alert rules for Prometheus: name this file under rule_files. docs/reference/metrics.md explains them.
 # Metaservers of several clusters in one scrape job need a target label 'cluster'.
 groups:
   - name: curvefs-metaservers

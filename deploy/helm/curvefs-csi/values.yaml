@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains the parts.
+# docs/operating/kubernetes.md explains the parts.
 
 # Required: the metaservers of the one cluster that this release serves, as HOST:PORT.
 metaservers: []

@@ -52,7 +52,7 @@ class AlertRulesTest {
 
   @Test
   void each_rule_is_documented() throws IOException {
-    assertThat(Checkout.HOME.resolve("docs/metrics.md"))
+    assertThat(Checkout.HOME.resolve("docs/reference/metrics.md"))
         .content()
         .contains(alerts().stream().map(alert -> "| `" + alert + "` |").toList());
   }

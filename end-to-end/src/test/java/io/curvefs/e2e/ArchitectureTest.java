@@ -31,7 +31,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import org.jspecify.annotations.NullMarked;
 
-/** Who may know whom. docs/architecture.md has the picture. */
+/** Who may know whom. docs/internals/architecture.md has the picture. */
 @AnalyzeClasses(
     packages = "io.curvefs",
     importOptions = {

@@ -120,7 +120,7 @@ class DocsTest {
     Set<String> unknown = new TreeSet<>();
     PAGES.forEach(
         (page, text) -> {
-          if (page.matches("docs/(internals/.*|architecture\\.md|decisions\\.md|formats\\.md)")) {
+          if (page.matches("docs/(internals/.*|reference/formats\\.md)")) {
             all(CODE, text)
                 .flatMap(code -> all(CLASS, code.group(1)))
                 .filter(name -> !words.contains(name.group()))

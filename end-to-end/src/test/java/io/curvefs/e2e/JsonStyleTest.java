@@ -27,7 +27,7 @@ import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** The keys of all commands follow docs/json.md. */
+/** The keys of all commands follow docs/reference/json.md. */
 @Timeout(300)
 class JsonStyleTest {
   private static final Pattern SNAKE_CASE = Pattern.compile("[a-z][a-z0-9]*(_[a-z0-9]+)*");
@@ -50,7 +50,7 @@ class JsonStyleTest {
   @BeforeAll
   static void readPage() throws IOException {
     Pattern.compile("(?m)\\| `(\\w+)` \\| `(\\w+)` \\|$")
-        .matcher(Files.readString(Checkout.HOME.resolve("docs/json.md")))
+        .matcher(Files.readString(Checkout.HOME.resolve("docs/reference/json.md")))
         .results()
         .forEach(row -> EARLIER.put(row.group(1), row.group(2)));
   }
@@ -149,7 +149,9 @@ class JsonStyleTest {
       if (EARLIER.containsKey(key)) {
         assertThat(node.propertyNames()).as(command).contains(EARLIER.get(key));
       } else if (!key.startsWith("/")) { // a mount point, which is data
-        assertThat(key).as(command).matches(JsonStyleTest::isStyled, "the style of docs/json.md");
+        assertThat(key)
+            .as(command)
+            .matches(JsonStyleTest::isStyled, "the style of docs/reference/json.md");
       }
     }
   }

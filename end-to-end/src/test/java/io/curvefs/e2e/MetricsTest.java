@@ -288,7 +288,8 @@ class MetricsTest {
   @OnBuckets("it asks one on a volume beside")
   void every_metric_is_documented_and_every_documented_one_is_there() throws IOException {
     Set<String> documented = new TreeSet<>();
-    Matcher rows = DOCUMENTED.matcher(Files.readString(Checkout.HOME.resolve("docs/metrics.md")));
+    Matcher rows =
+        DOCUMENTED.matcher(Files.readString(Checkout.HOME.resolve("docs/reference/metrics.md")));
     while (rows.find()) {
       documented.add(underscored(rows.group(1)));
     }

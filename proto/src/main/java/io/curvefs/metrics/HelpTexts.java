@@ -3,7 +3,9 @@ package io.curvefs.metrics;
 import java.util.Map;
 import java.util.stream.Collectors;
 
-/** One line on each meter, for who sees it in Prometheus; docs/metrics.md says more. Pure. */
+/**
+ * One line on each meter, for who sees it in Prometheus; docs/reference/metrics.md says more. Pure.
+ */
 final class HelpTexts {
   /** The name of a meter, and its text. That of a timer tells what takes the time. */
   private static final String TEXTS =

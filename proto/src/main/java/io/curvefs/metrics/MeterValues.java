@@ -8,7 +8,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
-/** What the meters of a registry say now; docs/metrics.md explains each. */
+/** What the meters of a registry say now; docs/reference/metrics.md explains each. */
 public final class MeterValues {
   private MeterValues() {}
 

@@ -27,7 +27,7 @@ import picocli.CommandLine.Spec;
     name = "csi",
     description = {
       "Serve directories of file systems as volumes of Kubernetes (a CSI driver).",
-      "The Helm chart in deploy/ runs it; docs/kubernetes.md says how."
+      "The Helm chart in deploy/ runs it; docs/operating/kubernetes.md says how."
     })
 final class CsiCommand extends AdminCommand {
   private static final String SCHEME = "unix://";

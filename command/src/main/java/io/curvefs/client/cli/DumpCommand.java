@@ -30,7 +30,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Write the metadata of a file system as text, as it is at one moment, while mounts go on working.",
       "One JSON object a line, without keys of the bucket; 'curvefs load' reads it. What files consist of"
-          + " stays in the bucket. See docs/dump.md."
+          + " stays in the bucket. See docs/operating/dump.md."
     })
 final class DumpCommand extends FileSystemCommand {
   static final String STANDARD_STREAM = "-";

@@ -12,7 +12,8 @@ import tools.jackson.databind.node.StringNode;
 
 /**
  * JSON keys that scripts know from before there was one style, and the key in that style which
- * stands beside each. docs/json.md has the style. The list does not grow: new keys follow it. Pure.
+ * stands beside each. docs/reference/json.md has the style. The list does not grow: new keys follow
+ * it. Pure.
  */
 final class EarlierKeys {
   /**

@@ -27,7 +27,7 @@ import picocli.CommandLine.Option;
     description = {
       "Find objects in the bucket that no file refers to, such as those of a mount that was killed.",
       "Changes nothing without --delete; may run while the file system is in use. What mounts, write-back",
-      "journals, the trash, open files and clones need stays. docs/inspect.md has the rules."
+      "journals, the trash, open files and clones need stays. docs/operating/inspect.md has the rules."
     })
 final class GcCommand extends FileSystemCommand {
   /** A mount that has lost its session for less than this is nothing rare. */

@@ -54,7 +54,7 @@ import picocli.CommandLine.Parameters;
       "Create a file system from what 'curvefs dump' has written. It uses the same objects, and only one"
           + " file system may own them: load a dump that was taken with --release, or give --copy or"
           + " --take-over.",
-      "It can be mounted once it is whole. A load that was interrupted can be run again. See docs/dump.md."
+      "It can be mounted once it is whole. A load that was interrupted can be run again. See docs/operating/dump.md."
     })
 final class LoadCommand extends FileSystemCommand {
   /** As it is shown among the mounts. */

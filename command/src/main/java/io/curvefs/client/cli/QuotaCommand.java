@@ -24,7 +24,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Limit the bytes and inodes of a file system or of a directory tree.",
       "Paths begin at the root of the file system; / is all of it. What would exceed a quota fails with",
-      "'Disk quota exceeded', for / with 'No space left on device'. docs/quotas.md says what counts."
+      "'Disk quota exceeded', for / with 'No space left on device'. docs/operating/quotas.md says what counts."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

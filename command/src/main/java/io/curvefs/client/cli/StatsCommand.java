@@ -24,7 +24,7 @@ import picocli.CommandLine.Parameters;
     name = "stats",
     description = {
       "Show what a mount does: a line for each interval until Ctrl-C on a terminal, else (or with"
-          + " --once) every counter. docs/metrics.md explains each.",
+          + " --once) every counter. docs/reference/metrics.md explains each.",
     })
 final class StatsCommand implements Callable<Integer> {
   /** Lines between two headers. */

@@ -44,7 +44,7 @@ record VolumeAccess(boolean readOnly, List<String> options) {
       String name = option.split("=", 2)[0];
       if (NOT_OF_VOLUMES.contains(name)) {
         throw CsiRefusal.invalid(
-            "mount option " + name + " is not for volumes: see docs/kubernetes.md");
+            "mount option " + name + " is not for volumes: see docs/operating/kubernetes.md");
       }
       if (option.chars().anyMatch(Character::isISOControl)) {
         throw CsiRefusal.invalid("mount options cannot have control characters");

@@ -159,7 +159,7 @@ public final class MountHandle {
     return MountSpec.parse(source);
   }
 
-  /** Everything it counts; docs/metrics.md explains each. */
+  /** Everything it counts; docs/reference/metrics.md explains each. */
   public Map<String, Double> statistics() throws IOException {
     Map<String, Double> values = new TreeMap<>();
     for (String line : get(MountControl.STATS).lines().toList()) {

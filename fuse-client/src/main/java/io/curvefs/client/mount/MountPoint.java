@@ -64,7 +64,7 @@ public final class MountPoint {
         throw new IOException(
             directory
                 + " is not empty: what is in it lies on the local disk, written while nothing was"
-                + " mounted there perhaps. Move it away first; docs/mounting.md says how to prevent"
+                + " mounted there perhaps. Move it away first; docs/using/mounting.md says how to prevent"
                 + " that");
       }
     } catch (AccessDeniedException e) {

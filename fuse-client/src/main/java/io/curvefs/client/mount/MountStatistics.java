@@ -25,9 +25,9 @@ import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Everything a mount counts, by name; docs/metrics.md explains each. What its parts count for
- * themselves is registered here; requests of the kernel and to the metaservers are metered where
- * they pass. Thread-safe.
+ * Everything a mount counts, by name; docs/reference/metrics.md explains each. What its parts count
+ * for themselves is registered here; requests of the kernel and to the metaservers are metered
+ * where they pass. Thread-safe.
  */
 final class MountStatistics {
   /** Also what an unmount waits for. */

@@ -9,7 +9,7 @@ import java.util.List;
 
 /**
  * The mount options there are. Parser, {@code --help}, {@code bin/mount-options.sh} and
- * docs/mount-options.md come from here.
+ * docs/reference/mount-options.md come from here.
  */
 final class OptionList {
 

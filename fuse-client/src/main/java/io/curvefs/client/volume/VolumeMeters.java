@@ -14,7 +14,7 @@ public final class VolumeMeters {
   final LongAdder flushes = new LongAdder();
   final LongAdder bytesDiscarded = new LongAdder();
 
-  /** Publishes the counters; see docs/metrics.md. */
+  /** Publishes the counters; see docs/reference/metrics.md. */
   public void register(MeterRegistry registry, VolumeContents contents) {
     counter(registry, "curvefs.volume.reads", reads);
     counter(registry, "curvefs.volume.bytes.read", bytesRead);

@@ -27,7 +27,7 @@ class OptionTextsTest {
 
   @Test
   void the_table_in_the_docs_is_that_of_the_list() throws IOException {
-    assertIsIn("docs", "mount-options.md", page());
+    assertIsIn("docs/reference", "mount-options.md", page());
   }
 
   @Test
@@ -127,7 +127,7 @@ class OptionTextsTest {
 
                 bin/mount.curvefs HOST:PORT/FSNAME DIR -o cache_dir=/ssd/curvefs,cache_size=500G,ro
 
-            In /etc/fstab they are the fourth column ([mounting.md](mounting.md)). `bin/curvefs mount --help` prints the same list.
+            In /etc/fstab they are the fourth column ([mounting.md](../using/mounting.md)). `bin/curvefs mount --help` prints the same list.
             """);
     Map<String, String> forms = new LinkedHashMap<>();
     for (OptionList.Section section : OptionList.SECTIONS) {

@@ -41,8 +41,8 @@ import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 
 /**
- * The meters of a metaserver; docs/metrics.md lists them. They can be read at any time: after
- * {@link #close}, which comes before that of the stores, the gauges are NaN. Thread-safe.
+ * The meters of a metaserver; docs/reference/metrics.md lists them. They can be read at any time:
+ * after {@link #close}, which comes before that of the stores, the gauges are NaN. Thread-safe.
  */
 final class ServerMetrics implements AutoCloseable {
   /** Rows that are counted at most, and how often: they are walked through. */

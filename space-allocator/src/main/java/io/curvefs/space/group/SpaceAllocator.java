@@ -30,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  * </ul>
  *
  * <p>It does not move on through the volume with each request (next fit). That spoils one long run
- * after the other: docs/volume-decisions.md has the figures.
+ * after the other: docs/internals/volume-decisions.md has the figures.
  *
  * <p>Pure: the same calls give the same answers. What it says is known to nobody else: it is made
  * anew from stored bitmaps, and is right for as long as it hears of every change. Not thread-safe.
