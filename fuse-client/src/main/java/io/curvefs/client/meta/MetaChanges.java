@@ -7,8 +7,13 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.FileLock;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ReclaimLocks;
+import io.curvefs.proto.RequestId;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.LeaderClient;
 import io.curvefs.rpc.RefusalReply;
@@ -23,12 +28,18 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Changes metadata, each time exactly once however often the request has to be sent: it has a slot
- * of the session and a number there, by which its group knows it again. Thread-safe.
+ * of the session and a number there, by which its group knows it again. When the session expires,
+ * the group is asked whether the request was applied; if not, it is retried in the next session.
+ * Thread-safe.
  */
 final class MetaChanges {
+  private static final Logger log = LoggerFactory.getLogger(MetaChanges.class);
+
   private final LeaderClient leaders;
   private final Routes routes;
   private final MetaRequests requests;
@@ -39,8 +50,8 @@ final class MetaChanges {
   private final Duration operationMax;
   private final Unanswered unanswered = new Unanswered();
 
-  /** Files that programs here have locked exclusively, and in which session. */
-  private final Map<InodeId, SessionId> locked = new ConcurrentHashMap<>();
+  /** Files that programs here have locked exclusively. */
+  private final Map<InodeId, LockClaim> locked = new ConcurrentHashMap<>();
 
   /**
    * @param admission told of each group that is about to admit the session
@@ -66,38 +77,62 @@ final class MetaChanges {
   }
 
   /**
-   * Has a file changed in one session only: with its end others get the locks that it had.
+   * Has a file changed only while the locks of a claim are held.
    *
-   * @param session null: in any
+   * @param claim null: at any time
    */
-  void fence(InodeId file, @Nullable SessionId session) {
-    if (session == null) {
+  void fence(InodeId file, @Nullable LockClaim claim) {
+    if (claim == null) {
       locked.remove(file);
     } else {
-      locked.put(file, session);
+      locked.put(file, claim);
     }
   }
 
   /**
-   * @throws RefusedException EIO when the file was locked in a session that is over
+   * @throws RefusedException EIO when the file is fenced and the locks are lost
    */
   void requireLocks(InodeId file) throws RefusedException {
-    SessionId session = locked.get(file);
-    if (session != null) {
-      inSession(current -> require(session, current, file));
+    LockClaim claim = locked.get(file);
+    if (claim != null && !holds(claim, deadline())) {
+      throw claim.lostError();
     }
   }
 
+  /** Whether the current session holds the locks of a claim; reclaims them if it is a new one. */
   @CanIgnoreReturnValue
-  private static SessionId require(
-      SessionId owner, SessionKeeper.ClientSession current, InodeId file) throws RefusedException {
-    if (!current.id.equals(owner)) {
-      throw new RefusedException(
-          Refusal.EIO,
-          "session %s was lost, and with it the locks and reserved blocks of inode %s: open the file anew"
-              .formatted(owner, file));
+  boolean holds(LockClaim claim, Deadline deadline) throws RefusedException {
+    return !claim.isLost() && inSession(deadline, session -> holds(claim, session, deadline));
+  }
+
+  private boolean holds(LockClaim claim, SessionKeeper.ClientSession session, Deadline deadline)
+      throws RefusedException {
+    List<SessionId> from = claim.isLost() ? List.of() : claim.reclaiming(session.id);
+    if (from.isEmpty()) {
+      return !claim.isLost();
     }
-    return owner;
+    ReclaimLocks.Builder reclaim = ReclaimLocks.newBuilder().setInode(claim.file().value());
+    from.forEach(earlier -> reclaim.addSessions(earlier.value()));
+    GroupId group = routes.groupOf(claim.file());
+    try {
+      change(group, session, MutateRequest.newBuilder().setReclaimLocks(reclaim), deadline);
+      if (claim.reclaimed(session.id, from)) {
+        log.info("inode {}: reclaimed its locks in session {}", claim.file(), session.id);
+      }
+    } catch (RefusedException e) {
+      // ENOENT: the file is gone. BAD_REQUEST: the metaserver is of an earlier version.
+      if (!Set.of(Refusal.ENOLCK, Refusal.ENOENT, Refusal.BAD_REQUEST).contains(e.refusal())) {
+        throw e;
+      }
+      if (claim.refused(from)) {
+        log.warn("{}", claim.lostError().getMessage());
+      }
+    }
+    return !claim.isLost();
+  }
+
+  Deadline deadline() {
+    return Deadline.in(operationMax);
   }
 
   /** Requests about blocks that wait for an answer. */
@@ -110,18 +145,23 @@ final class MetaChanges {
     T run(SessionKeeper.ClientSession session) throws RefusedException;
   }
 
-  /**
-   * Makes a call with the current session; one that turns out to be over is replaced for the next.
-   */
+  /** {@link #inSession(Deadline, SessionCall)} within the bound of an operation. */
   <T> T inSession(SessionCall<T> call) throws RefusedException {
-    SessionKeeper.ClientSession session = sessions.current(Deadline.in(operationMax));
-    try {
-      return call.run(session);
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.SESSION_EXPIRED) {
+    return inSession(deadline(), call);
+  }
+
+  /** Makes a call in the current session, and again in the next one whenever that expires. */
+  <T> T inSession(Deadline deadline, SessionCall<T> call) throws RefusedException {
+    while (true) {
+      SessionKeeper.ClientSession session = sessions.current(deadline);
+      try {
+        return call.run(session);
+      } catch (RefusedException e) {
+        if (e.refusal() != Refusal.SESSION_EXPIRED) {
+          throw e;
+        }
         sessions.lost(session.id);
       }
-      throw e;
     }
   }
 
@@ -155,36 +195,121 @@ final class MetaChanges {
    * @param where an inode of the group that is to carry it out: the directory, or the inode itself
    */
   Changed change(InodeId where, MutateRequest.Builder request) throws RefusedException {
-    SessionId locking = locked.get(where);
-    if (locking != null) {
-      if (request.getCommit().getStagedCount() > 0 && !inSession(now -> now.id.equals(locking))) {
-        // A journal tries again after any other refusal, until the fence is gone and it succeeds.
+    return new Operation(where, request, locked.get(where), null).run();
+  }
+
+  /**
+   * Changes something by means of what a session has reserved or uploaded.
+   *
+   * @throws RefusedException EIO when that session ended before the change was applied
+   */
+  Changed changeIn(SessionId owner, InodeId where, MutateRequest.Builder request)
+      throws RefusedException {
+    return new Operation(where, request, locked.get(where), owner).run();
+  }
+
+  /**
+   * Changes the locks of a claim that has some.
+   *
+   * @throws RefusedException EIO when they are lost
+   */
+  Changed changeLocks(LockClaim claim, MutateRequest.Builder request) throws RefusedException {
+    return new Operation(claim.file(), request, claim, null).run();
+  }
+
+  /** One change, through as many sessions as it takes. */
+  private final class Operation {
+    private final InodeId where;
+    private final GroupId group;
+    private final MutateRequest.Builder request;
+    private final Deadline deadline = deadline();
+
+    /** Locks that must be held; null: none. */
+    private final @Nullable LockClaim claim;
+
+    /** The only session in which it may be applied; null: any. */
+    private final @Nullable SessionId owner;
+
+    Operation(
+        InodeId where,
+        MutateRequest.Builder request,
+        @Nullable LockClaim claim,
+        @Nullable SessionId owner)
+        throws RefusedException {
+      this.where = where;
+      this.group = routes.groupOf(where);
+      this.request = request.clearSequence();
+      this.claim = claim;
+      this.owner = owner;
+    }
+
+    Changed run() throws RefusedException {
+      admission.accept(group);
+      return inSession(deadline, this::attempt);
+    }
+
+    private Changed attempt(SessionKeeper.ClientSession session) throws RefusedException {
+      // A lock that was granted in the expired session may be gone: it is requested again.
+      boolean takesLock = request.getSetLock().getLock().getType() != FileLock.Type.NONE;
+      if (request.getSequence() != 0 && !takesLock) { // it was sent in an earlier session
+        MutateReply lost = lostReply(session);
+        if (lost != null) {
+          return changed(lost, leases.change(group));
+        }
+        request.clearSequence();
+      }
+      if (owner != null && !owner.equals(session.id)) {
         throw new RefusedException(
-            Refusal.ENOENT,
-            "inode %s as it was locked is gone with session %s".formatted(where, locking));
+            Refusal.EIO,
+            "session %s was lost, and with it the reserved blocks of inode %s: open the file anew"
+                .formatted(owner, where));
       }
-      return changeIn(locking, where, request);
-    }
-    GroupId group = routes.groupOf(where);
-    admission.accept(group);
-    SessionCall<Changed> call =
-        session -> change(group, session, request, Deadline.in(operationMax));
-    try {
-      return inSession(call);
-    } catch (RefusedException e) {
-      // The bytes of a host that slept are in the object store, or were overwritten in place on a
-      // volume: that may be said in a new session, and whether it was said before can be told.
-      boolean again =
-          request.hasCommit()
-              || (request.hasCommitBlocks() && request.getCommitBlocks().getChunksCount() == 0);
-      if (e.refusal() != Refusal.SESSION_EXPIRED || !again) {
-        throw e;
+      if (claim != null && !holds(claim, session, deadline)) {
+        // A journal tries again after any other refusal, until the fence is gone and it succeeds.
+        throw request.getCommit().getStagedCount() > 0
+            ? new RefusedException(
+                Refusal.ENOENT,
+                "inode %s as it was locked is gone with the session".formatted(where))
+            : claim.lostError();
       }
+      return change(group, session, request, deadline);
     }
-    if (request.hasCommit()) {
-      request.getCommitBuilder().setRepeated(true);
+
+    /** The reply to the last attempt; null: sending the request again is safe. */
+    private @Nullable MutateReply lostReply(SessionKeeper.ClientSession session)
+        throws RefusedException {
+      ReadRequest read =
+          ReadRequest.newBuilder()
+              .setTarget(routes.target(group, session.id.value()))
+              .setGetLostReply(
+                  RequestId.newBuilder()
+                      .setSession(request.getTarget().getSession())
+                      .setSlot(request.getSlot())
+                      .setSequence(request.getSequence()))
+              .build();
+      try {
+        ReadReply reply =
+            Answers.await(
+                requests.send(
+                    read.getKindCase(),
+                    () -> leaders.call(group, RpcMethod.READ, read, ReadReply.class, deadline)));
+        return reply.hasLostReply() ? reply.getLostReply() : null;
+      } catch (RefusedException e) {
+        if (e.refusal() != Refusal.EIO && e.refusal() != Refusal.BAD_REQUEST) {
+          throw e;
+        }
+      }
+      // No replies were kept, as by earlier versions. A commit can tell whether it was applied.
+      if (request.hasCommit()) {
+        request.getCommitBuilder().setRepeated(true);
+      } else if (!request.hasCommitBlocks() && !request.hasSetLock()) {
+        throw new RefusedException(
+            Refusal.EIO,
+            "the session expired during a change of inode %s, and the metaservers cannot tell whether it was applied"
+                .formatted(where));
+      }
+      return null;
     }
-    return inSession(call);
   }
 
   MutateReply mutate(
@@ -202,20 +327,14 @@ final class MetaChanges {
     return change(group, session, request, deadline).reply;
   }
 
+  @CanIgnoreReturnValue
   private Changed change(
       GroupId group,
       SessionKeeper.ClientSession session,
       MutateRequest.Builder request,
       Deadline deadline)
       throws RefusedException {
-    SessionSlots slots = session.slots(group);
-    SessionSlots.Slot slot;
-    try {
-      slot = slots.take();
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new RefusedException(Refusal.EINTR);
-    }
+    SessionSlots.Slot slot = session.slots(group).take(deadline);
     request
         .setTarget(routes.target(group, session.id.value()))
         .setSlot(slot.number)
@@ -257,6 +376,9 @@ final class MetaChanges {
             changed ->
                 changed.reply.getChangedList().forEach(id -> leases.forget(new InodeId(id))));
       }
+      if (e.refusal() == Refusal.SESSION_EXPIRED) {
+        request.session().slots(request.group()).expire();
+      }
       waits = Unanswered.isNoAnswer(e) && unanswered.keep(request);
       throw e;
     } finally {
@@ -291,20 +413,5 @@ final class MetaChanges {
     Set<Long> known = new HashSet<>(reply.getChangedList());
     known.removeAll(reply.getNotLeasedList());
     return new Changed(reply, leased, known);
-  }
-
-  /**
-   * Changes something by means of what a session has reserved or locked.
-   *
-   * @throws RefusedException EIO when that session is over
-   */
-  Changed changeIn(SessionId owner, InodeId where, MutateRequest.Builder request)
-      throws RefusedException {
-    GroupId group = routes.groupOf(where);
-    return inSession(
-        session -> {
-          require(owner, session, where);
-          return change(group, session, request, Deadline.in(operationMax));
-        });
   }
 }

@@ -76,6 +76,7 @@ public final class MetaClient implements AutoCloseable {
   private final @Nullable LeaseKeeper leaseKeeper;
 
   private final MetaChanges changes;
+  private final LockReclaimer reclaimer = new LockReclaimer();
   private final SpaceClient space;
   private final TrashClient trash;
   private final QuotaClient quotas;
@@ -106,7 +107,7 @@ public final class MetaClient implements AutoCloseable {
             new OwnToken(passport, routes, timer),
             fileSystem,
             description.toBuilder().setLeases(options.leases()).build(),
-            reporter::report,
+            this::onBeat,
             Executors.newSingleThreadScheduledExecutor(
                 new DefaultThreadFactory("meta-session", true)));
     this.leaseKeeper =
@@ -141,7 +142,7 @@ public final class MetaClient implements AutoCloseable {
     MetaClient client = new MetaClient(servers, fileSystem, description, options, clock, registry);
     boolean connected = false;
     try {
-      client.sessions.start(Deadline.in(connectMax));
+      client.sessions.start(Deadline.in(connectMax), options.operationMax());
       connected = true;
       return client;
     } finally {
@@ -149,6 +150,15 @@ public final class MetaClient implements AutoCloseable {
         client.close();
       }
     }
+  }
+
+  private void onBeat(SessionKeeper.ClientSession session) {
+    reclaimer.start(session.id, changes, routes);
+    reporter.report(session);
+  }
+
+  LockReclaimer reclaimer() {
+    return reclaimer;
   }
 
   /** The longest wait for an answer. */
@@ -401,12 +411,15 @@ public final class MetaClient implements AutoCloseable {
       ReadRequest.Builder request =
           ReadRequest.newBuilder()
               .setOpen(Open.newBuilder().setInode(inode.value()).setNumber(number));
+      Deadline deadline = deadline();
       Answer answer =
           changes.inSession(
+              deadline,
               session ->
                   toWrite
-                      ? Answer.unleased(read(group, request, session.id.value()))
-                      : Answers.await(ask(group, request, session.id.value(), deadline())));
+                      ? Answer.unleased(
+                          Answers.await(send(group, request, session.id.value(), deadline)))
+                      : Answers.await(ask(group, request, session.id.value(), deadline)));
       openFiles.opened(inode, number);
       return answer;
     } catch (RefusedException e) {
@@ -583,6 +596,7 @@ public final class MetaClient implements AutoCloseable {
     if (leaseKeeper != null) {
       leaseKeeper.close();
     }
+    reclaimer.close();
     sessions.close();
     timer.shutdownNow();
     rpc.close();

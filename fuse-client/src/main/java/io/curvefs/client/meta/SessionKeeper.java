@@ -62,8 +62,12 @@ final class SessionKeeper implements AutoCloseable {
 
   private volatile LongSupplier stagedBytes = () -> 0;
 
-  /** Held while the routing is asked for, so that an older answer does not replace a newer one. */
+  /** Held while the routing is replaced, not while it is requested. */
   private final Object refreshing = new Object();
+
+  /** How often the routing has been replaced. */
+  @GuardedBy("refreshing")
+  private long refreshes;
 
   @GuardedBy("this")
   private @Nullable ClientSession current;
@@ -133,10 +137,14 @@ final class SessionKeeper implements AutoCloseable {
     this.thread = thread;
   }
 
-  /** Registers for the first time and begins to beat. */
-  void start(Deadline deadline) throws RefusedException {
+  /**
+   * Registers for the first time and begins to beat.
+   *
+   * @param operationMax how long an operation waits for routing that it needs
+   */
+  void start(Deadline deadline, Duration operationMax) throws RefusedException {
     refreshRouting(deadline);
-    routes.ask(() -> refreshRouting(Deadline.in(BEAT_MAX)));
+    routes.ask(() -> refreshRouting(Deadline.in(operationMax)));
     ClientSession session = register(deadline);
     begin(session);
     long period = session.lease.toMillis() / BEATS_PER_LEASE;
@@ -144,10 +152,18 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   private void refreshRouting(Deadline deadline) throws RefusedException {
+    long before;
     synchronized (refreshing) {
-      Routing latest = latestRouting(deadline);
-      routes.update(latest);
-      cacheServers.update(latest);
+      before = refreshes;
+    }
+    Routing latest = latestRouting(deadline);
+    synchronized (refreshing) {
+      // Of concurrent replies the newer wins. A later one always does: a restore lowers the epoch.
+      if (refreshes == before || latest.getEpoch() > routes.epoch()) {
+        refreshes++;
+        routes.update(latest);
+        cacheServers.update(latest);
+      }
     }
   }
 
@@ -256,8 +272,9 @@ final class SessionKeeper implements AutoCloseable {
   synchronized void lost(SessionId id) {
     if (current != null && current.id.equals(id)) {
       log.warn("session {} has expired; registering anew", id);
+      current.slots.values().forEach(SessionSlots::expire);
       current = null;
-      thread.execute(this::beat);
+      beatNow();
     }
   }
 

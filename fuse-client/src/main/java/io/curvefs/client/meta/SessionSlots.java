@@ -1,6 +1,10 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.rpc.Deadline;
+import java.security.SecureRandom;
 import java.util.ArrayDeque;
 import java.util.Deque;
 
@@ -12,16 +16,29 @@ final class SessionSlots {
   /** More than a mount has threads; servers allow 1024. */
   private static final int COUNT = 256;
 
+  /**
+   * Sequence numbers start at random in this range: a metaserver reveals the reply to a request of
+   * an expired session only to a client that knows its number.
+   */
+  private static final long FIRST_SEQUENCE_MIN = 1L << 32;
+
+  private static final long FIRST_SEQUENCE_MAX = 1L << 62;
+  private static final SecureRandom RANDOM = new SecureRandom();
+
   @GuardedBy("this")
   private final Deque<Slot> free = new ArrayDeque<>();
+
+  @GuardedBy("this")
+  private boolean expired;
 
   /** One request at a time, from {@link SessionSlots#take} to {@link SessionSlots#give}. */
   static final class Slot {
     final int number;
     private long sequence;
 
-    private Slot(int number) {
+    private Slot(int number, long sequence) {
       this.number = number;
+      this.sequence = sequence;
     }
 
     long next() {
@@ -30,20 +47,39 @@ final class SessionSlots {
   }
 
   SessionSlots() {
+    long first = RANDOM.nextLong(FIRST_SEQUENCE_MIN, FIRST_SEQUENCE_MAX);
     for (int i = 0; i < COUNT; i++) {
-      free.add(new Slot(i));
+      free.add(new Slot(i, first));
     }
   }
 
   /**
-   * A slot of its own for the caller; waits while all are taken, each for a bounded time but for
-   * those of {@link Unanswered}, which leaves some.
+   * A slot of its own for the caller; waits while all are taken.
+   *
+   * @throws RefusedException SESSION_EXPIRED after {@link #expire}; BUSY at the deadline
    */
-  synchronized Slot take() throws InterruptedException {
-    while (free.isEmpty()) {
-      wait();
+  synchronized Slot take(Deadline deadline) throws RefusedException {
+    while (!expired && free.isEmpty()) {
+      if (deadline.hasPassed()) {
+        throw new RefusedException(Refusal.BUSY, COUNT + " requests are waiting for a metaserver");
+      }
+      try {
+        wait(Math.max(1, deadline.left().toMillis()));
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new RefusedException(Refusal.EINTR);
+      }
+    }
+    if (expired) {
+      throw new RefusedException(Refusal.SESSION_EXPIRED);
     }
     return free.pop(); // the one used last: few slots in use, few rows at the server
+  }
+
+  /** No slot is used again, so each keeps the reply to the request that was in flight in it. */
+  synchronized void expire() {
+    expired = true;
+    notifyAll();
   }
 
   synchronized void give(Slot slot) {

@@ -15,14 +15,16 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Programs that wait for locks. One thread tries for all: at once when a lock goes here, and ever
- * more seldom for those of other hosts, which costs a request and no raft entry. Thread-safe.
+ * Programs that wait for locks. Their requests are retried at once when a lock is released here,
+ * and with a growing pause for those of other hosts, which costs a request and no raft entry. The
+ * timer never waits for a metaserver, so it notices signals during an outage too. Thread-safe.
  */
 final class LockWaits implements AutoCloseable {
   private static final long PAUSE_MILLIS_MIN = 2;
@@ -33,11 +35,26 @@ final class LockWaits implements AutoCloseable {
   private static final long AGAIN_MILLIS = 1000;
   private static final int WAITERS_MAX = 10_000;
 
+  /** A request may wait for a metaserver for as long as {@code meta_timeout}. */
+  private static final int REQUEST_THREADS = 8;
+
   private final FileLocks locks;
 
   /** Has no thread until somebody waits. */
   private final ScheduledExecutorService thread =
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("lock-waits", true));
+
+  private final ExecutorService requests =
+      Executors.newFixedThreadPool(
+          REQUEST_THREADS, new DefaultThreadFactory("lock-requests", true));
+
+  /** Files whose waiters are being retried, and whether a lock was released here meanwhile. */
+  @GuardedBy("this")
+  private final Map<InodeId, Boolean> retrying = new HashMap<>();
+
+  /** Waits whose request is in flight: only its reply may end them. */
+  @GuardedBy("this")
+  private final Set<Wait> inFlight = new HashSet<>();
 
   /** By file, in the order in which they came. A round is to come for each file that is here. */
   @GuardedBy("this")
@@ -87,27 +104,60 @@ final class LockWaits implements AutoCloseable {
 
   /** A lock of the file has gone here. */
   synchronized void wake(InodeId inode) {
-    if (waits.containsKey(inode)) {
-      run(() -> tryAll(inode), 0);
+    if (waits.containsKey(inode) && retrying.replace(inode, true) == null) {
+      retry(inode);
     }
   }
 
   /** Does again what has failed. */
   void later(Runnable work) {
-    run(work, AGAIN_MILLIS);
+    run(() -> request(work), AGAIN_MILLIS);
   }
 
   private void schedule(InodeId inode, long pauseMillis) {
     run(
         () -> {
-          tryAll(inode);
+          for (Wait wait : waitsFor(inode)) {
+            if (wait.waiter.isInterrupted() && begin(wait)) {
+              end(wait).failed(new RefusedException(Refusal.EINTR));
+            }
+          }
           synchronized (this) {
             if (!waits.remove(inode, List.of())) {
+              retry(inode);
               schedule(inode, Math.min(2 * pauseMillis, PAUSE_MILLIS_MAX));
             }
           }
         },
         pauseMillis);
+  }
+
+  @GuardedBy("this")
+  private void retry(InodeId inode) {
+    if (retrying.putIfAbsent(inode, false) == null) {
+      request(
+          () -> {
+            try {
+              tryAll(inode);
+            } finally {
+              retried(inode);
+            }
+          });
+    }
+  }
+
+  private synchronized void retried(InodeId inode) {
+    if (Boolean.TRUE.equals(retrying.remove(inode))) {
+      retry(inode);
+    }
+  }
+
+  private void request(Runnable work) {
+    try {
+      requests.execute(work);
+    } catch (RejectedExecutionException e) {
+      // The mount has ended, and nobody waits any more.
+    }
   }
 
   private void run(Runnable work, long pauseMillis) {
@@ -121,6 +171,9 @@ final class LockWaits implements AutoCloseable {
   private void tryAll(InodeId inode) {
     Set<FileLock> refused = new HashSet<>();
     for (Wait wait : waitsFor(inode)) {
+      if (!begin(wait)) {
+        continue;
+      }
       // What one was refused, another that has nothing would be too.
       FileLock anybodys = wait.lock.toBuilder().clearOwner().clearPid().build();
       try {
@@ -137,6 +190,8 @@ final class LockWaits implements AutoCloseable {
         } else {
           end(wait).failed(e);
         }
+      } finally {
+        pause(wait);
       }
     }
   }
@@ -145,7 +200,17 @@ final class LockWaits implements AutoCloseable {
     return List.copyOf(waits.getOrDefault(inode, List.of()));
   }
 
+  /** Gives the caller the sole right to end a wait; false: it has ended, or is in flight. */
+  private synchronized boolean begin(Wait wait) {
+    return waits.getOrDefault(wait.inode, List.of()).contains(wait) && inFlight.add(wait);
+  }
+
+  private synchronized void pause(Wait wait) {
+    inFlight.remove(wait);
+  }
+
   private synchronized FileLocks.Waiter end(Wait wait) {
+    inFlight.remove(wait);
     Objects.requireNonNull(waits.get(wait.inode)).remove(wait);
     return wait.waiter;
   }
@@ -153,5 +218,6 @@ final class LockWaits implements AutoCloseable {
   @Override
   public void close() {
     thread.shutdownNow();
+    requests.shutdownNow();
   }
 }

@@ -4,15 +4,16 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.content.FileContent;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.LockClaim;
 import io.curvefs.client.meta.LockClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
-import io.curvefs.id.SessionId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -35,8 +36,15 @@ final class LockedFile {
   private final NamespaceClient namespace;
   private final OpenFiles files;
 
-  /** With those of sessions that are over, until their owners let go. Written under the monitor. */
+  /**
+   * Includes lost locks until their owners release them. The session of each is {@link
+   * LockClaim#first} of its claim. Written under the monitor.
+   */
   private volatile List<FileLock> held = List.of();
+
+  /** The claims of {@link #held}, oldest first; all but the last are lost. */
+  @GuardedBy("this")
+  private final List<LockClaim> claims = new ArrayList<>();
 
   /** The handle through which each owner has locked last. */
   private final Map<LockOwner, Long> handles = new ConcurrentHashMap<>();
@@ -117,37 +125,90 @@ final class LockedFile {
   @GuardedBy("this")
   @CanIgnoreReturnValue
   private @Nullable Attributes send(FileLock change, @Nullable FileLock own) throws IOException {
-    int session = namespace.meta().session().value();
-    if (own != null && own.getSession() != session) {
-      throw lost(change);
+    if (own != null && !namespace.locks().holds(claimOf(own))) {
+      LockClaim lost = claimOf(own);
+      if (change.getType() == FileLock.Type.NONE) {
+        forget(LockOwner.of(change)); // all of its locks, whatever the range
+      }
+      throw lost.lostError();
     }
-    FileLock lock = change.toBuilder().setSession(session).build();
     IOException dropped = null;
-    if (held.stream().anyMatch(other -> isWeakened(other, lock))) {
+    if (held.stream().anyMatch(other -> isWeakened(other, change))) {
       dropped = commitOrDrop();
       if (held.stream()
           .anyMatch(
-              other -> other.getType() == FileLock.Type.EXCLUSIVE && isWeakened(other, lock))) {
+              other -> other.getType() == FileLock.Type.EXCLUSIVE && isWeakened(other, change))) {
         files.awaitSeen(); // a lock file stands for others
       }
-    } else if (lock.getType() == FileLock.Type.EXCLUSIVE && fencedIn() == null) {
+    } else if (change.getType() == FileLock.Type.EXCLUSIVE && fence() == null) {
       files.drain(inode); // what was written before the lock is not to be lost with it
     }
-    boolean takes = lock.getType() != FileLock.Type.NONE;
     Attributes now;
     try {
-      now = namespace.locks().set(inode, lock);
+      now = request(change, own);
     } catch (RefusedException e) {
-      if (takes && LockClient.isInDoubt(e)) {
-        become(LockList.with(held, lock)); // so that its owner's end is told
-      }
       throw e.refusal() == Refusal.BAD_REQUEST ? new RefusedException(Refusal.ENOLCK) : e;
     }
-    become(LockList.with(held, lock));
     if (dropped != null) {
       throw dropped; // only now: few programs try again to let go
     }
-    return takes ? now : null;
+    return change.getType() == FileLock.Type.NONE ? null : now;
+  }
+
+  /** A lock that may have been taken is recorded too, so that its owner's exit releases it. */
+  @GuardedBy("this")
+  private @Nullable Attributes request(FileLock change, @Nullable FileLock own) throws IOException {
+    boolean takes = change.getType() != FileLock.Type.NONE;
+    LockClaim claim = own != null ? claimOf(own) : liveClaim();
+    if (claim != null) {
+      try {
+        Attributes now = namespace.locks().set(claim, change);
+        record(claim, change);
+        return now;
+      } catch (RefusedException e) {
+        if (!claim.isLost()) {
+          if (takes && LockClient.isInDoubt(e)) {
+            record(claim, change);
+          }
+          throw e;
+        }
+        if (own != null) {
+          if (!takes) {
+            forget(LockOwner.of(change));
+          }
+          throw e;
+        }
+        // Only other owners have lost their locks.
+      }
+    }
+    LockClient.First first = namespace.locks().first(inode, change);
+    claims.add(first.claim());
+    record(first.claim(), change);
+    RefusedException doubt = first.doubt();
+    if (doubt != null) {
+      throw doubt;
+    }
+    return first.file();
+  }
+
+  @GuardedBy("this")
+  private @Nullable LockClaim liveClaim() throws RefusedException {
+    LockClaim last = claims.isEmpty() ? null : claims.get(claims.size() - 1);
+    return last != null && namespace.locks().holds(last) ? last : null;
+  }
+
+  @GuardedBy("this")
+  private void record(LockClaim claim, FileLock change) {
+    become(LockList.with(held, change.toBuilder().setSession(claim.first().value()).build()));
+  }
+
+  @GuardedBy("this")
+  private LockClaim claimOf(FileLock lock) {
+    return claims.stream().filter(claim -> isOf(claim, lock)).findFirst().orElseThrow();
+  }
+
+  private static boolean isOf(LockClaim claim, FileLock lock) {
+    return lock.getSession() == claim.first().value();
   }
 
   /**
@@ -176,18 +237,6 @@ final class LockedFile {
         && change.getFirst() <= other.getLast();
   }
 
-  /** An owner whose session is over gets no more; when it lets go, it does of all. */
-  @GuardedBy("this")
-  private RefusedException lost(FileLock change) throws IOException {
-    if (change.getType() == FileLock.Type.NONE) {
-      forget(LockOwner.of(change));
-    }
-    return new RefusedException(
-        Refusal.EIO,
-        "the locks of inode %s were lost with the session: other hosts may have had them"
-            .formatted(inode));
-  }
-
   @GuardedBy("this")
   private void forget(LockOwner owner) throws IOException {
     if (commitOrDrop() != null) {
@@ -199,16 +248,24 @@ final class LockedFile {
   @GuardedBy("this")
   private void become(List<FileLock> locks) {
     held = locks;
-    namespace.locks().fence(inode, fencedIn());
+    namespace.locks().fence(inode, fence());
+    for (LockClaim claim : List.copyOf(claims)) {
+      if (locks.stream().noneMatch(lock -> isOf(claim, lock))) {
+        claims.remove(claim);
+        namespace.locks().end(claim);
+      }
+    }
   }
 
-  /** The oldest session with an exclusive lock; null: there is none. */
-  private @Nullable SessionId fencedIn() {
-    return held.stream()
-        .filter(lock -> lock.getType() == FileLock.Type.EXCLUSIVE)
-        .map(lock -> new SessionId(lock.getSession()))
-        .findFirst()
-        .orElse(null);
+  /** The oldest claim with an exclusive lock; null: there is none. */
+  @GuardedBy("this")
+  private @Nullable LockClaim fence() {
+    for (FileLock lock : held) {
+      if (lock.getType() == FileLock.Type.EXCLUSIVE) {
+        return claimOf(lock);
+      }
+    }
+    return null;
   }
 
   /** A process has closed the file; says whether it had locks. */
@@ -248,7 +305,7 @@ final class LockedFile {
   synchronized void letGoOfLeaving() throws IOException {
     for (LockOwner owner : List.copyOf(leaving)) {
       FileLock own = own(owner);
-      if (own != null && own.getSession() != namespace.meta().session().value()) {
+      if (own != null && !namespace.locks().holds(claimOf(own))) {
         forget(owner);
       } else if (own != null) {
         send(owner.unlock(), own);

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
-import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
@@ -142,10 +141,6 @@ class UnansweredTest {
   }
 
   private static SessionSlots.Slot take(SessionSlots slots) throws RefusedException {
-    try {
-      return slots.take();
-    } catch (InterruptedException e) {
-      throw new RefusedException(Refusal.EINTR);
-    }
+    return slots.take(Deadline.in(Duration.ofSeconds(10)));
   }
 }

@@ -212,6 +212,11 @@ final class CoordinatorTables {
         .toList();
   }
 
+  /** See {@link ServerFeatures#SESSION_RECOVERY}. */
+  boolean haveSessionRecovery() {
+    return without(ServerFeatures.SESSION_RECOVERY).isEmpty();
+  }
+
   /** Everything a client or server needs to find the others. */
   Routing.Builder routing() {
     Cluster cluster = cluster();
@@ -222,6 +227,7 @@ final class CoordinatorTables {
         .addAllGroups(groups())
         .addAllCoordinators(cluster.getCoordinatorsList())
         .addAllMoves(runningMoves())
+        .setSessionRecovery(haveSessionRecovery())
         .setOneHost(without(ServerFeatures.ONE_HOST).isEmpty())
         .setAttributesWithCommits(without(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());
   }

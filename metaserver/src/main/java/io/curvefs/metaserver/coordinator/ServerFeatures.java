@@ -29,8 +29,11 @@ public final class ServerFeatures {
   /** Servers take a key, and then demand tokens. */
   public static final int TOKENS = 7;
 
+  /** Replicas keep the replies and locks of an expired session for its mount to recover. */
+  public static final int SESSION_RECOVERY = 8;
+
   /** Those of this version. */
-  public static final int OURS = TOKENS;
+  public static final int OURS = SESSION_RECOVERY;
 
   private ServerFeatures() {}
 }

@@ -2,10 +2,10 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.partition.Slots;
 import io.curvefs.metaserver.transaction.GroupPort;
 import io.curvefs.proto.CloseSession;
 import io.curvefs.proto.CoordinatorChange;
-import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.ForgetSession;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ParticipateReply;
@@ -94,7 +94,8 @@ public final class SessionJobs extends Jobs {
     Map<Integer, CompletableFuture<ParticipateReply>> asked = new LinkedHashMap<>();
     ParticipateRequest.Builder expire =
         ParticipateRequest.newBuilder()
-            .setExpireSession(ExpireSession.newBuilder().setSession(session));
+            .setExpireSession(
+                Slots.expiry(session, tables.haveSessionRecovery(), coordinator.now()));
     for (GroupInfo group : tables.groups()) {
       if (!silent.contains(group.getId())) {
         asked.put(group.getId(), steps.ask(group.getId(), expire, deadline));

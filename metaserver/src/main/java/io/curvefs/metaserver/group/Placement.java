@@ -42,4 +42,7 @@ public interface Placement {
 
   /** Whether all metaservers take leases back before they change what they are for. */
   boolean haveLeases();
+
+  /** Whether the replicas of all metaservers understand {@code ExpireSession.keep_until}. */
+  boolean haveSessionRecovery();
 }

@@ -25,6 +25,9 @@ public final class Planner {
       case EXCHANGE -> RenameOperation.exchange(request.getExchange(), surroundings);
       case SET_LOCK ->
           LockOperation.plan(request.getSetLock(), request.getTarget().getSession(), surroundings);
+      case RECLAIM_LOCKS ->
+          LockOperation.plan(
+              request.getReclaimLocks(), request.getTarget().getSession(), surroundings);
       case SET_RIGHTS -> RightsOperation.plan(request.getSetRights(), surroundings);
       case PROMISE -> PromiseOperation.plan(request.getPromise(), surroundings);
       case SHARE_CHUNKS -> ShareOperation.plan(request.getShareChunks(), surroundings);

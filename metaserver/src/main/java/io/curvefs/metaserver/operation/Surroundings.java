@@ -8,7 +8,7 @@ import io.curvefs.metaserver.space.Want;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
-import io.curvefs.proto.FileLock;
+import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
@@ -62,7 +62,7 @@ public interface Surroundings {
   @Nullable VolumeStorage volumes() throws RefusedException;
 
   /** The locks of a file, which must be of the asked group. */
-  List<FileLock> locks(InodeId id);
+  HeldLocks locks(InodeId id);
 
   /** Whether all blocks are reserved by who asks. */
   boolean isReserved(BlockRange range);

@@ -4,54 +4,96 @@ import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.posix.LockList;
+import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.SetLock;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 
 /**
- * The locks that programs hold on files, a row for each file that has some. Invariant: none is in
- * the way of another, and none is of a session that has expired.
+ * The locks that programs hold on files, a row for each file that has some. Invariant: no two locks
+ * of a row conflict, held or expired, and no held one is of a session that has expired.
  */
 public final class FileLockRows {
   private static final int ROWS_PER_SCAN = 1000;
 
   private FileLockRows() {}
 
+  /** The locks that are held on a file. */
   public static List<FileLock> of(View rows, int fileSystem, long inode) {
-    HeldLocks held = rows.get(Keys.fileLocks(fileSystem, inode), HeldLocks.parser());
-    return held == null ? List.of() : held.getLocksList();
+    return row(rows, fileSystem, inode).getLocksList();
+  }
+
+  /** The held and the expired locks of a file. */
+  public static HeldLocks row(View rows, int fileSystem, long inode) {
+    HeldLocks row = rows.get(Keys.fileLocks(fileSystem, inode), HeldLocks.parser());
+    return row == null ? HeldLocks.getDefaultInstance() : row;
   }
 
   static void set(WriteSet rows, int fileSystem, int session, SetLock set)
       throws ConditionFailedException {
-    List<FileLock> held = of(rows, fileSystem, set.getInode());
+    HeldLocks row = row(rows, fileSystem, set.getInode());
     FileLock change = set.getLock().toBuilder().setSession(session).build();
-    if (LockList.conflict(held, change) != null) {
+    if (LockList.conflict(row.getLocksList(), change) != null) {
       throw ConditionFailedException.conflict("locked meanwhile");
     }
-    put(rows, Keys.fileLocks(fileSystem, set.getInode()), LockList.with(held, change));
+    Set<Integer> revoked = new HashSet<>();
+    for (FileLock expired : row.getExpiredList()) {
+      if (expired.getSession() == set.getReclaimed() || LockList.excludes(expired, change)) {
+        revoked.add(expired.getSession());
+      }
+    }
+    if (set.getReclaimed() != 0 && !revoked.contains(set.getReclaimed())) {
+      throw ConditionFailedException.conflict("revoked meanwhile");
+    }
+    put(
+        rows,
+        Keys.fileLocks(fileSystem, set.getInode()),
+        HeldLocks.newBuilder()
+            .addAllLocks(LockList.with(row.getLocksList(), change))
+            .addAllExpired(without(row.getExpiredList(), revoked))
+            .build());
   }
 
-  static void expire(WriteSet rows, int session) {
+  static void expire(WriteSet rows, ExpireSession expiry) {
     List<View.Row> some = rows.scan(Keys.fileLocks(), null, ROWS_PER_SCAN);
     while (!some.isEmpty()) {
       for (View.Row row : some) {
-        List<FileLock> held = View.parse(row.value(), HeldLocks.parser()).getLocksList();
-        List<FileLock> left = held.stream().filter(lock -> lock.getSession() != session).toList();
-        if (left.size() < held.size()) {
-          put(rows, row.key(), left);
+        HeldLocks before = View.parse(row.value(), HeldLocks.parser());
+        HeldLocks after = expire(before, expiry);
+        if (!after.equals(before)) {
+          put(rows, row.key(), after);
         }
       }
       some = rows.scan(Keys.fileLocks(), some.get(some.size() - 1).key(), ROWS_PER_SCAN);
     }
   }
 
-  private static void put(WriteSet rows, byte[] key, List<FileLock> locks) {
-    if (locks.isEmpty()) {
+  private static HeldLocks expire(HeldLocks row, ExpireSession expiry) {
+    Set<Integer> session = Set.of(expiry.getSession());
+    HeldLocks.Builder after =
+        HeldLocks.newBuilder().addAllLocks(without(row.getLocksList(), session));
+    if (expiry.getKeepUntil() == 0) {
+      return after.addAllExpired(without(row.getExpiredList(), session)).build();
+    }
+    after.addAllExpired(row.getExpiredList());
+    row.getLocksList().stream()
+        .filter(lock -> lock.getSession() == expiry.getSession())
+        .forEach(after::addExpired);
+    return after.build();
+  }
+
+  private static List<FileLock> without(List<FileLock> locks, Set<Integer> sessions) {
+    return locks.stream().filter(lock -> !sessions.contains(lock.getSession())).toList();
+  }
+
+  private static void put(WriteSet rows, byte[] key, HeldLocks row) {
+    if (row.getLocksCount() + row.getExpiredCount() == 0) {
       rows.delete(key);
     } else {
-      rows.put(key, HeldLocks.newBuilder().addAllLocks(locks));
+      rows.put(key, row.toByteArray());
     }
   }
 }

@@ -65,8 +65,8 @@ public final class PartitionReplica implements Replica<Outcome> {
           yield applied();
         }
         case EXPIRE_SESSION -> {
-          Slots.expire(rows, entry.getExpireSession().getSession());
-          FileLockRows.expire(rows, entry.getExpireSession().getSession());
+          Slots.expire(rows, entry.getExpireSession());
+          FileLockRows.expire(rows, entry.getExpireSession());
           new SpaceEntries(rows, index).expire(entry.getExpireSession().getSession());
           yield applied();
         }

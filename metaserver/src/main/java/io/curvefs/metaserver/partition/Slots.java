@@ -5,10 +5,13 @@ import com.google.protobuf.WireFormat;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RequestId;
 import io.curvefs.proto.SlotReply;
+import io.curvefs.proto.Timestamp;
 import java.io.IOException;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,7 +23,8 @@ public final class Slots {
   /** Slots that one session may use in one group. */
   public static final int PER_SESSION_MAX = 1024;
 
-  private static final byte[] NOTHING = new byte[0];
+  /** How long the replies and locks of an expired session are kept: longer than mounts wait. */
+  public static final Duration KEPT = Duration.ofHours(2);
 
   private Slots() {}
 
@@ -82,14 +86,44 @@ public final class Slots {
   }
 
   /**
-   * Forgets a session but for the fact that it is over; requests of it that are still under way
-   * will be refused.
+   * The entry that expires a session.
+   *
+   * @param recoverable whether its mount may recover replies and locks: all replicas must know how
    */
-  static void expire(WriteSet rows, int session) {
-    rows.put(Keys.expiredSession(session), NOTHING);
+  public static ExpireSession expiry(int session, boolean recoverable, Timestamp now) {
+    return ExpireSession.newBuilder()
+        .setSession(session)
+        .setKeepUntil(recoverable ? now.getSeconds() + KEPT.toSeconds() : 0)
+        .build();
+  }
+
+  /** {@code ExpireSession.keep_until} of an expired session; 0: it is live, or nothing is kept. */
+  public static long keptUntil(View view, int session) {
+    ExpireSession expiry = view.get(Keys.expiredSession(session), ExpireSession.parser());
+    return expiry == null ? 0 : expiry.getKeepUntil();
+  }
+
+  /** The reply to a request if it is the last one applied in its slot, else null. */
+  public static @Nullable Outcome lastReply(View view, RequestId request) {
+    SlotReply last =
+        view.get(Keys.slot(request.getSession(), request.getSlot()), SlotReply.parser());
+    return last != null && last.getSequence() == request.getSequence()
+        ? last.getOutcome().toBuilder().setKind(Outcome.Kind.REPEATED).build()
+        : null;
+  }
+
+  /** Ends a session: its requests that are still in flight will be refused. */
+  static void expire(WriteSet rows, ExpireSession expiry) {
+    int session = expiry.getSession();
+    boolean keeps = expiry.getKeepUntil() != 0;
+    if (!keeps || !isExpired(rows, session)) { // a duplicate must not promise deleted replies
+      rows.put(Keys.expiredSession(session), expiry.toBuilder().clearSession());
+    }
     rows.delete(Keys.session(session));
-    for (View.Row slot : rows.scan(Keys.slots(session), null, PER_SESSION_MAX)) {
-      rows.delete(slot.key());
+    if (!keeps) {
+      for (View.Row slot : rows.scan(Keys.slots(session), null, PER_SESSION_MAX)) {
+        rows.delete(slot.key());
+      }
     }
   }
 

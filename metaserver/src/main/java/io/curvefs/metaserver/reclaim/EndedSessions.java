@@ -10,10 +10,13 @@ import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.time.WallClock;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -21,12 +24,17 @@ import org.slf4j.LoggerFactory;
 /**
  * Expires the sessions of a group that are over and of which the coordinator will not speak again.
  * A session whose end the group has missed would count as one that may hold anything open, and no
- * orphan would ever be reclaimed.
+ * orphan would ever be reclaimed. Also deletes the replies and locks of expired sessions once they
+ * have been kept for {@link Slots#KEPT}.
  *
  * @param isLive the coordinator's word. No may only be said by one who asked it after the call: a
  *     session that was admitted before the call was opened before
+ * @param recoverable whether all replicas understand {@code ExpireSession.keep_until}
  */
-record EndedSessions(Function<SessionId, CompletableFuture<Boolean>> isLive) {
+record EndedSessions(
+    Function<SessionId, CompletableFuture<Boolean>> isLive,
+    BooleanSupplier recoverable,
+    WallClock clock) {
   private static final Logger log = LoggerFactory.getLogger(EndedSessions.class);
   private static final int SESSIONS_MAX = 1_000_000;
   private static final int SECONDS_MAX = 10;
@@ -40,10 +48,28 @@ record EndedSessions(Function<SessionId, CompletableFuture<Boolean>> isLive) {
             group,
             leadership,
             LogEntry.newBuilder()
-                .setExpireSession(ExpireSession.newBuilder().setSession(session.value())));
+                .setExpireSession(
+                    Slots.expiry(session.value(), recoverable.getAsBoolean(), clock.now())));
         leadership.forget(session);
         log.info("group {}: session {} is over", group.id(), session);
       }
+    }
+    purge(group, leadership);
+  }
+
+  /** Visits the first slot of each session; a session that held locks has one. */
+  private void purge(DataGroup group, Leadership leadership) throws RefusedException {
+    List<Row> slot = group.rows().scan(Keys.slots(), null, 1);
+    while (!slot.isEmpty()) {
+      int session = Keys.numberOf(slot.get(0).key());
+      if (Slots.isExpired(group.rows(), session)
+          && Slots.keptUntil(group.rows(), session) < clock.now().getSeconds()) {
+        Proposals.propose(
+            group,
+            leadership,
+            LogEntry.newBuilder().setExpireSession(ExpireSession.newBuilder().setSession(session)));
+      }
+      slot = group.rows().scan(Keys.slots(), Keys.slot(session, Slots.PER_SESSION_MAX), 1);
     }
   }
 

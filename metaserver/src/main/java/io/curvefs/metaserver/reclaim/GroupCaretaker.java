@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.IntPredicate;
 import java.util.function.LongSupplier;
@@ -82,6 +83,7 @@ public final class GroupCaretaker implements AutoCloseable {
    * @param isInUse whether a file system has a session, as far as is known
    * @param isLive the coordinator's word on a session. No may only be said by one who asked it
    *     after the call
+   * @param sessionRecovery whether all replicas understand {@code ExpireSession.keep_until}
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    * @param threads six, so that neither a bucket nor a coordinator nor a mount that hangs holds up
    *     transactions; closed with this
@@ -94,6 +96,7 @@ public final class GroupCaretaker implements AutoCloseable {
       ObjectStores stores,
       GroupPort others,
       Function<SessionId, CompletableFuture<Boolean>> isLive,
+      BooleanSupplier sessionRecovery,
       BlockGroupKeeper blockGroups,
       Loans loans,
       LongSupplier nanoTime,
@@ -105,7 +108,7 @@ public final class GroupCaretaker implements AutoCloseable {
     this.garbage = new GarbageCollector(stores, new SharedObjects(others));
     this.recounts = new Recounts(others);
     this.compactor = new Compactor(stores);
-    this.endedSessions = new EndedSessions(isLive);
+    this.endedSessions = new EndedSessions(isLive, sessionRecovery, WallClock.SYSTEM);
     this.blockGroups = blockGroups;
     this.loans = loans;
     this.nanoTime = nanoTime;

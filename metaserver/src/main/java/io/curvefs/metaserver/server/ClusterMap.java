@@ -171,6 +171,11 @@ final class ClusterMap implements Placement {
   }
 
   @Override
+  public boolean haveSessionRecovery() {
+    return latest.getRouting().getSessionRecovery();
+  }
+
+  @Override
   public boolean haveLeases() {
     return latest.getLeases();
   }

@@ -270,6 +270,7 @@ public final class MetaServer implements AutoCloseable {
                 buckets,
                 groupPort,
                 beats::isLive,
+                map::haveSessionRecovery,
                 new BlockGroupKeeper(blockGroups),
                 loans,
                 caretakerTime,

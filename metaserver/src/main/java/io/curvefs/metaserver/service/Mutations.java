@@ -330,7 +330,7 @@ final class Mutations {
               passed -> {
                 Outcome answered = Slots.answered(group.rows(), id);
                 return answered != null && answered.getKind() == Outcome.Kind.REPEATED
-                    ? CompletableFuture.completedFuture(reply(answered, NOBODY_TOLD).build())
+                    ? CompletableFuture.completedFuture(repeated(answered))
                     : RefusalReply.failed(refusal);
               });
     }
@@ -384,6 +384,11 @@ final class Mutations {
         }
       }
     }
+  }
+
+  /** The reply to a request that was applied earlier. */
+  static MutateReply repeated(Outcome outcome) {
+    return reply(outcome, NOBODY_TOLD).build();
   }
 
   private static MutateReply.Builder reply(Outcome outcome, LeaseTable.Told told) {

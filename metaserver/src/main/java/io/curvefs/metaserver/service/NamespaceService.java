@@ -20,6 +20,7 @@ public final class NamespaceService {
   private final Reads reads;
   private final Mutations mutations;
   private final KeepOpens keepOpens;
+  private final LostReplies lostReplies;
 
   /**
    * @param readers run reads of many rows
@@ -42,11 +43,14 @@ public final class NamespaceService {
         new Mutations(
             placement, admission, transactions, readers, transactionThreads, supply, timer);
     this.keepOpens = new KeepOpens(placement, admission);
+    this.lostReplies = new LostReplies(placement, liveSessions);
   }
 
   public CompletableFuture<ReadReply> read(
       DataGroup group, ReadRequest request, Deadline deadline) {
-    return reads.handle(group, request, deadline);
+    return request.hasGetLostReply()
+        ? lostReplies.handle(group, request)
+        : reads.handle(group, request, deadline);
   }
 
   public CompletableFuture<MutateReply> mutate(

@@ -193,7 +193,7 @@ record Reads(
         }
       }
       case GET_SHARED -> RowScans.of(group.rows(), fileSystem).shared(request.getGetShared());
-      case OPEN, GET_SPACE, CHECK_SPACE, GET_DISCARDS, KIND_NOT_SET ->
+      case OPEN, GET_SPACE, CHECK_SPACE, GET_DISCARDS, GET_LOST_REPLY, KIND_NOT_SET ->
           throw new RefusedException(Refusal.BAD_REQUEST, "a read this server does not know");
     };
   }
@@ -220,6 +220,7 @@ record Reads(
           GET_SPACE,
           CHECK_SPACE,
           GET_DISCARDS,
+          GET_LOST_REPLY,
           LIST_TRASH,
           SCAN_CHUNKS,
           FIND_NAMES,

@@ -406,6 +406,11 @@ public final class Keys {
     return ByteBuffer.allocate(9).put(SLOT).putInt(session).putInt(slot).array();
   }
 
+  /** Prefix of the slots of all sessions. */
+  public static byte[] slots() {
+    return new byte[] {SLOT};
+  }
+
   /** Prefix of the slots of a session. */
   public static byte[] slots(int session) {
     return table(SLOT, session);

@@ -22,7 +22,7 @@ import io.curvefs.metaserver.store.Keys;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
-import io.curvefs.proto.FileLock;
+import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
@@ -133,8 +133,8 @@ public class GroupSurroundings implements Surroundings {
   }
 
   @Override
-  public List<FileLock> locks(InodeId id) {
-    return FileLockRows.of(group.rows(), fileSystem, id.value());
+  public HeldLocks locks(InodeId id) {
+    return FileLockRows.row(group.rows(), fileSystem, id.value());
   }
 
   @Override

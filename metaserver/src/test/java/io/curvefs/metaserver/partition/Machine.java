@@ -22,7 +22,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
-import io.curvefs.proto.FileLock;
+import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateRequest;
@@ -219,8 +219,8 @@ final class Machine {
     }
 
     @Override
-    public List<FileLock> locks(InodeId id) {
-      return FileLockRows.of(rows, FILE_SYSTEM, id.value());
+    public HeldLocks locks(InodeId id) {
+      return FileLockRows.row(rows, FILE_SYSTEM, id.value());
     }
 
     @Override

@@ -6,14 +6,17 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.partition.Slots;
 import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.time.WallClock;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -38,6 +41,11 @@ class EndedSessionsTest {
     local.close();
   }
 
+  private static EndedSessions endedSessions(
+      Function<SessionId, CompletableFuture<Boolean>> isLive) {
+    return new EndedSessions(isLive, () -> true, WallClock.SYSTEM);
+  }
+
   private void admit(int session) throws Exception {
     local.apply(
         LogEntry.newBuilder().setAdmitSession(AdmitSession.newBuilder().setSession(session)));
@@ -49,7 +57,7 @@ class EndedSessionsTest {
     local.restart();
     assertThat(local.leadership().opens().mayBeOpen(FILE)).isTrue();
 
-    new EndedSessions(session -> CompletableFuture.completedFuture(false))
+    endedSessions(session -> CompletableFuture.completedFuture(false))
         .expire(local.group(), local.leadership());
 
     assertThat(Slots.isAdmitted(local.group().rows(), 3)).isFalse();
@@ -61,7 +69,7 @@ class EndedSessionsTest {
     admit(3);
     admit(4);
 
-    new EndedSessions(session -> CompletableFuture.completedFuture(session.value() == 4))
+    endedSessions(session -> CompletableFuture.completedFuture(session.value() == 4))
         .expire(local.group(), local.leadership());
 
     assertThat(Slots.isAdmitted(local.group().rows(), 3)).isFalse();
@@ -73,7 +81,7 @@ class EndedSessionsTest {
     local.expire(3);
     admit(3);
 
-    new EndedSessions(session -> CompletableFuture.completedFuture(true))
+    endedSessions(session -> CompletableFuture.completedFuture(true))
         .expire(local.group(), local.leadership());
 
     assertThat(local.group().rows().scan(Keys.sessions(), null, 10)).isEmpty();
@@ -83,7 +91,7 @@ class EndedSessionsTest {
   void without_the_coordinators_word_nothing_happens() throws Exception {
     admit(3);
     EndedSessions ended =
-        new EndedSessions(
+        endedSessions(
             session ->
                 CompletableFuture.failedFuture(
                     new RefusedException(Refusal.UNREACHABLE, "no coordinator")));

@@ -37,6 +37,11 @@ public record OneGroup(@Nullable VolumeStorage volumes) implements Placement {
   }
 
   @Override
+  public boolean haveSessionRecovery() {
+    return true;
+  }
+
+  @Override
   public boolean haveLeases() {
     return true;
   }

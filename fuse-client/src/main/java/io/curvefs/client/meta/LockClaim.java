@@ -1,0 +1,104 @@
+package io.curvefs.client.meta;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * The locks that this mount holds on one file, across sessions. After a session has expired they
+ * are reclaimed together in the next one, or lost together and for good. Thread-safe.
+ */
+public final class LockClaim {
+  private final InodeId file;
+  private final SessionId first;
+
+  /** The session that last held the locks for certain. */
+  @GuardedBy("this")
+  private SessionId holder;
+
+  /** The holder, and the later sessions in which a reclaim may have been applied. */
+  @GuardedBy("this")
+  private final Set<SessionId> possibleHolders = new LinkedHashSet<>();
+
+  private volatile boolean lost;
+
+  LockClaim(InodeId file, SessionId first) {
+    this.file = file;
+    this.first = first;
+    this.holder = first;
+    possibleHolders.add(first);
+  }
+
+  InodeId file() {
+    return file;
+  }
+
+  /** The session that took the first lock; it identifies the claim among those of its file. */
+  public SessionId first() {
+    return first;
+  }
+
+  /** Whether a reclaim was refused: another host may have held a conflicting lock. */
+  public boolean isLost() {
+    return lost;
+  }
+
+  synchronized boolean isHeldIn(SessionId session) {
+    return holder.equals(session);
+  }
+
+  /**
+   * Notes that a reclaim is about to be sent.
+   *
+   * @return the sessions to reclaim from; none: this session holds the locks
+   */
+  synchronized List<SessionId> reclaiming(SessionId session) {
+    if (holder.equals(session)) {
+      return List.of();
+    }
+    possibleHolders.add(session);
+    return possibleHolders.stream().filter(other -> !other.equals(session)).toList();
+  }
+
+  /**
+   * A reclaim has succeeded.
+   *
+   * @param from what {@link #reclaiming} returned for it
+   * @return false: a concurrent one was answered first
+   */
+  synchronized boolean reclaimed(SessionId session, List<SessionId> from) {
+    if (lost || !from.contains(holder)) {
+      return false;
+    }
+    holder = session;
+    possibleHolders.removeAll(from);
+    return true;
+  }
+
+  /**
+   * A reclaim was refused.
+   *
+   * @param from what {@link #reclaiming} returned for it
+   * @return false: a concurrent one was answered first
+   */
+  synchronized boolean refused(List<SessionId> from) {
+    if (lost || !from.contains(holder)) {
+      return false;
+    }
+    lost = true;
+    return true;
+  }
+
+  /** The error for a program that relies on lost locks. */
+  public RefusedException lostError() {
+    return new RefusedException(
+        Refusal.EIO,
+        "the locks of inode %s were lost with the session, and other hosts may have held them: open the file again"
+            .formatted(file));
+  }
+}

@@ -1,0 +1,82 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.rpc.Deadline;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Reclaims the mount's locks as soon as it has a new session, so that other hosts cannot take those
+ * of programs that are idle. Thread-safe.
+ */
+final class LockReclaimer implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(LockReclaimer.class);
+
+  /** A group that is silent for so long is skipped until the next heartbeat. */
+  private static final Duration RECLAIM_MAX = Duration.ofSeconds(5);
+
+  private final Set<LockClaim> claims = ConcurrentHashMap.newKeySet();
+  private final AtomicBoolean running = new AtomicBoolean();
+
+  /** Has no thread until a session expires while locks are held. */
+  private final ExecutorService thread =
+      Executors.newSingleThreadExecutor(new DefaultThreadFactory("lock-reclaim", true));
+
+  void add(LockClaim claim) {
+    claims.add(claim);
+  }
+
+  void remove(LockClaim claim) {
+    claims.remove(claim);
+  }
+
+  /** Starts to reclaim the locks that the session does not hold yet; does not wait. */
+  void start(SessionId session, MetaChanges changes, Routes routes) {
+    List<LockClaim> due =
+        claims.stream().filter(claim -> !claim.isLost() && !claim.isHeldIn(session)).toList();
+    if (due.isEmpty() || !running.compareAndSet(false, true)) {
+      return;
+    }
+    try {
+      thread.execute(() -> reclaim(due, changes, routes));
+    } catch (RejectedExecutionException e) {
+      // closed: the locks end with the session
+    }
+  }
+
+  private void reclaim(List<LockClaim> due, MetaChanges changes, Routes routes) {
+    Set<GroupId> silent = new HashSet<>();
+    try {
+      for (LockClaim claim : due) {
+        GroupId group = routes.knownGroupOf(claim.file());
+        try {
+          if (claims.contains(claim) && !silent.contains(group)) {
+            changes.holds(claim, Deadline.in(RECLAIM_MAX));
+          }
+        } catch (RefusedException e) {
+          log.info("inode {}: its locks will be reclaimed later: {}", claim.file(), e.getMessage());
+          silent.add(group);
+        }
+      }
+    } finally {
+      running.set(false);
+    }
+  }
+
+  @Override
+  public void close() {
+    thread.shutdownNow();
+  }
+}
