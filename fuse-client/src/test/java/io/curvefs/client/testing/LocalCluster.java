@@ -60,6 +60,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.IntFunction;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** Metaservers and an S3 endpoint in this process, on loopback, with one file system. */
 public final class LocalCluster implements AutoCloseable {
@@ -79,6 +80,7 @@ public final class LocalCluster implements AutoCloseable {
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
   private final HastyTime caretakerTime = new HastyTime();
   private int trashSeconds;
+  private @Nullable HostPort relay;
 
   private LocalCluster(Path directory, Map<ServerId, HostPort> peers, int groups)
       throws IOException {
@@ -357,6 +359,11 @@ public final class LocalCluster implements AutoCloseable {
         .toList();
   }
 
+  /** Clients that connect from now on do so through this address; null: directly. */
+  public void connectThrough(@Nullable HostPort address) {
+    relay = address;
+  }
+
   public MetaClient connect(String fileSystem) throws RefusedException {
     return connect(fileSystem, MetaOptions.DEFAULTS, new SimpleMeterRegistry());
   }
@@ -364,7 +371,7 @@ public final class LocalCluster implements AutoCloseable {
   public MetaClient connect(String fileSystem, MetaOptions options, MeterRegistry registry)
       throws RefusedException {
     return MetaClient.connect(
-        addresses(),
+        relay == null ? addresses() : List.of(relay),
         fileSystem,
         Session.newBuilder().setHost("test").setMountPoint("/test").build(),
         options,

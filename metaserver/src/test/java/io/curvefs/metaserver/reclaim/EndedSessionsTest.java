@@ -7,12 +7,19 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.partition.FileLockRows;
 import io.curvefs.metaserver.partition.Slots;
 import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.RequestId;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.time.WallClock;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
@@ -62,6 +69,62 @@ class EndedSessionsTest {
 
     assertThat(Slots.isAdmitted(local.group().rows(), 3)).isFalse();
     assertThat(local.leadership().opens().mayBeOpen(FILE)).isFalse();
+  }
+
+  @Test
+  void replies_and_locks_of_an_expired_session_are_kept_for_a_while_and_then_deleted()
+      throws Exception {
+    RequestId ended = lock(3);
+    RequestId live = lock(4);
+    Function<SessionId, CompletableFuture<Boolean>> isLive =
+        session -> CompletableFuture.completedFuture(session.value() == 4);
+    View rows = local.group().rows();
+
+    endedSessions(isLive).expire(local.group(), local.leadership());
+    assertThat(Slots.lastReply(rows, ended)).isNotNull();
+    assertThat(locks().getExpiredList()).extracting(FileLock::getSession).containsExactly(3);
+
+    Timestamp later = Timestamp.newBuilder().setSeconds(Slots.keptUntil(rows, 3) + 1).build();
+    new EndedSessions(isLive, () -> true, () -> later).expire(local.group(), local.leadership());
+    assertThat(Slots.lastReply(rows, ended)).isNull();
+    assertThat(locks().getExpiredList()).isEmpty();
+    assertThat(Slots.lastReply(rows, live)).isNotNull();
+    assertThat(locks().getLocksList()).extracting(FileLock::getSession).containsExactly(4);
+
+    local.apply(LogEntry.newBuilder().setExpireSession(Slots.expiry(3, true, later)));
+    assertThat(Slots.keptUntil(rows, 3)).as("after a late duplicate").isZero();
+  }
+
+  @Test
+  void nothing_is_kept_while_a_metaserver_of_an_earlier_version_runs() throws Exception {
+    RequestId ended = lock(3);
+
+    new EndedSessions(
+            session -> CompletableFuture.completedFuture(false), () -> false, WallClock.SYSTEM)
+        .expire(local.group(), local.leadership());
+
+    View rows = local.group().rows();
+    assertThat(Slots.lastReply(rows, ended)).isNull();
+    assertThat(rows.get(Keys.expiredSession(3))).isEmpty();
+    assertThat(rows.scan(Keys.fileLocks(), null, 1)).isEmpty();
+  }
+
+  private RequestId lock(int session) throws Exception {
+    admit(session);
+    RequestId request = RequestId.newBuilder().setSession(session).setSequence(1).build();
+    Mutation.Builder mutation =
+        Mutation.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setRequest(request);
+    mutation
+        .addEffectsBuilder()
+        .getSetLockBuilder()
+        .setInode(InodeId.ROOT.value())
+        .setLock(FileLock.newBuilder().setType(FileLock.Type.SHARED));
+    local.apply(LogEntry.newBuilder().setMutation(mutation));
+    return request;
+  }
+
+  private HeldLocks locks() {
+    return FileLockRows.row(local.group().rows(), LocalGroup.FILE_SYSTEM, InodeId.ROOT.value());
   }
 
   @Test

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /**
  * The part of {@link Invariants} about quotas, promised space, shared objects and locks, in one
@@ -155,14 +156,16 @@ record ExtrasInvariants(int fileSystem, View view) {
 
   private void checkLocks() {
     for (View.Row row : tableOf(Keys.fileLocks(fileSystem, 0))) {
-      List<FileLock> locks = View.parse(row.value(), HeldLocks.parser()).getLocksList();
+      HeldLocks held = View.parse(row.value(), HeldLocks.parser());
+      List<FileLock> locks =
+          Stream.concat(held.getLocksList().stream(), held.getExpiredList().stream()).toList();
       assertThat(locks).as("a file without locks has no row").isNotEmpty();
       for (int i = 0; i < locks.size(); i++) {
         FileLock lock = locks.get(i);
         assertThat(lock.getType()).isIn(FileLock.Type.SHARED, FileLock.Type.EXCLUSIVE);
-        assertThat(view.get(Keys.expiredSession(lock.getSession())))
+        assertThat(view.get(Keys.expiredSession(lock.getSession())) != null)
             .as("end of the session of %s", lock)
-            .isNull();
+            .isEqualTo(i >= held.getLocksCount());
         assertThat(locks.subList(0, i))
             .as("locks beside %s", lock)
             .allMatch(other -> goTogether(lock, other));

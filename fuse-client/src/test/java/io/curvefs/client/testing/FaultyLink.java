@@ -1,0 +1,170 @@
+package io.curvefs.client.testing;
+
+import com.google.protobuf.MessageLite;
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.CloseSessionRequest;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Target;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.Door;
+import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcClient;
+import io.curvefs.rpc.RpcMethod;
+import io.curvefs.rpc.RpcServer;
+import io.curvefs.rpc.testing.FreePorts;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/** The network between mounts and a cluster of one metaserver, which fails at a chosen request. */
+public final class FaultyLink implements AutoCloseable {
+  private final LocalCluster cluster;
+  private final RpcClient rpc = new RpcClient(1);
+  private final RpcServer server;
+  private volatile boolean down;
+  private volatile boolean releasedServer;
+  private volatile Fault fault = new Fault(request -> false, Loss.REQUEST);
+
+  /** What is lost of the request at which the link goes down. */
+  public enum Loss {
+    REQUEST,
+    REPLY
+  }
+
+  private record Fault(Predicate<MessageLite> at, Loss loss, CompletableFuture<Boolean> happened) {
+    Fault(Predicate<MessageLite> at, Loss loss) {
+      this(at, loss, new CompletableFuture<>());
+    }
+  }
+
+  public FaultyLink(LocalCluster cluster) throws IOException {
+    this.cluster = cluster;
+    this.server =
+        RpcServer.start(new HostPort("127.0.0.1", FreePorts.pair()), 1, Door.openTo(this::relay));
+  }
+
+  public HostPort address() {
+    return new HostPort("127.0.0.1", server.port());
+  }
+
+  /** Goes down at the next such request; the result completes when it has. */
+  public CompletableFuture<Boolean> failAt(Predicate<MessageLite> at, Loss loss) {
+    fault = new Fault(at, loss);
+    return fault.happened;
+  }
+
+  public void fail() {
+    down = true;
+  }
+
+  public void heal() {
+    down = false;
+  }
+
+  /** From now on requests are refused that metaservers without session recovery do not know. */
+  public void actAsReleasedServer() {
+    releasedServer = true;
+  }
+
+  /** Ends a session, and returns when every group of the file system refuses it. */
+  public void expire(SessionId session, FileSystem fileSystem) throws IOException {
+    cluster.coordinate(
+        CoordinateRequest.newBuilder()
+            .setCloseSession(CloseSessionRequest.newBuilder().setSession(session.value())));
+    for (int group : fileSystem.getPartitionGroupsList()) {
+      KeepOpenRequest request =
+          KeepOpenRequest.newBuilder()
+              .setTarget(
+                  Target.newBuilder()
+                      .setGroup(group)
+                      .setFileSystem(fileSystem.getId())
+                      .setSession(session.value()))
+              .build();
+      while (!forward(RpcMethod.KEEP_OPEN, request)
+          .handle((reply, failure) -> isExpiry(failure))
+          .join()) {
+        LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(5));
+      }
+    }
+  }
+
+  private static boolean isExpiry(@Nullable Throwable failure) {
+    return failure != null
+        && RefusalReply.unwrap(failure) instanceof RefusedException refused
+        && refused.refusal() == Refusal.SESSION_EXPIRED;
+  }
+
+  private CompletableFuture<MessageLite> relay(
+      RpcMethod method, MessageLite request, Deadline deadline) {
+    if (down) {
+      return unreachable();
+    }
+    if (releasedServer && isNew(request)) {
+      return RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
+    }
+    Fault next = fault;
+    if (next.happened.isDone() || !next.at.test(request)) {
+      return forward(method, request);
+    }
+    if (next.loss == Loss.REQUEST) {
+      return happen(next);
+    }
+    return forward(method, request).thenCompose(applied -> happen(next));
+  }
+
+  private CompletableFuture<MessageLite> happen(Fault next) {
+    down = true;
+    next.happened.complete(true);
+    return unreachable();
+  }
+
+  private static boolean isNew(MessageLite request) {
+    return (request instanceof ReadRequest read && read.hasGetLostReply())
+        || (request instanceof MutateRequest change && change.hasReclaimLocks());
+  }
+
+  /** Clients retry this as they do a timeout, only sooner. */
+  private static CompletableFuture<MessageLite> unreachable() {
+    return RefusalReply.refused(Refusal.BUSY, "the link is down");
+  }
+
+  /** Nothing that comes back names the metaserver's own address. */
+  private CompletableFuture<MessageLite> forward(RpcMethod method, MessageLite request) {
+    return rpc.call(
+            cluster.addresses().get(0), method, request, MessageLite.class, Duration.ofSeconds(10))
+        .thenApply(this::throughLink)
+        .exceptionallyCompose(
+            failure ->
+                RefusalReply.unwrap(failure) instanceof NotLeaderException
+                    ? unreachable()
+                    : CompletableFuture.failedFuture(failure));
+  }
+
+  private MessageLite throughLink(MessageLite reply) {
+    if (!(reply instanceof CoordinateReply coordinated) || !coordinated.hasRouting()) {
+      return reply;
+    }
+    CoordinateReply.Builder changed = coordinated.toBuilder();
+    changed.getRoutingBuilder().getServersBuilderList().forEach(one -> one.setPort(server.port()));
+    return changed.build();
+  }
+
+  @Override
+  public void close() {
+    server.close();
+    rpc.close();
+  }
+}
