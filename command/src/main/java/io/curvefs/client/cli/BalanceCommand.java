@@ -14,6 +14,8 @@ import java.io.IOException;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
+import java.util.Comparator;
+import java.util.DoubleSummaryStatistics;
 import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.TimeUnit;
@@ -46,6 +48,12 @@ import picocli.CommandLine.Parameters;
 final class BalanceCommand {
   static final DateTimeFormatter TIME =
       DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss").withZone(ZoneId.systemDefault());
+
+  /** A ratio to the mean load up to this needs no explanation. */
+  private static final double EVEN_MAX = 1.2;
+
+  /** Operations per second that are a small fraction of what one metaserver can serve. */
+  private static final double SMALL_OPERATIONS = 100;
 
   private BalanceCommand() {}
 
@@ -124,14 +132,38 @@ final class BalanceCommand {
   }
 
   /** One line on how even it is. */
-  private static String verdict(BalanceReply reply) {
+  static String verdict(BalanceReply reply) {
     String busiest =
         "the busiest server leads %.2f times the mean load".formatted(reply.getSpread());
     int steps = left(reply);
     return steps == 0
-        ? "balanced: " + busiest
+        ? "balanced: " + busiest + whyUneven(reply)
         : "%s, %.2f times after %d more %s"
             .formatted(busiest, reply.getSpreadPlanned(), steps, steps == 1 ? "step" : "steps");
+  }
+
+  /** Explains why no step is planned although the load looks uneven; empty if it is even. */
+  private static String whyUneven(BalanceReply reply) {
+    DoubleSummaryStatistics servers =
+        reply.getServersList().stream()
+            .mapToDouble(ServerBalance::getOperations)
+            .summaryStatistics();
+    // The spread counts idle groups as slightly loaded, so it can differ from the OPS/S column.
+    if (reply.getSpread() <= EVEN_MAX && servers.getMax() <= EVEN_MAX * servers.getAverage()) {
+      return "";
+    }
+    if (servers.getMax() < SMALL_OPERATIONS) {
+      return "; the load is too small to matter (at most %s ops/s on a server)"
+          .formatted(number(servers.getMax()));
+    }
+    return reply.getGroupsList().stream()
+        .filter(group -> group.getOperations() > servers.getAverage())
+        .max(Comparator.comparingDouble(GroupBalance::getOperations))
+        .map(
+            group ->
+                "; group %d alone has %s ops/s, and one group cannot be split between servers"
+                    .formatted(group.getGroup(), number(group.getOperations())))
+        .orElse("; no available move would improve that");
   }
 
   /** A command that only shows something, as tables or as JSON. */

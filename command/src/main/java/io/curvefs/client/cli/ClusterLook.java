@@ -1,5 +1,6 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.cli.ClusterView.Links;
 import io.curvefs.client.cli.ClusterView.Server;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
@@ -16,19 +17,26 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 
 /** Asks the coordinator, and each metaserver, how they are. */
 final class ClusterLook {
   private static final Duration BOUND = Duration.ofSeconds(5);
   private static final Duration HELLO_MAX = Duration.ofSeconds(1);
+
+  /** Followers learn of a new leader within this time; a longer gap is a fault. */
+  private static final Duration LEADER_CHANGE_MAX = Duration.ofSeconds(1);
+
   private static final String LEADER = "curvefs.raft.leader";
+  private static final String LEADER_KNOWN = "curvefs.raft.leader.known";
   private static final String APPLIED = "curvefs.raft.applied.index";
 
   private ClusterLook() {}
@@ -101,8 +109,20 @@ final class ClusterLook {
       Routing routing,
       Map<Integer, ServerBalance> told) {
     Map<HostPort, Map<String, Double>> answers;
+    Map<HostPort, Map<String, Double>> later;
+    Map<HostPort, Set<Integer>> unreachable;
     try (RaftCounters counters = new RaftCounters(List.copyOf(ids.keySet()), client.passport())) {
       answers = counters.read();
+      if (ids.keySet().stream()
+          .anyMatch(address -> !leaderless(address, ids, answers, routing).isEmpty())) {
+        LockSupport.parkNanos(LEADER_CHANGE_MAX.toNanos());
+        later = counters.read();
+      } else {
+        later = answers;
+      }
+      Map<HostPort, Integer> running = new LinkedHashMap<>(ids);
+      running.keySet().retainAll(answers.keySet());
+      unreachable = running.size() > 1 ? counters.probe(running) : Map.of();
     }
     Map<Integer, Double> newest = new HashMap<>();
     for (Map<String, Double> answer : answers.values()) {
@@ -126,6 +146,10 @@ final class ClusterLook {
       Map<Integer, Double> leads = of(answer, LEADER);
       leads.values().removeIf(is -> is <= 0);
       boolean isUp = answers.containsKey(address);
+      Set<Integer> leaderless = leaderless(address, ids, answers, routing);
+      if (later.containsKey(address)) {
+        leaderless.retainAll(leaderless(address, ids, later, routing));
+      }
       all.add(
           new Server(
               id,
@@ -136,9 +160,52 @@ final class ClusterLook {
               whole,
               behind,
               answer.get(RaftCounters.DISK_FREE),
-              told.get(id)));
+              told.get(id),
+              new Links(
+                  leaderless,
+                  unreachable.getOrDefault(address, Set.of()),
+                  isIsolated(address, id, unreachable))));
     }
     return all;
+  }
+
+  /**
+   * The groups that another server leads while this member knows no leader. Replicas that are being
+   * added or removed do not count.
+   */
+  private static Set<Integer> leaderless(
+      HostPort address,
+      Map<HostPort, Integer> ids,
+      Map<HostPort, Map<String, Double>> answers,
+      Routing routing) {
+    int id = ids.getOrDefault(address, 0);
+    Set<Integer> groups = new HashSet<>();
+    of(answers.getOrDefault(address, Map.of()), LEADER_KNOWN)
+        .forEach(
+            (group, known) -> {
+              if (known == 0
+                  && isIn(group, id, routing)
+                  && !isComing(group, id, routing)
+                  && routing.getMovesList().stream()
+                      .noneMatch(move -> move.getGroup() == group && move.getRemove() == id)
+                  && answers.values().stream()
+                      .anyMatch(
+                          other -> other.getOrDefault(LEADER + "{group=" + group + "}", 0.0) > 0)) {
+                groups.add(group);
+              }
+            });
+    return groups;
+  }
+
+  /** Whether a server reaches none of the other running servers, or none of them reaches it. */
+  private static boolean isIsolated(
+      HostPort address, int id, Map<HostPort, Set<Integer>> unreachable) {
+    Map<HostPort, Set<Integer>> others = new HashMap<>(unreachable);
+    Set<Integer> own = others.remove(address);
+    return own != null
+        && !others.isEmpty()
+        && (own.stream().filter(other -> other != id).count() >= others.size()
+            || others.values().stream().allMatch(failed -> failed.contains(id)));
   }
 
   /** Whether a server is getting a first copy of a group, for which nobody waits. */

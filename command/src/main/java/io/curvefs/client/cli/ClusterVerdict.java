@@ -6,6 +6,7 @@ import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerBalance;
+import io.curvefs.rpc.HostPort;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -18,6 +19,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 
 /** What is wrong with a cluster and what to do about it, and what it is doing; a line each. */
 final class ClusterVerdict {
@@ -79,6 +81,7 @@ final class ClusterVerdict {
       judgeSilence(view.problem());
     }
     judgeLeaders();
+    judgeLinks();
     judgeDisks(State.FULL, "full, nothing new is created");
     judgeDown();
     judgeReplicas();
@@ -172,6 +175,46 @@ final class ClusterVerdict {
         : missing == 1
             ? "start " + names(down, "or")
             : "start " + missing + " of " + names(down, "and");
+  }
+
+  /** Servers that are running but could not help to form a majority. */
+  private void judgeLinks() {
+    Map<List<Server>, List<Server>> byTargets = new LinkedHashMap<>();
+    for (Server server : view.servers()) {
+      List<Server> targets =
+          view.servers().stream()
+              .filter(other -> server.links().unreachable().contains(other.id()))
+              .toList();
+      if (!targets.isEmpty()) {
+        byTargets.computeIfAbsent(targets, absent -> new ArrayList<>()).add(server);
+      }
+    }
+    byTargets.forEach(
+        (targets, sources) ->
+            problems.add(
+                "%s cannot connect to the Raft port of %s (%s): check the network and firewall before you stop any server"
+                    .formatted(
+                        names(sources, "and"),
+                        names(targets, "and"),
+                        targets.stream()
+                            .map(
+                                target ->
+                                    new HostPort(
+                                            target.address().host(), target.address().port() + 1)
+                                        .toString())
+                            .collect(Collectors.joining(", ")))));
+    for (Server server : view.servers()) {
+      String name = names(List.of(server), "");
+      if (!server.links().leaderless().isEmpty()) {
+        problems.add(
+            "%s has no contact with the leader of %s: if it has just started, wait; otherwise check the network before you stop another server"
+                .formatted(name, groups(server.links().leaderless().stream().sorted().toList())));
+      } else if (server.missesHeartbeats()) {
+        problems.add(
+            name
+                + " is running, but its heartbeats do not reach the coordinator: check the network and its log before you stop another server");
+      }
+    }
   }
 
   private void judgeDisks(State state, String how) {

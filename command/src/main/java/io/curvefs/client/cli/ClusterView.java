@@ -27,6 +27,9 @@ record ClusterView(
 
   private static final double FREE_NEARLY_FULL = 2 * FREE_FULL;
 
+  /** Metaservers send one every second; after this gap the balancer stops using a server. */
+  private static final Duration HEARTBEAT_GAP_MAX = Duration.ofSeconds(10);
+
   ClusterView {
     servers = List.copyOf(servers);
   }
@@ -34,6 +37,7 @@ record ClusterView(
   /** The first that is true counts. */
   enum State {
     DOWN,
+    CUT_OFF,
     BEHIND,
     FULL,
     NEARLY_FULL,
@@ -42,6 +46,23 @@ record ClusterView(
 
     String text() {
       return name().toLowerCase(Locale.ROOT).replace('_', ' ');
+    }
+  }
+
+  /**
+   * A running metaserver's connectivity to its peers. Facts that an older version does not report
+   * count as good.
+   *
+   * @param leaderless groups that have a leader from which this member receives no heartbeats
+   * @param unreachable running servers whose Raft port it cannot connect to
+   * @param isolated whether all Raft connections to it, or all from it, fail
+   */
+  record Links(Set<Integer> leaderless, Set<Integer> unreachable, boolean isolated) {
+    static final Links GOOD = new Links(Set.of(), Set.of(), false);
+
+    Links {
+      leaderless = Set.copyOf(leaderless);
+      unreachable = Set.copyOf(unreachable);
     }
   }
 
@@ -65,7 +86,8 @@ record ClusterView(
       boolean whole,
       double behind,
       @Nullable Double free,
-      @Nullable ServerBalance told) {
+      @Nullable ServerBalance told,
+      Links links) {
     Server {
       leads = Set.copyOf(leads);
     }
@@ -74,6 +96,9 @@ record ClusterView(
       if (!answers) {
         return State.DOWN;
       }
+      if (links.isolated() || !links.leaderless().isEmpty() || missesHeartbeats()) {
+        return State.CUT_OFF;
+      }
       if (!whole || behind > BEHIND_MAX) {
         return State.BEHIND;
       }
@@ -81,6 +106,11 @@ record ClusterView(
         return free < FREE_FULL ? State.FULL : State.NEARLY_FULL;
       }
       return isLeaving() ? State.LEAVING : State.UP;
+    }
+
+    /** Whether it is running but its heartbeats do not reach the coordinator. */
+    boolean missesHeartbeats() {
+      return answers && told != null && told.getSilentMillis() >= HEARTBEAT_GAP_MAX.toMillis();
     }
 
     boolean isLeaving() {

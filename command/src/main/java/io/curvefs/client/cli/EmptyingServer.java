@@ -17,6 +17,11 @@ final class EmptyingServer {
   /** The cluster gives a copy up that stands still for two minutes, and begins it anew later. */
   private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(10);
 
+  /** Time without progress after which a new obstacle is printed; shorter waits are normal. */
+  private static final long NEWS_NANOS = TimeUnit.SECONDS.toNanos(3);
+
+  private static final long REMINDER_NANOS = TimeUnit.MINUTES.toNanos(1);
+
   private final AdminClient client;
   private final int id;
 
@@ -40,6 +45,8 @@ final class EmptyingServer {
     int replicas = reply.getReplicas();
     int least = replicas;
     long progress = System.nanoTime();
+    String reported = "";
+    long reportedAt = progress;
     try (LiveBar bar = LiveBar.ofSteps("server " + id, Math.max(1, replicas))) {
       while (!reply.getRemoved()) {
         if (reply.getReplicas() < least) {
@@ -55,6 +62,14 @@ final class EmptyingServer {
                   + (reply.getProblem().isEmpty() ? "" : ": " + reply.getProblem())
                   + "; the cluster goes on trying, 'curvefs balance history' tells of it");
         }
+        long now = System.nanoTime();
+        String waiting = waiting(reply);
+        boolean isNews = !reply.getProblem().isEmpty() && !waiting.equals(reported);
+        if (now - Math.max(progress, reportedAt) > (isNews ? NEWS_NANOS : REMINDER_NANOS)) {
+          System.err.println((bar.isShown() ? "\n" : "") + waiting);
+          reported = waiting;
+          reportedAt = now;
+        }
         bar.show(
             Math.max(0, replicas - reply.getReplicas()),
             reply.getProblem().isEmpty() ? "replicas moved" : reply.getProblem());
@@ -62,6 +77,16 @@ final class EmptyingServer {
         reply = ask(request);
       }
     }
+  }
+
+  private String waiting(EmptyServerReply reply) {
+    return "curvefs: waiting for metaserver %d to drain (replicas left: %d): %s"
+        .formatted(
+            id,
+            reply.getReplicas(),
+            reply.getProblem().isEmpty()
+                ? "replicas are being copied; see 'curvefs balance status'"
+                : reply.getProblem());
   }
 
   private EmptyServerReply ask(EmptyServerRequest.Builder request) throws IOException {

@@ -7,9 +7,11 @@ import io.curvefs.rpc.Passport;
 import io.curvefs.rpc.RpcClient;
 import io.curvefs.rpc.RpcMethod;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -20,6 +22,7 @@ import java.util.concurrent.CompletionException;
  */
 final class RaftCounters implements AutoCloseable {
   private static final Duration ANSWER_MAX = Duration.ofSeconds(1);
+  private static final Duration PROBE_MAX = Duration.ofSeconds(5);
   private static final String RAFT = "curvefs.raft.";
 
   /** Bytes free where a server's data directory is. */
@@ -39,17 +42,41 @@ final class RaftCounters implements AutoCloseable {
 
   /** The counters of each server that answers. */
   Map<HostPort, Map<String, Double>> read() {
+    Map<HostPort, Map<String, Double>> counters = new LinkedHashMap<>();
+    query(servers, ServerStatsRequest.getDefaultInstance(), ANSWER_MAX)
+        .forEach((server, reply) -> counters.put(server, chosen(reply.getValuesMap())));
+    return counters;
+  }
+
+  /**
+   * Makes each of these servers connect to the Raft ports of the others.
+   *
+   * @param ids by address
+   * @return for each server that responds, the ids that it cannot reach; none from older versions
+   */
+  Map<HostPort, Set<Integer>> probe(Map<HostPort, Integer> ids) {
+    ServerStatsRequest request =
+        ServerStatsRequest.newBuilder().addAllProbeServers(ids.values()).build();
+    Map<HostPort, Set<Integer>> unreachable = new LinkedHashMap<>();
+    query(ids.keySet(), request, PROBE_MAX)
+        .forEach(
+            (server, reply) ->
+                unreachable.put(server, Set.copyOf(reply.getUnreachableServersList())));
+    return unreachable;
+  }
+
+  private Map<HostPort, ServerStatsReply> query(
+      Collection<HostPort> targets, ServerStatsRequest request, Duration timeout) {
     Map<HostPort, CompletableFuture<ServerStatsReply>> asked = new LinkedHashMap<>();
-    ServerStatsRequest request = ServerStatsRequest.getDefaultInstance();
-    for (HostPort server : servers) {
+    for (HostPort server : targets) {
       asked.put(
-          server, rpc.call(server, RpcMethod.STATS, request, ServerStatsReply.class, ANSWER_MAX));
+          server, rpc.call(server, RpcMethod.STATS, request, ServerStatsReply.class, timeout));
     }
-    Map<HostPort, Map<String, Double>> answers = new LinkedHashMap<>();
+    Map<HostPort, ServerStatsReply> answers = new LinkedHashMap<>();
     asked.forEach(
         (server, answer) -> {
           try {
-            answers.put(server, chosen(answer.join().getValuesMap()));
+            answers.put(server, answer.join());
           } catch (CompletionException e) {
             return; // it is down, or slow: the others are shown
           }

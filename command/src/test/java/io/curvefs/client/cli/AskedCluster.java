@@ -140,6 +140,10 @@ public abstract class AskedCluster {
   }
 
   protected static Said curvefs(Object... arguments) {
+    return run(Stream.concat(Stream.of(arguments), Stream.of("--meta", servers())).toArray());
+  }
+
+  static Said run(Object... arguments) {
     PrintStream out = System.out;
     PrintStream err = System.err;
     ByteArrayOutputStream printed = new ByteArrayOutputStream();
@@ -147,11 +151,7 @@ public abstract class AskedCluster {
     System.setOut(ofThisThread(printed, out));
     System.setErr(ofThisThread(complained, err));
     try {
-      int exit =
-          Curvefs.run(
-              Stream.concat(Stream.of(arguments), Stream.of("--meta", servers()))
-                  .map(String::valueOf)
-                  .toArray(String[]::new));
+      int exit = Curvefs.run(Stream.of(arguments).map(String::valueOf).toArray(String[]::new));
       return new Said(
           exit,
           printed.toString(StandardCharsets.UTF_8),

@@ -8,6 +8,7 @@ import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
@@ -88,6 +89,29 @@ class BalanceCommandTest {
     assertThat(balance("plan", "--json")).isZero();
     assertThat(balance("history")).isZero();
     assertThat(Curvefs.run("cluster", "--meta", servers())).isZero();
+  }
+
+  /** The verdict for three servers of which the first leads the only loaded group. */
+  private static String verdict(double operations, double spread) {
+    return BalanceCommand.verdict(
+        BalanceReply.newBuilder()
+            .setSpread(spread)
+            .addGroups(GroupBalance.newBuilder().setGroup(1).setOperations(operations))
+            .addServers(ServerBalance.newBuilder().setServer(1).setOperations(operations))
+            .addServers(ServerBalance.newBuilder().setServer(2))
+            .addServers(ServerBalance.newBuilder().setServer(3))
+            .build());
+  }
+
+  @Test
+  void an_uneven_load_that_needs_no_step_is_explained() {
+    assertThat(verdict(0, 1))
+        .isEqualTo("balanced: the busiest server leads 1.00 times the mean load");
+    assertThat(verdict(6, 1)).startsWith("balanced: ").contains("too small to matter", "6.0 ops/s");
+    assertThat(verdict(0, 3)).contains("3.00 times", "too small to matter");
+    assertThat(verdict(5000, 3))
+        .contains("group 1 alone has 5000.0 ops/s")
+        .doesNotContain("too small");
   }
 
   /** As it says itself. */

@@ -21,7 +21,8 @@ class ClusterPageTest {
         answers,
         7,
         answers ? 3.0 * (1L << 30) : null,
-        told);
+        told,
+        ClusterView.Links.GOOD);
   }
 
   private static ServerBalance.Builder told() {

@@ -2,6 +2,7 @@ package io.curvefs.client.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.cli.ClusterView.Links;
 import io.curvefs.client.cli.ClusterView.Server;
 import io.curvefs.client.cli.ClusterView.State;
 import io.curvefs.proto.BalanceReply;
@@ -37,7 +38,16 @@ class ClusterVerdictTest {
   private static Server server(
       int id, boolean answers, int groups, double behind, @Nullable Double free) {
     return new Server(
-        id, new HostPort("host" + id, 6700), answers, Set.of(), groups, true, behind, free, null);
+        id,
+        new HostPort("host" + id, 6700),
+        answers,
+        Set.of(),
+        groups,
+        true,
+        behind,
+        free,
+        null,
+        Links.GOOD);
   }
 
   private void up(int id, Integer... leads) {
@@ -51,7 +61,8 @@ class ClusterVerdictTest {
             true,
             0,
             70 * GIB,
-            ServerBalance.newBuilder().setServer(id).setSilentMillis(500).build()));
+            ServerBalance.newBuilder().setServer(id).setSilentMillis(500).build(),
+            Links.GOOD));
   }
 
   private void down(int id, int groups, ServerBalance.Builder told) {
@@ -65,7 +76,8 @@ class ClusterVerdictTest {
             false,
             0,
             null,
-            told.setServer(id).build()));
+            told.setServer(id).build(),
+            Links.GOOD));
   }
 
   private static ServerBalance.Builder silent(long millis) {
@@ -83,6 +95,61 @@ class ClusterVerdictTest {
             Instant.ofEpochSecond(10_000));
     assertThat(verdict.isHealthy()).isEqualTo(verdict.lines().get(0).startsWith("healthy"));
     return verdict.lines();
+  }
+
+  private void third(Links links, long silentMillis) {
+    up(1, 0, 1);
+    up(2, 2);
+    servers.add(
+        new Server(
+            3,
+            new HostPort("host3", 6700),
+            true,
+            Set.of(),
+            3,
+            true,
+            0,
+            70 * GIB,
+            silent(silentMillis).build(),
+            links));
+  }
+
+  @Test
+  void a_follower_that_cannot_connect_to_its_peers_is_not_healthy() {
+    third(new Links(Set.of(), Set.of(1, 2), true), 500);
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .startsWith(
+            "server 3 cannot connect to the Raft port of servers 1 and 2 (host1:6701, host2:6701)");
+    assertThat(servers.get(2).state().text()).isEqualTo("cut off");
+  }
+
+  @Test
+  void one_broken_link_is_not_healthy() {
+    third(new Links(Set.of(), Set.of(2), false), 500);
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .startsWith("server 3 cannot connect to the Raft port of server 2 (host2:6701)");
+  }
+
+  @Test
+  void a_follower_without_a_leader_is_not_healthy_even_without_lag() {
+    third(new Links(Set.of(2, 0, 1), Set.of(), false), 500);
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .startsWith("server 3 has no contact with the leader of groups 0-2");
+  }
+
+  @Test
+  void a_running_server_whose_heartbeats_are_lost_is_not_healthy() {
+    third(Links.GOOD, MINUTE);
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .startsWith("server 3 is running, but its heartbeats do not reach the coordinator");
   }
 
   @Test

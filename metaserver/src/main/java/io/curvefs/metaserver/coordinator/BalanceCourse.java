@@ -14,8 +14,10 @@ import io.curvefs.proto.Timestamp;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -38,14 +40,22 @@ final class BalanceCourse {
   /** A group whose step failed is let be for so long, unless somebody asks for it. */
   static final Duration REST = Duration.ofMinutes(5);
 
+  /**
+   * The first retry delay for a group with a replica on a leaving or lost server. It doubles with
+   * each failure, because a failed leader transfer stalls the group's writes for a moment.
+   */
+  private static final Duration URGENT_RETRY_MIN = Duration.ofSeconds(5);
+
+  private static final Duration URGENT_RETRY_MAX = Duration.ofSeconds(20);
+
   private final LongSupplier nanoTime;
 
   @GuardedBy("this")
   private final Map<GroupId, Begun> begun = new LinkedHashMap<>();
 
-  /** Since when groups rest. */
+  /** The groups whose last step failed less than {@link #REST} ago. */
   @GuardedBy("this")
-  private final Map<GroupId, Long> resting = new HashMap<>();
+  private final Map<GroupId, Failure> failures = new HashMap<>();
 
   @GuardedBy("this")
   private final Deque<BalanceStep> history = new ArrayDeque<>();
@@ -55,6 +65,9 @@ final class BalanceCourse {
 
   @GuardedBy("this")
   private boolean running;
+
+  /** A failed step, and how long its retry is delayed if the group is urgent. */
+  private record Failure(long at, BalanceStep step, Duration urgentRetry) {}
 
   /** A step that was begun, and when it ended. */
   private static final class Begun {
@@ -114,8 +127,15 @@ final class BalanceCourse {
       if (running) {
         failed.add(step.told.build());
       }
-      resting.put(step.step.group(), now);
+      Failure last = failures.get(step.step.group());
+      Duration retry =
+          last == null
+              ? URGENT_RETRY_MIN
+              : Collections.min(List.of(last.urgentRetry().multipliedBy(2), URGENT_RETRY_MAX));
+      failures.put(step.step.group(), new Failure(now, step.told.build(), retry));
       begun.remove(step.step.group(), step);
+    } else {
+      failures.remove(step.step.group());
     }
     if (step.step instanceof MoveLeader) { // of replicas the coordinator's rows tell
       history.add(step.told.build());
@@ -136,16 +156,34 @@ final class BalanceCourse {
         begun.remove(group.id());
       }
     }
-    resting.values().removeIf(since -> now - since > REST.toNanos());
+    failures.values().removeIf(failure -> now - failure.at() > REST.toNanos());
   }
 
   private static boolean isShown(Step step, ClusterPicture.Group group) {
     return !(step instanceof MoveLeader move) || move.to().equals(group.leader());
   }
 
-  /** Groups whose last step failed a while ago. */
-  synchronized Set<GroupId> resting() {
-    return Set.copyOf(resting.keySet());
+  /**
+   * The groups whose last step failed and must not be retried yet.
+   *
+   * @param urgent groups that are retried within seconds, not after {@link #REST}
+   */
+  synchronized Set<GroupId> resting(Set<GroupId> urgent) {
+    long now = nanoTime.getAsLong();
+    Set<GroupId> resting = new HashSet<>();
+    failures.forEach(
+        (group, failure) -> {
+          if (!urgent.contains(group) || now - failure.at() < failure.urgentRetry().toNanos()) {
+            resting.add(group);
+          }
+        });
+    return resting;
+  }
+
+  /** The last step of a group if it failed recently, otherwise null. */
+  synchronized @Nullable BalanceStep lastFailure(GroupId group) {
+    Failure failure = failures.get(group);
+    return failure == null ? null : failure.step();
   }
 
   synchronized List<Step> underWay() {
@@ -177,7 +215,7 @@ final class BalanceCourse {
     if (!running) {
       running = true;
       failed.clear();
-      resting.clear();
+      failures.clear();
     }
   }
 

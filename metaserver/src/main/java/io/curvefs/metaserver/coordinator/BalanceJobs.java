@@ -155,11 +155,26 @@ public final class BalanceJobs extends Jobs {
         .forEach(step -> underWay.put(step.group(), step));
     ClusterPicture picture = reign.reports().picture(tables, List.copyOf(underWay.values()));
     Set<Integer> old = tables.without(ServerFeatures.BALANCE);
-    Set<GroupId> resting = new HashSet<>(course.resting());
+    Set<GroupId> resting =
+        new HashSet<>(course.resting(urgent(picture, ClusterLimits.policy(tables))));
     picture.groups().stream()
         .filter(group -> group.leader() != null && old.contains(group.leader().value()))
         .forEach(group -> resting.add(group.id()));
     return picture.with(resting);
+  }
+
+  /** The groups with a replica on a server that is leaving or lost. */
+  private static Set<GroupId> urgent(ClusterPicture picture, Limits limits) {
+    Set<ServerId> staying =
+        picture.servers().stream()
+            .filter(
+                server -> !server.leaving() && server.silentFor().compareTo(limits.lostAfter()) < 0)
+            .map(ClusterPicture.Server::id)
+            .collect(Collectors.toSet());
+    return picture.groups().stream()
+        .filter(group -> !staying.containsAll(group.members()))
+        .map(ClusterPicture.Group::id)
+        .collect(Collectors.toSet());
   }
 
   @CanIgnoreReturnValue

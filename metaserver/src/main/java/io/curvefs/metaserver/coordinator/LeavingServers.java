@@ -6,12 +6,14 @@ import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.Balancer;
 import io.curvefs.metaserver.balance.ClusterPicture;
 import io.curvefs.metaserver.balance.Limits;
+import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.EmptyServerReply;
 import io.curvefs.proto.EmptyServerRequest;
 import io.curvefs.proto.RemoveServer;
+import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.SetLeaving;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.RefusalReply;
@@ -32,8 +34,10 @@ public final class LeavingServers {
 
   private final Coordinator coordinator;
   private final Membership membership;
+  private final ReplicaMoves moves;
 
-  public LeavingServers(Coordinator coordinator) {
+  public LeavingServers(Coordinator coordinator, ReplicaMoves moves) {
+    this.moves = moves;
     this.coordinator = coordinator;
     this.membership = new Membership(coordinator);
   }
@@ -150,26 +154,76 @@ public final class LeavingServers {
                         Refusal.NO_MEMBER, "there is no metaserver " + id + " any more"));
   }
 
-  private static CompletableFuture<CoordinateReply> told(
+  private CompletableFuture<CoordinateReply> told(
       Coordinator.Reign reign, CoordinatorTables tables, int id) {
-    ClusterPicture picture = reign.reports().picture(tables, List.of());
-    ServerId server = new ServerId(id);
-    String leaderless =
-        picture.groups().stream()
-            .filter(group -> group.members().contains(server) && group.leader() == null)
-            .map(group -> group.id().toString())
-            .collect(Collectors.joining(", "));
-    String problem =
-        leaderless.isEmpty()
-            ? homeless(picture, BalanceJobs.limits(tables), id)
-            : "nobody leads groups "
-                + leaderless
-                + ": 'curvefs cluster' shows which servers are down";
     return CompletableFuture.completedFuture(
         reply(
             EmptyServerReply.newBuilder()
                 .setReplicas((int) replicas(tables, id))
-                .setProblem(problem)));
+                .setProblem(obstacle(reign, tables, id))));
+  }
+
+  /** What the drain of a server is waiting for; empty if nothing blocks it. */
+  private String obstacle(Coordinator.Reign reign, CoordinatorTables tables, int id) {
+    ClusterPicture picture = reign.reports().picture(tables, List.of());
+    Limits limits = BalanceJobs.limits(tables);
+    List<ClusterPicture.Group> groups =
+        picture.groups().stream()
+            .filter(group -> group.members().contains(new ServerId(id)))
+            .toList();
+    String leaderless =
+        groups.stream()
+            .filter(group -> group.leader() == null)
+            .map(group -> group.id().toString())
+            .collect(Collectors.joining(", "));
+    if (!leaderless.isEmpty()) {
+      return "no leader in groups "
+          + leaderless
+          + ": 'curvefs cluster' shows which servers are down";
+    }
+    String silent =
+        picture.servers().stream()
+            .filter(server -> server.id().value() != id && !server.leaving())
+            .filter(server -> server.silentFor().compareTo(limits.silentAfter()) >= 0)
+            .map(server -> server.id().toString())
+            .collect(Collectors.joining(", "));
+    String heartbeats = silent.isEmpty() ? "" : "no heartbeat from metaserver " + silent;
+    String homeless = homeless(picture, limits, id);
+    if (!homeless.isEmpty()) {
+      return heartbeats.isEmpty() ? homeless : homeless + ": " + heartbeats;
+    }
+    boolean isMoving = false;
+    for (ClusterPicture.Group group : groups) {
+      ReplicaMove move = tables.move(group.id().value());
+      BalanceStep failed = reign.balance().lastFailure(group.id());
+      if (move != null && move.getState() == ReplicaMove.State.RUNNING) {
+        String problem = moves.told(move).getProblem();
+        if (!problem.isEmpty()) {
+          return "the move of group %s is stalled: %s".formatted(group.id(), problem);
+        }
+        isMoving = true;
+      } else if (failed != null) {
+        return "the %s of group %s failed and will be retried shortly: %s"
+            .formatted(
+                failed.getKind() == BalanceStep.Kind.LEADER ? "leader transfer" : "move",
+                group.id(),
+                failed.getProblem());
+      }
+    }
+    if (isMoving) {
+      return "";
+    }
+    return groups.stream()
+        .filter(group -> new ServerId(id).equals(group.leader()))
+        .filter(
+            group ->
+                !group.behind().isEmpty() && group.behind().size() == group.members().size() - 1)
+        .map(
+            group ->
+                "the followers of group %s must catch up before one can lead it"
+                    .formatted(group.id()))
+        .findFirst()
+        .orElse(heartbeats);
   }
 
   private static CoordinateReply reply(EmptyServerReply.Builder reply) {

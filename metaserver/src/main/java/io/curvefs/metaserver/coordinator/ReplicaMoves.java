@@ -102,7 +102,8 @@ public final class ReplicaMoves extends Jobs {
         : ReplicaMove.getDefaultInstance(); // another one has come after it
   }
 
-  private ReplicaMove told(ReplicaMove move) {
+  /** The move, with the reason why it makes no progress if it is running and stalled. */
+  ReplicaMove told(ReplicaMove move) {
     Course course = courses.get(move.getEpoch());
     return move.getState() == ReplicaMove.State.RUNNING && course != null
         ? move.toBuilder().setProblem(course.problem).build()

@@ -19,6 +19,7 @@ import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.ServerStatsReply;
+import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.proto.SteerRequest;
 import io.curvefs.proto.Target;
 import io.curvefs.rpc.ClusterMark;
@@ -28,6 +29,7 @@ import io.curvefs.rpc.NotLeaderException;
 import io.curvefs.rpc.RefusalReply;
 import io.curvefs.rpc.RpcHandler;
 import io.curvefs.rpc.RpcMethod;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -40,6 +42,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param leaders the leader of a group as far as this server knows
  * @param cluster uuid of the one that this server belongs to; empty until it has joined
+ * @param unreachable which of the given servers this one cannot reach at their Raft port
  * @param readers for what reads many rows or files
  */
 record Dispatcher(
@@ -53,6 +56,7 @@ record Dispatcher(
     Function<HelloRequest, HelloReply> hello,
     Supplier<String> cluster,
     ServerMetrics metrics,
+    Function<List<Integer>, CompletableFuture<List<Integer>>> unreachable,
     Executor readers)
     implements RpcHandler {
   @Override
@@ -106,8 +110,15 @@ record Dispatcher(
       }
       case ENTER, KEY -> RefusalReply.refused(Refusal.BAD_REQUEST, "that is for the door");
       case STATS ->
-          CompletableFuture.supplyAsync(
-              () -> ServerStatsReply.newBuilder().putAllValues(metrics.values()).build(), readers);
+          unreachable
+              .apply(((ServerStatsRequest) request).getProbeServersList())
+              .thenApplyAsync(
+                  servers ->
+                      ServerStatsReply.newBuilder()
+                          .putAllValues(metrics.values())
+                          .addAllUnreachableServers(servers)
+                          .build(),
+                  readers);
     };
   }
 

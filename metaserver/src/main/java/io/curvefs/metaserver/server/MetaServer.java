@@ -70,6 +70,7 @@ public final class MetaServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MetaServer.class);
   private static final int RPC_THREADS = 2;
   private static final int READER_THREADS = 4;
+  private static final int PROBE_THREADS = 16;
   private static final Duration HELLO_MAX = Duration.ofSeconds(1);
 
   /** Requests that wait for a thread of one kind. */
@@ -253,7 +254,7 @@ public final class MetaServer implements AutoCloseable {
         opened(
             new ReplicaMoves(
                 coordinator, steering, RaftPort::problem, System::nanoTime, scheduler("moves", 1)));
-    LeavingServers leaving = new LeavingServers(coordinator);
+    LeavingServers leaving = new LeavingServers(coordinator, moves);
     BalanceJobs balance =
         opened(
             new BalanceJobs(
@@ -287,6 +288,7 @@ public final class MetaServer implements AutoCloseable {
         opened(
             new BackupService(
                 self, hosted::raft, readers, System::nanoTime, scheduler("backup", 1)));
+    ExecutorService probes = opened(pool("raft-probe", PROBE_THREADS));
     HelloRequest whoIs = HelloRequest.getDefaultInstance();
     HandOver handOver =
         new HandOver(
@@ -321,6 +323,10 @@ public final class MetaServer implements AutoCloseable {
             },
             directory::clusterUuid,
             metrics,
+            ids ->
+                RaftPort.unreachable(
+                    servers.all().stream().filter(server -> ids.contains(server.getId())).toList(),
+                    probes),
             readers);
     opened(
         RpcServer.start(

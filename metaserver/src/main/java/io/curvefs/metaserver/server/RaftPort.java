@@ -6,6 +6,9 @@ import io.curvefs.rpc.LeaderClient;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /** The port beside that of clients, which firewalls tend to forget. */
@@ -13,6 +16,25 @@ final class RaftPort {
   private static final int CONNECT_MILLIS_MAX = 1000;
 
   private RaftPort() {}
+
+  /**
+   * Probes the Raft ports of these servers concurrently.
+   *
+   * @param threads each probe blocks one for up to a second
+   * @return the ids of the servers that did not accept a connection
+   */
+  static CompletableFuture<List<Integer>> unreachable(List<ServerInfo> servers, Executor threads) {
+    List<CompletableFuture<List<Integer>>> probes =
+        servers.stream()
+            .map(
+                server ->
+                    CompletableFuture.<List<Integer>>supplyAsync(
+                        () -> problem(server) == null ? List.of() : List.of(server.getId()),
+                        threads))
+            .toList();
+    return CompletableFuture.allOf(probes.toArray(CompletableFuture<?>[]::new))
+        .thenApply(done -> probes.stream().flatMap(probe -> probe.join().stream()).toList());
+  }
 
   /** Why this server cannot connect to another one's, for a person; null: it can. */
   static @Nullable String problem(ServerInfo server) {

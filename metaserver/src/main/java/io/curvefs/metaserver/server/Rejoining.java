@@ -46,6 +46,9 @@ final class Rejoining {
   /** Groups of which it was said that they wait. */
   private final Set<GroupId> waiting = new HashSet<>();
 
+  /** Groups that are moving here and whose wait has been logged. */
+  private final Set<GroupId> arriving = new HashSet<>();
+
   Rejoining(
       Supplier<ServerInfo> self, DataDirectory directory, RpcClient rpc, LeaderClient leaders) {
     this.self = self;
@@ -98,16 +101,27 @@ final class Rejoining {
             .map(this::greet)
             .allMatch(
                 reply -> reply.isPresent() && !reply.get().getGroupsList().contains(group.value()));
-    return isNew || mayJoin(group);
-  }
-
-  /** Whether this server may begin an empty replica of a group that it is to be added to. */
-  boolean mayJoin(GroupId group) {
-    if (directory.has(group) || othersCommit(group)) {
+    if (isNew || isSafeToStart(group)) {
       return true;
     }
     sayOnce(group);
     return false;
+  }
+
+  /** Whether this server may begin an empty replica of a group that it is to be added to. */
+  boolean mayJoin(GroupId group) {
+    if (isSafeToStart(group)) {
+      arriving.remove(group);
+      return true;
+    }
+    if (arriving.add(group)) { // the members still have all data, so there is nothing to recover
+      log.info("group {} is moving to this server: waiting for its leader to respond", group);
+    }
+    return false;
+  }
+
+  private boolean isSafeToStart(GroupId group) {
+    return directory.has(group) || othersCommit(group);
   }
 
   private boolean othersCommit(GroupId group) {
@@ -136,9 +150,9 @@ final class Rejoining {
   private void sayOnce(GroupId group) {
     if (waiting.add(group)) {
       log.warn(
-          "this server has nothing of group {} on its disk, and takes part in it once the others have"
-              + " a leader without it: see that all of them run. If too many have lost their disks for"
-              + " that, make the directory {} by hand: what only those had is lost then",
+          "no data of group {} on this server's disk: it rejoins once the other members have a"
+              + " leader, so make sure that they all run. Only if a majority of the members lost their disks,"
+              + " create the directory {} by hand; data that only those members had is then lost",
           group,
           directory.group(group));
     }

@@ -94,12 +94,14 @@ class BalanceJobsTest {
     coordinator = new Coordinator(WallClock.SYSTEM, nanoTime::get);
     coordinator.host(raft);
     ScheduledExecutorService idle = Executors.newSingleThreadScheduledExecutor();
+    ReplicaMoves moves =
+        new ReplicaMoves(coordinator, this::steer, server -> null, nanoTime::get, idle);
     jobs =
         new BalanceJobs(
             coordinator,
             this::steer,
-            new ReplicaMoves(coordinator, this::steer, server -> null, nanoTime::get, idle),
-            new LeavingServers(coordinator),
+            moves,
+            new LeavingServers(coordinator, moves),
             WallClock.SYSTEM,
             thread);
     while (coordinator.reign() == null) {

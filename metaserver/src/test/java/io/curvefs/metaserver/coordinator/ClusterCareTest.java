@@ -3,6 +3,8 @@ package io.curvefs.metaserver.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.error.Refusal;
+import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
@@ -73,6 +75,11 @@ class ClusterCareTest {
   /** By group, when it was moved. */
   private final Map<Integer, Integer> leaders = new HashMap<>();
 
+  /** While set, leader transfers fail. */
+  private boolean isPartitioned;
+
+  private int failedTransfers;
+
   @BeforeEach
   void start() throws Exception {
     HostPort address = new HostPort("127.0.0.1", FreePorts.one());
@@ -90,7 +97,7 @@ class ClusterCareTest {
     coordinator = new Coordinator(WallClock.SYSTEM, nanoTime::get);
     coordinator.host(raft);
     moves = new ReplicaMoves(coordinator, this::steer, server -> null, nanoTime::get, movesThread);
-    leaving = new LeavingServers(coordinator);
+    leaving = new LeavingServers(coordinator, moves);
     jobs = new BalanceJobs(coordinator, this::steer, moves, leaving, WallClock.SYSTEM, thread);
     while (coordinator.reign() == null) {
       LockSupport.parkNanos(100_000);
@@ -143,6 +150,11 @@ class ClusterCareTest {
   private CompletableFuture<SteerReply> steer(
       GroupId group, SteerRequest request, Deadline deadline) {
     if (request.hasLead()) {
+      if (isPartitioned) {
+        failedTransfers++;
+        return CompletableFuture.failedFuture(
+            new RefusedException(Refusal.WRONG_STATE, "no route to the follower"));
+      }
       leaders.put(group.value(), request.getLead().getId());
       return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
     }
@@ -273,6 +285,36 @@ class ClusterCareTest {
     assertThat(coordinator.tables().server(4)).isNull();
     assertThat(coordinator.tables().cluster().getLeavingServersList()).isEmpty();
     assertThat(empty(server4()).getRemoved()).isTrue();
+  }
+
+  @Test
+  void a_drain_reports_a_failed_step_and_resumes_soon_after_a_partition() throws Exception {
+    form(2, 3, 4);
+    register(5);
+    leaders.put(1, 4);
+    pass(3);
+    isPartitioned = true;
+    empty(server4());
+    pass(40);
+    assertThat(failedTransfers).as("retries back off").isBetween(2, 5);
+    assertThat(empty(server4()).getProblem())
+        .contains("leader transfer of group 1 failed", "no route to the follower");
+
+    isPartitioned = false;
+    pass(30);
+    assertThat(members()).containsOnly(List.of(2, 3, 5));
+  }
+
+  @Test
+  void a_drain_names_the_unresponsive_server_that_it_waits_for() throws Exception {
+    form(2, 3, 4);
+    register(5);
+    pass(3);
+    empty(server4());
+    up.remove(5);
+    nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(15));
+    pass(1);
+    assertThat(empty(server4()).getProblem()).contains("no heartbeat from metaserver 5");
   }
 
   @Test

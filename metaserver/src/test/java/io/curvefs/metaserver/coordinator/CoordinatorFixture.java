@@ -153,7 +153,7 @@ abstract class CoordinatorFixture {
             server -> null,
             System::nanoTime,
             Executors.newSingleThreadScheduledExecutor());
-    LeavingServers leaving = new LeavingServers(coordinator);
+    LeavingServers leaving = new LeavingServers(coordinator, moves);
     BalanceJobs balance =
         new BalanceJobs(
             coordinator,
