@@ -18,12 +18,10 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "backup",
     description = {
-      "Save the metadata of all file systems, as it is at one moment, while mounts go on working.",
-      "FILE is replaced once the new one is whole. It holds the keys of buckets: only its owner may"
-          + " read it.",
-      "What files consist of stays in the buckets and on the volumes. 'curvefs restore' puts the"
-          + " metadata back.",
-      "Says nothing when its output is no terminal and all is well."
+      "Back up the metadata of all file systems. The backup is a consistent snapshot;" + " mounts keep working.",
+      "FILE is replaced only when the new backup is complete. It contains bucket" + " credentials, so only its owner can read it.",
+      "File data is not included: it stays in the buckets and on the volumes. Use" + " 'curvefs restore' to restore the metadata.",
+      "Prints nothing on success if standard output is not a terminal."
     })
 final class BackupCommand extends AdminCommand {
   private static final int BUFFER_BYTES = 1 << 20;
@@ -31,7 +29,7 @@ final class BackupCommand extends AdminCommand {
   @Parameters(
       index = "0",
       paramLabel = "FILE",
-      description = "On a disk that the metaservers do not need.")
+      description = "Backup file. Keep it on a disk that the metaservers do not use.")
   private Path file;
 
   @Option(names = "--json", description = "Print JSON.")

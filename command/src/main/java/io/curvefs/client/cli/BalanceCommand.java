@@ -28,10 +28,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "balance",
     description = {
-      "Spread the work over the metaservers.",
-      "Each raft group is led by one of its servers, which answers its requests. The cluster spreads"
-          + " leaders and replicas by itself, a few minutes after a server has come or the load has"
-          + " changed."
+      "Show and control load balancing between metaservers.",
+      "Each Raft group has one leader, which serves its requests. The cluster" + " rebalances leaders and replicas automatically, a few minutes after a server is" + " added or the load changes."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
@@ -190,7 +188,7 @@ final class BalanceCommand {
 
   @Command(
       name = "status",
-      description = "Show which server leads which groups, and how even that is.")
+      description = "Show the leader of each group and how evenly the load is spread.")
   static final class Status extends Shown {
     @Override
     void print(BalanceReply reply) {
@@ -259,7 +257,7 @@ final class BalanceCommand {
 
   @Command(
       name = "plan",
-      description = "Show what 'run' would do now, and how even the load would be.")
+      description = "Show the steps that 'run' would take and the resulting load.")
   static final class Plan extends Shown {
     @Override
     JsonObject described(BalanceReply reply) {
@@ -307,8 +305,8 @@ final class BalanceCommand {
   @Command(
       name = "run",
       description = {
-        "Take all steps that 'plan' shows, at once, also while balancing is paused.",
-        "Exit status 1 with --wait: a step could not be taken."
+        "Start all steps of 'plan' now, even if balancing is paused.",
+        "With --wait, exits with 1 if a step failed."
       })
   static final class Run extends AdminCommand {
     private static final long LOOK_MILLIS = 200;
@@ -316,7 +314,7 @@ final class BalanceCommand {
     /** Far longer than a step takes. */
     private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(2);
 
-    @Option(names = "--wait", description = "Return when it is done.")
+    @Option(names = "--wait", description = "Wait until all steps have finished.")
     private boolean wait;
 
     @Override
@@ -370,8 +368,7 @@ final class BalanceCommand {
   @Command(
       name = "history",
       description =
-          "Show the last 100 steps, since the coordinator has its present leader: when, why, and what"
-              + " became of them.")
+          "Show the last 100 balancing steps with time, reason and outcome. The history" + " starts at the coordinator's last leader change.")
   static final class History extends Shown {
     @Override
     List<JsonObject> described(BalanceReply reply) {
@@ -406,7 +403,7 @@ final class BalanceCommand {
 
   @Command(
       name = "pause",
-      description = "Keep the cluster from moving anything by itself, until 'resume'.")
+      description = "Stop automatic balancing until 'resume'.")
   static final class Pause extends AdminCommand {
     @Override
     public Integer call() throws IOException {
@@ -416,7 +413,7 @@ final class BalanceCommand {
     }
   }
 
-  @Command(name = "resume", description = "Let the cluster balance itself again.")
+  @Command(name = "resume", description = "Resume automatic balancing.")
   static final class Resume extends AdminCommand {
     @Override
     public Integer call() throws IOException {
@@ -428,14 +425,14 @@ final class BalanceCommand {
   @Command(
       name = "lead",
       description = {
-        "Have one server lead a group; 'status' shows both.",
-        "The cluster may move it again when that makes the load more even: 'pause' keeps it there."
+        "Transfer the leadership of a group to a server. 'status' lists groups and servers.",
+        "Automatic balancing may move it again; use 'pause' to prevent that."
       })
   static final class Lead extends AdminCommand {
     @Parameters(index = "0", paramLabel = "GROUP")
     private int group;
 
-    @Option(names = "--on", required = true, paramLabel = "ID", description = "The server.")
+    @Option(names = "--on", required = true, paramLabel = "ID", description = "ID of the new leader.")
     private int server;
 
     @Override

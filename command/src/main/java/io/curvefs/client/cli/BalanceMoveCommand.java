@@ -13,10 +13,9 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "move",
     description = {
-      "Move a group's replica from one server to another, while clients work.",
-      "The new one gets a copy of all that the group has before the old one goes. What cannot be"
-          + " moved stays where it is.",
-      "Exit status 1 with --wait: it was not moved."
+      "Move a group's replica to another server while clients keep working.",
+      "The old replica is removed only after the new one has a full copy. If the move" + " fails, the replica stays where it is.",
+      "With --wait, exits with 1 if the move failed."
     })
 final class BalanceMoveCommand extends AdminCommand {
   private static final long LOOK_MILLIS = 200;
@@ -24,16 +23,16 @@ final class BalanceMoveCommand extends AdminCommand {
   /** The cluster gives up earlier, unless the group has no leader. */
   private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(3);
 
-  @Parameters(index = "0", paramLabel = "GROUP", description = "0 is the coordinator's.")
+  @Parameters(index = "0", paramLabel = "GROUP", description = "Raft group ID; 0 is the coordinator.")
   private int group;
 
-  @Option(names = "--from", required = true, paramLabel = "ID", description = "Server that has it.")
+  @Option(names = "--from", required = true, paramLabel = "ID", description = "Source server.")
   private int from;
 
-  @Option(names = "--to", required = true, paramLabel = "ID", description = "Server that gets it.")
+  @Option(names = "--to", required = true, paramLabel = "ID", description = "Destination server.")
   private int to;
 
-  @Option(names = "--wait", description = "Return when it is done.")
+  @Option(names = "--wait", description = "Wait until the move has finished.")
   private boolean wait;
 
   @Override

@@ -21,9 +21,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "bench",
     description = {
-      "Measure a directory of any file system: a big file and many small ones, written, read cold",
-      "and warm (all that is read is checked), by one thread and by several. On a CurveFS mount",
-      "also what it costs in requests, CPU and memory. Nothing of it remains."
+      "Benchmark a directory on any file system. Writes one big file and many small" + " files, then reads them cold and warm, with one thread and with several. All" + " data that is read is verified.",
+      "On a CurveFS mount it also reports requests, CPU time and memory. The test" + " files are deleted afterwards."
     })
 final class BenchCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "DIR")
@@ -33,52 +32,52 @@ final class BenchCommand implements Callable<Integer> {
       names = "--big-file-size",
       paramLabel = "SIZE",
       defaultValue = "256M",
-      description = "Of each thread's big file. Default: ${DEFAULT-VALUE}")
+      description = "Size of each thread's big file. Default: ${DEFAULT-VALUE}")
   private String bigFileSize;
 
   @Option(
       names = "--small-files",
       paramLabel = "N",
       defaultValue = "500",
-      description = "Of each thread. Default: ${DEFAULT-VALUE}")
+      description = "Number of small files per thread. Default: ${DEFAULT-VALUE}")
   private int smallFiles;
 
   @Option(
       names = "--small-size",
       paramLabel = "SIZE",
       defaultValue = "64K",
-      description = "Of each small file. Default: ${DEFAULT-VALUE}")
+      description = "Size of each small file. Default: ${DEFAULT-VALUE}")
   private String smallSize;
 
   @Option(
       names = "--threads",
       paramLabel = "N",
-      description = "Besides one. Default: one for each processor, 2 to 4")
+      description = "Number of threads in the multi-threaded run. Default: one per CPU, 2 to 4")
   private @Nullable Integer threads;
 
   @Option(
       names = "--rounds",
       paramLabel = "N",
       defaultValue = "3",
-      description = "Whose medians are told. Default: ${DEFAULT-VALUE}")
+      description = "Number of rounds; the median is reported. Default: ${DEFAULT-VALUE}")
   private int rounds;
 
   @Option(
       names = "--seed",
       paramLabel = "N",
       defaultValue = "1",
-      description = "Of the content. Default: ${DEFAULT-VALUE}")
+      description = "Random seed for the file contents. Default: ${DEFAULT-VALUE}")
   private long seed;
 
   @Option(
       names = "--baseline",
       paramLabel = "DIR2",
-      description = "Measure this directory too, alternating, and tell ratios.")
+      description = "Also benchmark this directory, in alternating rounds, and report the ratios.")
   private @Nullable Path baseline;
 
   @Option(
       names = "--s3-baseline",
-      description = "Measure the bucket of the mount alone too, and tell ratios.")
+      description = "Also benchmark the mount's bucket directly, and report the ratios.")
   private boolean s3Baseline;
 
   @ArgGroup(validate = false, heading = "For --s3-baseline:%n")
@@ -89,10 +88,10 @@ final class BenchCommand implements Callable<Integer> {
 
   /** A bucket; what is not said of it is what the mount uses. */
   static final class S3 {
-    @Option(names = "--s3-endpoint", paramLabel = "URL", description = "Default: the mount's")
+    @Option(names = "--s3-endpoint", paramLabel = "URL", description = "S3 endpoint. Default: the mount's endpoint")
     private @Nullable String endpoint;
 
-    @Option(names = "--s3-bucket", paramLabel = "BUCKET", description = "Default: the mount's")
+    @Option(names = "--s3-bucket", paramLabel = "BUCKET", description = "S3 endpoint. Default: the mount's endpoint")
     private @Nullable String bucket;
 
     @Option(names = "--s3-region", paramLabel = "REGION", defaultValue = "us-east-1")
@@ -102,14 +101,14 @@ final class BenchCommand implements Callable<Integer> {
         names = "--access-key",
         paramLabel = "KEY",
         defaultValue = "",
-        description = "Default: the AWS credential chain")
+        description = "S3 access key. Default: the AWS credential chain")
     private String accessKey = "";
 
     @Option(
         names = "--secret-key",
         paramLabel = "KEY",
         defaultValue = "${env:CURVEFS_SECRET_KEY:-}",
-        description = "Better in $CURVEFS_SECRET_KEY: others can see the command line.")
+        description = "S3 secret key. Prefer $CURVEFS_SECRET_KEY: other users can see the command line.")
     private String secretKey = "";
 
     S3Location location(Path directory) throws IOException {

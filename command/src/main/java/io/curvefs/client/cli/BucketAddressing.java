@@ -16,8 +16,7 @@ final class BucketAddressing {
       names = "--addressing-style",
       paramLabel = "auto|path|virtual",
       description = {
-        "Where requests name the bucket: in the path, or in the host name (virtual), as Alibaba OSS,",
-        "Tencent COS and Huawei OBS want it. Default: auto, the service is asked"
+        "Whether requests put the bucket name in the path or in the host name (virtual)," + " which Alibaba OSS, Tencent COS and Huawei OBS require. Default: auto, which" + " probes the service"
       })
   private Style style = Style.auto;
 

@@ -11,18 +11,17 @@ final class BucketSettings {
       names = "--endpoint",
       paramLabel = "URL",
       description = {
-        "Where the same objects are reached now; empty: AWS's own for the region. The file system's",
-        "mark and a sample of its objects must be there."
+        "New endpoint for the same objects; if empty, the AWS endpoint of the region." + " The file system's marker object and a sample of its objects must exist there."
       })
   private @Nullable String endpoint;
 
-  @Option(names = "--region", paramLabel = "REGION", description = "Of that endpoint.")
+  @Option(names = "--region", paramLabel = "REGION", description = "Region of the new endpoint.")
   private @Nullable String region;
 
   @Option(
       names = "--bucket",
       paramLabel = "BUCKET",
-      description = "Its name there, if it is another.")
+      description = "Bucket name at the new endpoint, if it differs.")
   private @Nullable String bucket;
 
   @ArgGroup(exclusive = false)

@@ -24,8 +24,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "cachecluster",
     description = {
-      "Register memcached servers and let the mounts of file systems share them.",
-      "memcached asks nobody who they are: keep its ports inside the cluster's network."
+      "Manage memcached clusters that mounts use as a shared cache.",
+      "memcached has no authentication: keep its ports inside the cluster's network."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
@@ -43,8 +43,8 @@ final class CacheClusterCommand {
   @Command(
       name = "add",
       description = {
-        "Register servers under a name. Each is asked first whether it can be used.",
-        "With --replace a cluster that exists gets these servers instead of its own."
+        "Register memcached servers as a named cache cluster. Each server is checked first.",
+        "With --replace, these servers replace those of an existing cluster."
       })
   static final class Add extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME")
@@ -53,10 +53,10 @@ final class CacheClusterCommand {
     @Parameters(index = "1", paramLabel = "HOST:PORT[,HOST:PORT...]")
     private String addresses;
 
-    @Option(names = "--replace", description = "Replace the servers of a cluster that exists.")
+    @Option(names = "--replace", description = "Replace the servers of an existing cluster.")
     private boolean replace;
 
-    @Option(names = "--force", description = "Do not ask the servers whether they are there.")
+    @Option(names = "--force", description = "Skip the check that the servers are reachable.")
     private boolean force;
 
     @Override
@@ -105,7 +105,7 @@ final class CacheClusterCommand {
 
   @Command(
       name = "list",
-      description = "List memcached clusters, who uses them, and what each server says now.")
+      description = "List cache clusters, the file systems that use them, and each server's status.")
   static final class ListAll extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
@@ -184,7 +184,7 @@ final class CacheClusterCommand {
 
   @Command(
       name = "remove",
-      description = "Forget a cluster that no file system uses. Its servers are left alone.")
+      description = "Unregister a cache cluster that no file system uses. Its servers are not touched.")
   static final class Remove extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME")
     private String name;
@@ -216,8 +216,8 @@ final class CacheClusterCommand {
   @Command(
       name = "bind",
       description = {
-        "Let the mounts of a file system share a cluster, in place of another it may have used.",
-        "Mounts that run follow within seconds."
+        "Make a file system use a cache cluster, replacing any previous one.",
+        "Running mounts switch within seconds."
       })
   static final class Bind extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME")
@@ -241,7 +241,7 @@ final class CacheClusterCommand {
 
   @Command(
       name = "unbind",
-      description = "Let the mounts of a file system use no memcached servers any more.")
+      description = "Stop a file system's mounts from using memcached.")
   static final class Unbind extends AdminCommand {
     @Option(names = "--fs", required = true, paramLabel = "FSNAME")
     private String fileSystem;

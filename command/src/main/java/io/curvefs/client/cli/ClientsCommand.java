@@ -19,16 +19,14 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "clients",
     description = {
-      "Show the mounts and commands that have a session: where they are, their version and token, and how far they are"
-          + " behind: for how long they were silent (they report every 4 s, and are fenced after 20 s), how many changes of"
-          + " the cluster they have not heard of, and what their write-back journal has not uploaded."
+      "List the mounts and commands that have a session. Shows each client's location," + " version and token, the time since its last heartbeat (sent every 4 s; a client" + " is fenced after 20 s), how many cluster changes it has not received, and how" + " much of its write-back journal is not uploaded."
     })
 final class ClientsCommand extends AdminCommand {
   @Parameters(
       index = "0",
       arity = "0..1",
       paramLabel = "NAME",
-      description = "Of a file system. Default: all")
+      description = "File system name. Default: all")
   private String name = "";
 
   @Option(names = "--json", description = "Print JSON.")

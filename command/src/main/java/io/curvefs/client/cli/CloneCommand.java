@@ -36,10 +36,9 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "clone",
     description = {
-      "Copy a file or a tree of a mounted bucket without copying its bytes.",
-      "The copy shares the objects of the original, and either can be changed or removed without the other.",
-      "Links, special files, modes, times, extended attributes and ACLs are kept, and owners where you may",
-      "give them. It is no snapshot: each file is taken as it is when its turn comes."
+      "Copy a file or directory tree without copying its data. Works within a mount of" + " a file system that is stored in a bucket.",
+      "The clone shares the original's objects; either can be changed or deleted" + " without affecting the other.",
+      "Links, special files, modes, times, extended attributes and ACLs are preserved," + " and owners if you have permission to set them. A clone is not a snapshot: each" + " file is cloned in its state at that moment."
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs clone /mnt/train/imagenet /mnt/train/imagenet-cleaned")
@@ -49,17 +48,17 @@ final class CloneCommand implements Callable<Integer> {
   /** Among the statistics of the mounts that know the request. */
   private static final String COPY_OPERATION = "operation=COPY_FILE_RANGE";
 
-  @Parameters(index = "0", paramLabel = "SRC", description = "A file or directory in a mount.")
+  @Parameters(index = "0", paramLabel = "SRC", description = "Source file or directory in a mount.")
   private Path source;
 
-  @Parameters(index = "1", paramLabel = "DST", description = "A new name in the same mount.")
+  @Parameters(index = "1", paramLabel = "DST", description = "Destination in the same mount; it must not exist.")
   private Path destination;
 
   @Option(
       names = "--threads",
       paramLabel = "N",
       defaultValue = "8",
-      description = "Files at a time. Default: ${DEFAULT-VALUE}")
+      description = "Number of files cloned in parallel. Default: ${DEFAULT-VALUE}")
   private int threads;
 
   private long leftOut;

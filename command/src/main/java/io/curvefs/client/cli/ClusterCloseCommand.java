@@ -36,11 +36,11 @@ import picocli.CommandLine.Option;
 
 /** Takes all metaservers through the steps of {@link Closure}, and the mounts along. */
 @Command(
-    name = "close",
+    name = "enable-auth",
+ aliases = "close",
     description = {
-      "Close a cluster that answers everybody, while it runs: from then on it answers those who have a token, over TLS.",
-      "All metaservers must be up. Each mount that runs takes a token of its file system, and keeps it on its host; this"
-          + " user gets an admin's. Interrupted, it can be run again."
+      "Enable token authentication and TLS on a running cluster. 'close' is an older" + " name of this command.",
+      "All metaservers must be up. Each running mount obtains a token for its file" + " system and stores it on its host; the current user gets an admin token. If" + " interrupted, run the command again."
     })
 final class ClusterCloseCommand extends AdminCommand {
   /** A mount that has not reported by then is fenced. */
@@ -54,7 +54,7 @@ final class ClusterCloseCommand extends AdminCommand {
 
   @Option(
       names = "--force",
-      description = "Close it although mounts cannot take a token: they get errors from then on.")
+      description = "Enable authentication even if some mounts cannot obtain a token; their requests" + " then fail.")
   private boolean force;
 
   @Override

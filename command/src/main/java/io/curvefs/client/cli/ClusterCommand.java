@@ -8,12 +8,8 @@ import picocli.CommandLine.Option;
 @Command(
     name = "cluster",
     description = {
-      "Show the metaservers: who answers, leads how many raft groups, is how far behind, and has how"
-          + " much room where its data directory is. Below them stands that the cluster is healthy,"
-          + " or what is wrong and what to do.",
-      "Exit status 1: one does not answer or has not caught up, so that not all data is on all; a"
-          + " raft group has no leader, or fewer replicas than there are servers for; or the disk of"
-          + " one is full (below 1 GiB nothing new is created) or nearly (below 2 GiB)."
+      "Show cluster health, and manage metaservers and tokens. Without a subcommand," + " shows each metaserver's state, leader count, replication lag and free disk" + " space, then 'healthy' or each problem with its fix.",
+      "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if" + " a Raft group has no leader, or fewer replicas than the servers allow; or if a" + " data disk is full (below 1 GiB free, nothing new can be created) or nearly" + " full (below 2 GiB)."
     },
     subcommands = {
       TokenCommand.class,

@@ -9,15 +9,14 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "remove",
     description = {
-      "Move all that a metaserver has to the others, while clients work, and then forget it. If it"
-          + " runs, it ends itself. Its id is never used again.",
-      "When this command is interrupted the cluster goes on with it."
+      "Drain a metaserver and remove it from the cluster. Its replicas move to other" + " servers while clients keep working. If it is running, it then exits. Its ID is" + " never reused.",
+      "If this command is interrupted, the cluster continues the removal."
     })
 final class ClusterRemoveCommand extends AdminCommand {
   @Parameters(index = "0", paramLabel = "ID")
   private int id;
 
-  @Option(names = "--cancel", description = "Let it keep what it still has.")
+  @Option(names = "--cancel", description = "Cancel the removal; the server keeps its remaining replicas.")
   private boolean cancel;
 
   @Override

@@ -8,9 +8,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "replace",
     description = {
-      "Copy all that a lost metaserver had to others, now instead of after the time that the cluster"
-          + " waits for it, and then forget it. Its id is never used again.",
-      "In a cluster of three, start another one with --join before."
+      "Rebuild a failed metaserver's replicas on other servers now, and remove it." + " This skips the time that the cluster would wait for it. Its ID is never reused.",
+      "In a cluster of three, first start another metaserver with --join."
     })
 final class ClusterReplaceCommand extends AdminCommand {
   @Parameters(index = "0", paramLabel = "ID")

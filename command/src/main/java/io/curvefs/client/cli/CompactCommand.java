@@ -20,9 +20,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "compact",
     description = {
-      "Rewrite files in a bucket that were written in pieces, or overwritten in part, as few objects.",
-      "May run while they are in use; their bytes pass through this host. Exits with 1 when objects that",
-      "it needs are missing or damaged."
+      "Rewrite fragmented files in a bucket as fewer objects. Files become fragmented" + " by small writes and partial overwrites.",
+      "The files may be in use; their data passes through this host. Exits with 1 if a" + " required object is missing or corrupt."
     })
 final class CompactCommand extends PathCommand {
   @Parameters(
@@ -32,13 +31,13 @@ final class CompactCommand extends PathCommand {
       description = "A file or directory within the file system. Default: /")
   private @Nullable String path;
 
-  @Option(names = "--dry-run", description = "Only say what it would do.")
+  @Option(names = "--dry-run", description = "Show what would be rewritten; change nothing.")
   private boolean dryRun;
 
   @Option(
       names = "--clones",
       description =
-          "Also rewrite what files may share with clones; each then takes room of its own.")
+          "Also rewrite data that may be shared with clones; each file then uses its own space.")
   private boolean clones;
 
   @Override

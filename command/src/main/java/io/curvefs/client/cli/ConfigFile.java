@@ -76,8 +76,9 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
       if ((key + written).indexOf(TypedText.UNREADABLE) >= 0) {
         throw wrong(line, "it is not UTF-8: save the file as UTF-8", null);
       }
-      Entry entry = new Entry(line, value(line, option(line, key), key, written));
-      Entry earlier = entries.put(key, entry);
+      OptionSpec option = option(line, key);
+      Entry entry = new Entry(line, value(line, option, key, written));
+      Entry earlier = entries.put(option.longestName(), entry); // the same for all its aliases
       if (earlier != null && !earlier.value.equals(entry.value)) {
         throw wrong(
             line,
@@ -133,7 +134,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
   @Override
   public @Nullable String defaultValue(ArgSpec argument) {
     if (argument instanceof OptionSpec option) {
-      Entry entry = entries.get(option.longestName().replaceFirst("^--", ""));
+      Entry entry = entries.get(option.longestName());
       if (entry != null) {
         return entry.value;
       }

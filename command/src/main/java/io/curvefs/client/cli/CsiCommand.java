@@ -26,8 +26,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "csi",
     description = {
-      "Serve directories of file systems as volumes of Kubernetes (a CSI driver).",
-      "The Helm chart in deploy/ runs it; docs/operating/kubernetes.md says how."
+      "Run the Kubernetes CSI driver. It provides directories of file systems as" + " Kubernetes volumes.",
+      "The Helm chart in deploy/ starts it; see docs/operating/kubernetes.md."
     })
 final class CsiCommand extends AdminCommand {
   private static final String SCHEME = "unix://";
@@ -48,47 +48,47 @@ final class CsiCommand extends AdminCommand {
       names = "--endpoint",
       required = true,
       paramLabel = "SOCKET",
-      description = "Where to listen: PATH or unix://PATH.")
+      description = "Socket to listen on: PATH or unix://PATH.")
   private String endpoint;
 
   @Option(
       names = "--role",
       paramLabel = "ROLE",
       description =
-          "controller, node, all (both; the default), or mounter: runs the mounts of a node.")
+          "controller, node, all (both; the default), or mounter, which runs a node's mounts.")
   private Role role = Role.ALL;
 
   @Option(
       names = "--name",
       paramLabel = "NAME",
       defaultValue = "csi.curvefs.io",
-      description = "Of the driver. Default: ${DEFAULT-VALUE}")
+      description = "Driver name. Default: ${DEFAULT-VALUE}")
   private String name;
 
   @Option(
       names = "--node-id",
       paramLabel = "NAME",
-      description = "Of this node, for the roles node and all.")
+      description = "Name of this node, for the roles node and all.")
   private String nodeId = "";
 
   @Option(
       names = "--mounter",
       paramLabel = "SOCKET",
       description =
-          "The node's mounter. Without one, mounts run beside this process and end with its container.")
+          "Socket of the node's mounter. Without it, mounts run in this container and stop" + " with it.")
   private @Nullable String mounter;
 
   @Option(
       names = "--state-dir",
       paramLabel = "DIR",
       defaultValue = "/var/lib/curvefs-csi",
-      description = "For logs and write-back journals of mounts. Default: ${DEFAULT-VALUE}")
+      description = "Directory for the mounts' logs and write-back journals. Default: ${DEFAULT-VALUE}")
   private Path state;
 
   @Option(
       names = "-o",
       paramLabel = "OPT[,OPT=VALUE...]",
-      description = "Options of all mounts, such as cache_dir; those of a volume prevail.")
+      description = "Mount options for all volumes, such as cache_dir; a volume's own options take" + " precedence.")
   private List<String> options = new ArrayList<>();
 
   @Spec private CommandSpec command;

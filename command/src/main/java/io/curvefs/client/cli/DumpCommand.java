@@ -28,9 +28,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "dump",
     description = {
-      "Write the metadata of a file system as text, as it is at one moment, while mounts go on working.",
-      "One JSON object a line, without keys of the bucket; 'curvefs load' reads it. What files consist of"
-          + " stays in the bucket. See docs/operating/dump.md."
+      "Export a file system's metadata as JSON lines. The dump is a consistent" + " snapshot; mounts keep working.",
+      "It contains no bucket credentials and no file data, which stays in the bucket." + " 'curvefs load' reads it. See docs/operating/dump.md."
     })
 final class DumpCommand extends FileSystemCommand {
   static final String STANDARD_STREAM = "-";
@@ -47,18 +46,18 @@ final class DumpCommand extends FileSystemCommand {
       index = "1",
       paramLabel = "FILE",
       description =
-          "Replaced once the new one is whole; compressed if it ends in .gz. '-': standard output.")
+          "Output file, replaced only when the new dump is complete; compressed if it ends" + " in .gz. '-' is standard output.")
   private Path file;
 
   @Option(
       names = "--release",
       description = {
-        "For a move: the file system gives up its objects first, so that the dump can be loaded elsewhere.",
-        "It must not be mounted, and cannot be from then on; 'curvefs load' in this cluster undoes it."
+        "For a migration: first release ownership of the objects, so that the dump can" + " be loaded elsewhere.",
+        "The file system must be unmounted and cannot be mounted afterwards; 'curvefs" + " load' in this cluster undoes the release."
       })
   private boolean release;
 
-  @Option(names = "--json", description = "Report in JSON; with '-' on standard error.")
+  @Option(names = "--json", description = "Print the report as JSON; to standard error if FILE is '-'.")
   private boolean json;
 
   /** What was written. */

@@ -13,12 +13,12 @@ final class FailedList {
   @Option(
       names = "--failed-to",
       paramLabel = "FILE",
-      description = "Write the files that have failed as a list, which --filelist takes.")
+      description = "Write the paths of failed files to FILE, in the format of --filelist.")
   private @Nullable Path file;
 
   @Option(
       names = {"-0", "--null"},
-      description = "Paths in lists are separated by NULs, not by newlines.")
+      description = "Paths in lists are separated by NUL characters instead of newlines.")
   private boolean nulls;
 
   boolean isWanted() {

@@ -6,7 +6,7 @@ import picocli.CommandLine.Command;
 /** File systems of a cluster. */
 @Command(
     name = "fs",
-    description = "Create, list, show, set and delete file systems.",
+    description = "Create, list, inspect, configure and delete file systems.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       FsCreateCommand.class,

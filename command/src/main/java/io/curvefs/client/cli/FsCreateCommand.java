@@ -18,10 +18,9 @@ import picocli.CommandLine.Option;
 @Command(
     name = "create",
     description = {
-      "Create a file system whose data lies in an S3 bucket (--bucket) or on volumes (--volume).",
-      "Keys given here are kept by the cluster and handed to mounts; without them every process",
-      "uses its own AWS credential chain (environment, profile, role).",
-      "Volumes are block devices that every host can open; each gets a header."
+      "Create a file system that stores its data in an S3 bucket (--bucket) or on" + " volumes (--volume).",
+      "The cluster stores the keys given here and passes them to mounts. Without keys," + " each process uses its own AWS credential chain (environment, profile, role).",
+      "Volumes are block devices that every host can open; a header is written to each."
     })
 final class FsCreateCommand extends FileSystemCommand {
   @Option(names = "--bucket", paramLabel = "BUCKET")
@@ -31,7 +30,7 @@ final class FsCreateCommand extends FileSystemCommand {
       names = "--endpoint",
       paramLabel = "URL",
       defaultValue = "",
-      description = "Default: AWS's own for the region")
+      description = "S3 endpoint. Default: the AWS endpoint of the region")
   private String endpoint;
 
   @Option(names = "--region", paramLabel = "REGION", defaultValue = "us-east-1")
@@ -45,7 +44,7 @@ final class FsCreateCommand extends FileSystemCommand {
       names = "--cache-cluster",
       paramLabel = "NAME",
       defaultValue = "",
-      description = "A memcached cluster for its mounts, see 'curvefs cachecluster'.")
+      description = "Cache cluster for its mounts; see 'curvefs cachecluster'.")
   private String cacheCluster;
 
   @Option(
@@ -53,7 +52,7 @@ final class FsCreateCommand extends FileSystemCommand {
       paramLabel = "TIME",
       defaultValue = TimeSpan.OFF,
       description =
-          "How long removed files are kept, such as 7d or 12h; see 'curvefs trash'. Default: off")
+          "How long deleted files stay in the trash, such as 7d or 12h; see 'curvefs" + " trash'. Default: off")
   private String trash;
 
   @ArgGroup(exclusive = false)
@@ -73,23 +72,21 @@ final class FsCreateCommand extends FileSystemCommand {
         names = "--poolset",
         paramLabel = "NAME",
         defaultValue = VolumeFileSystems.POOL_SET,
-        description = "Class of medium of these volumes. Default: ${DEFAULT-VALUE}")
+        description = "Pool set (storage class) of these volumes. Default: ${DEFAULT-VALUE}")
     String poolSet;
 
     @Option(
         names = "--quarantine",
         paramLabel = "SECONDS",
         description = {
-          "How long freed space rests before it is used again: half as long again as a write to a volume",
-          "can be held back. Storage that does not answer for a quarter of it costs an error.",
-          "Default: 180; 60 if all volumes are plain files; longer if a volume is mapped by curve-nbd with a",
-          "--timeout above 120"
+          "How long freed space is quarantined before reuse. Use at least 1.5 times the" + " longest time a volume can delay a write. I/O fails if a volume is unresponsive" + " for a quarter of this period.",
+          "Default: 180; 60 if all volumes are plain files; longer if a volume is mapped" + " by curve-nbd with a --timeout above 120"
         })
     @Nullable Integer quarantineSeconds;
 
     @Option(
         names = "--force",
-        description = "Format devices that look used; what is on them will be lost.")
+        description = "Format devices even if they appear to contain data; that data is lost.")
     boolean force;
   }
 

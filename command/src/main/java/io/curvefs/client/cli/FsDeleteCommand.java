@@ -19,17 +19,17 @@ import picocli.CommandLine.Option;
 @Command(
     name = "delete",
     description = {
-      "Delete a file system with everything in it. Its objects go in the background.",
-      "Those that it has released ('curvefs dump --release'), or was being loaded for, stay.",
-      "Its volumes are discarded and their headers wiped, so that the devices can be used again."
+      "Delete a file system and all its files. Its objects are deleted in the background.",
+      "Objects that it has released ('curvefs dump --release'), and those of an" + " unfinished load, are kept.",
+      "Its volumes are discarded and their headers wiped, so the devices can be reused."
     })
 final class FsDeleteCommand extends FileSystemCommand {
-  @Option(names = "--yes", description = "Do not ask for the name again.")
+  @Option(names = "--yes", description = "Do not ask for confirmation.")
   private boolean yes;
 
   @Option(
       names = "--keep-objects",
-      description = "Leave its objects in the bucket, for 'curvefs load' of a dump.")
+      description = "Keep its objects in the bucket, so that 'curvefs load' can use them with a dump.")
   private boolean keepObjects;
 
   @Override

@@ -15,7 +15,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 /** Shows one file system, its trash and its mounts. */
-@Command(name = "info", description = "Show one file system and who has it mounted.")
+@Command(name = "info", description = "Show a file system's settings and mounts.")
 final class FsInfoCommand extends FileSystemCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;

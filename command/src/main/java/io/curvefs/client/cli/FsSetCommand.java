@@ -12,7 +12,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 /** Changes one setting of a file system. */
-@Command(name = "set", description = "Change how a file system is kept, while it is in use.")
+@Command(name = "set", description = "Change a file system's settings while it is in use.")
 final class FsSetCommand extends FileSystemCommand {
   @ArgGroup(exclusive = true, multiplicity = "1")
   private Setting setting = new Setting();
@@ -23,15 +23,14 @@ final class FsSetCommand extends FileSystemCommand {
         names = "--trash",
         paramLabel = "TIME|off",
         description = {
-          "How long removed files are kept, such as 7d or 12h. Counts for what is in the trash already:",
-          "with 'off' all of it goes at once."
+          "How long deleted files stay in the trash, such as 7d or 12h. Also applies to" + " files already in the trash; 'off' empties it immediately."
         })
     private @Nullable String trash;
 
     @Option(
         names = "--quarantine",
         paramLabel = "SECONDS",
-        description = "A longer rest of freed space on volumes, see 'curvefs fs create --help'.")
+        description = "Increase the quarantine period of freed space on volumes; see 'curvefs fs" + " create --help'.")
     private @Nullable Integer quarantineSeconds;
 
     @ArgGroup(exclusive = false, multiplicity = "1")

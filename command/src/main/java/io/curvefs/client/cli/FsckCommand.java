@@ -12,10 +12,9 @@ import picocli.CommandLine.Option;
 @Command(
     name = "fsck",
     description = {
-      "Check a file system. In a bucket: every object that a file needs is there, with its length.",
-      "On volumes: every block that is marked as used belongs to one file, reservation or quarantine,",
-      "and every block of a file is marked.",
-      "Changes nothing; may run while the file system is in use. Exits with 1 when anything is wrong."
+      "Check a file system for missing data and allocation errors. In a bucket, every" + " object that a file references must exist with the right length.",
+      "On volumes, every allocated block must belong to exactly one file, reservation" + " or quarantine, and every block of a file must be allocated.",
+      "The check is read-only and can run while the file system is in use. Exits with" + " 1 if it finds a problem."
     })
 final class FsckCommand extends FileSystemCommand {
   @Option(names = "--json", description = "Print JSON.")
@@ -23,7 +22,7 @@ final class FsckCommand extends FileSystemCommand {
 
   @Option(
       names = "--read",
-      description = "In a bucket: also read every object, and compare it with its checksum.")
+      description = "In a bucket, also read every object and verify its checksum.")
   private boolean read;
 
   @Override

@@ -25,9 +25,8 @@ import picocli.CommandLine.Option;
 @Command(
     name = "gc",
     description = {
-      "Find objects in the bucket that no file refers to, such as those of a mount that was killed.",
-      "Changes nothing without --delete; may run while the file system is in use. What mounts, write-back",
-      "journals, the trash, open files and clones need stays. docs/operating/inspect.md has the rules."
+      "Find and delete leaked objects in a bucket. These are objects that no file" + " references, for example after a mount was killed.",
+      "Changes nothing without --delete, and can run while the file system is in use." + " Objects needed by mounts, write-back journals, the trash, open files or clones" + " are kept. See docs/operating/inspect.md."
     })
 final class GcCommand extends FileSystemCommand {
   /** A mount that has lost its session for less than this is nothing rare. */
@@ -35,7 +34,7 @@ final class GcCommand extends FileSystemCommand {
 
   private static final int KEYS_IN_JSON_MAX = 10_000;
 
-  @Option(names = "--delete", description = "Delete what is leaked.")
+  @Option(names = "--delete", description = "Delete the leaked objects.")
   private boolean delete;
 
   @Option(
@@ -43,20 +42,20 @@ final class GcCommand extends FileSystemCommand {
       paramLabel = "TIME",
       defaultValue = "7d",
       description =
-          "Younger objects stay: a host may have slept, or been cut off, for so long. Default: ${DEFAULT-VALUE}")
+          "Keep objects younger than this, because a host may have been suspended or" + " disconnected that long. Default: ${DEFAULT-VALUE}")
   private String age;
 
-  @Option(names = "--force", description = "Delete with an --age of less than 1h.")
+  @Option(names = "--force", description = "Allow --delete with an --age of less than 1h.")
   private boolean force;
 
   @Option(
       names = "--lost-journal",
       paramLabel = "ID",
       description =
-          "This write-back journal is gone for good: what was uploaded from it is leaked.")
+          "Declare this write-back journal permanently lost; objects uploaded from it" + " count as leaked.")
   private List<String> lostJournals = new ArrayList<>();
 
-  @Option(names = "--list", description = "Name each leaked object.")
+  @Option(names = "--list", description = "List each leaked object.")
   private boolean list;
 
   @Option(names = "--json", description = "Print JSON.")

@@ -36,11 +36,11 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "info",
     description = {
-      "Show where the metadata and the bytes of a file are, or which files an object belongs to.",
+      "Show where a file is stored, or which files use an object.",
       "  curvefs info /mnt/data/a.bin     a path on a mount of this host",
       "  curvefs info NAME /a.bin         a path within a file system",
       "  curvefs info NAME 68719476737    an inode",
-      "  curvefs info NAME UUID/data/3f/01d8a2c400000007_0_4194304    an object, also by its last name alone"
+      "  curvefs info NAME UUID/data/3f/01d8a2c400000007_0_4194304    an object key," + " or its last component"
     })
 final class InfoCommand extends PathCommand {
   private static final Pattern INODE = Pattern.compile("[0-9]+");
@@ -54,7 +54,7 @@ final class InfoCommand extends PathCommand {
       index = "1",
       arity = "0..1",
       paramLabel = "PATH|INODE|OBJECT",
-      description = "What begins with a slash is a path. Default: /")
+      description = "An argument that starts with a slash is a path. Default: /")
   private @Nullable String what;
 
   @Option(
@@ -62,7 +62,7 @@ final class InfoCommand extends PathCommand {
       paramLabel = "N",
       defaultValue = "100",
       description =
-          "Pieces of a file to show, each with its object or volume. Default: ${DEFAULT-VALUE}")
+          "Number of extents to show, each with its object or volume. Default: ${DEFAULT-VALUE}")
   private int piecesMax;
 
   @Override

@@ -51,10 +51,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "load",
     description = {
-      "Create a file system from what 'curvefs dump' has written. It uses the same objects, and only one"
-          + " file system may own them: load a dump that was taken with --release, or give --copy or"
-          + " --take-over.",
-      "It can be mounted once it is whole. A load that was interrupted can be run again. See docs/operating/dump.md."
+      "Create a file system from a metadata dump. It uses the same objects as the" + " original, and only one file system may own them: load a dump taken with" + " 'curvefs dump --release', or pass --copy or --take-over.",
+      "The file system can be mounted once the load is complete. An interrupted load" + " can be run again. See docs/operating/dump.md."
     })
 final class LoadCommand extends FileSystemCommand {
   /** As it is shown among the mounts. */
@@ -65,39 +63,38 @@ final class LoadCommand extends FileSystemCommand {
   @Parameters(
       index = "1",
       paramLabel = "FILE",
-      description = "Plain, or compressed with gzip. '-': standard input.")
+      description = "Dump file, plain or gzip-compressed. '-' is standard input.")
   private Path file;
 
   @Mixin private LoadBucket bucket;
 
   @Option(
       names = "--copy",
-      description = "The bucket is a copy of the dump's, which no other file system uses.")
+      description = "The bucket is a copy of the original bucket, and no other file system uses it.")
   private boolean copy;
 
   @Option(
       names = "--take-over",
       description =
-          "The file system that owned the objects is gone for good. If it is not, each deletes"
-              + " objects that the other needs.")
+          "The file system that owned the objects is permanently gone. If it still exists," + " each will delete objects that the other needs.")
   private boolean takeOver;
 
   @Option(
       names = "--allow-missing",
-      description = "Load although the bucket lacks objects; reading their bytes fails with EIO.")
+      description = "Load even if objects are missing from the bucket; reading their data fails with EIO.")
   private boolean allowMissing;
 
   @Option(
       names = "--cache-cluster",
       paramLabel = "NAME",
       defaultValue = "",
-      description = "A memcached cluster for its mounts, see 'curvefs cachecluster'.")
+      description = "Cache cluster for its mounts; see 'curvefs cachecluster'.")
   private String cacheCluster;
 
   @Option(names = "--dry-run", description = "Check the dump and the bucket; change nothing.")
   private boolean dryRun;
 
-  @Option(names = "--json", description = "Report in JSON.")
+  @Option(names = "--json", description = "Print the report as JSON.")
   private boolean json;
 
   /** A file system of this cluster that has the dump's uuid, and does not own its objects. */

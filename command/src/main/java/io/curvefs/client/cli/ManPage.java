@@ -96,7 +96,7 @@ record ManPage(CommandLine command, String typed, int section) {
   }
 
   /** The first sentence. */
-  private static String summary(CommandLine command) {
+  static String summary(CommandLine command) {
     return description(command).replaceFirst("\\.( .*)?$", "");
   }
 

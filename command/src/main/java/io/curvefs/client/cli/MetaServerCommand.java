@@ -25,26 +25,26 @@ import picocli.CommandLine.Spec;
 /** Runs one metaserver until it is ended. */
 @Command(
     name = "metaserver",
-    description = "Run a metaserver. One alone serves everything; three survive the loss of one.")
+    description = "Run a metadata server. One is enough to serve a cluster; three tolerate the" + " loss of one.")
 final class MetaServerCommand implements Callable<Integer> {
   @Spec private CommandLine.Model.CommandSpec command;
 
   @Option(
       names = ConfigFile.OPTION,
       paramLabel = "FILE",
-      description = "Options as 'key = value' lines, without dashes; the command line wins.")
+      description = "Read options from 'key = value' lines, without the dashes. Command-line options" + " take precedence.")
   private @Nullable Path config;
 
-  @Option(names = "--id", paramLabel = "N", description = "Of this server, unique for ever.")
+  @Option(names = "--id", paramLabel = "N", description = "Server ID; unique in the cluster and never reused.")
   private @Nullable Integer id;
 
   @Option(
       names = "--listen",
       paramLabel = "HOST:PORT",
-      description = "For clients; raft uses the next port.")
+      description = "Address for clients; Raft uses the next port.")
   private @Nullable String listen;
 
-  @Option(names = "--data-dir", paramLabel = "DIR", description = "Of this server alone.")
+  @Option(names = "--data-dir", paramLabel = "DIR", description = "Data directory, used only by this server.")
   private @Nullable Path dataDirectory;
 
   @Option(
@@ -53,15 +53,14 @@ final class MetaServerCommand implements Callable<Integer> {
       fallbackValue = "true",
       paramLabel = "true|false",
       description =
-          "Refuse a --data-dir that holds no cluster: its disk is not mounted. For every start but"
-              + " the first, and the first with a new disk. Default: false")
+          "Refuse to start if --data-dir holds no cluster data, which means that its disk" + " is not mounted. Set it for every start except the first, and the first with a" + " new disk. Default: false")
   private boolean established;
 
   @Option(
       names = "--peers",
       paramLabel = "ID=HOST:PORT,...",
       description =
-          "The first metaservers of a cluster, one or three, this one too. Default: this one alone.")
+          "The initial metaservers of the cluster (one or three), including this one." + " Default: only this one")
   private @Nullable String peers;
 
   @Option(
@@ -69,63 +68,61 @@ final class MetaServerCommand implements Callable<Integer> {
       split = ",",
       paramLabel = "HOST:PORT",
       description =
-          "Add this metaserver to a cluster that runs: the address of any metaserver there. Counts at the"
-              + " first start.")
+          "Join a running cluster, given the address of any of its metaservers. Applies" + " only to the first start.")
   private List<String> join = List.of();
 
   @Option(
-      names = "--open",
+      names = {"--no-auth", "--open"},
       arity = "0..1",
       fallbackValue = "true",
       paramLabel = "true|false",
       description =
-          "A new cluster answers everybody, without tokens or TLS, until 'curvefs cluster close'. Counts at the first start. Default: false")
+          "Create the cluster without authentication or TLS; 'curvefs cluster enable-auth'" + " enables both later. Applies only to the first start. --open is an older name." + " Default: false")
   private boolean open;
 
   @Option(
       names = "--token-file",
       paramLabel = "FILE",
       description =
-          "Gets a token for this host's admins. One that is there lets this server into a closed cluster. Default: one in ~/.config/curvefs/tokens.d")
+          "File that receives an admin token for this host. If it already holds one, the" + " server uses it to join a cluster that requires authentication. Default: a file" + " in ~/.config/curvefs/tokens.d")
   private @Nullable Path tokenFile;
 
   @Option(
       names = "--zone",
       paramLabel = "NAME",
       description =
-          "Rack, room or site that can fail as a whole: the cluster keeps the replicas of a group in"
-              + " different ones. May change with a restart. Default: none")
+          "Failure domain, such as a rack, room or site. The replicas of a group are" + " placed in different zones. Can be changed with a restart. Default: none")
   private String zone = "";
 
   @Option(
       names = "--groups",
       paramLabel = "N",
       description =
-          "Data groups of a new cluster. Default: " + MetaServerConfig.DATA_GROUPS_DEFAULT)
+          "Number of Raft data groups in a new cluster. Default: " + MetaServerConfig.DATA_GROUPS_DEFAULT)
   private int groups = MetaServerConfig.DATA_GROUPS_DEFAULT;
 
   @Option(
       names = "--block-cache-mib",
       paramLabel = "MIB",
-      description = "Memory for rows read from disk. Default: 256")
+      description = "Memory for caching metadata read from disk. Default: 256")
   private long blockCacheMib = MetaServerConfig.BLOCK_CACHE_BYTES_DEFAULT >> 20;
 
   @Option(
       names = "--write-buffer-mib",
       paramLabel = "MIB",
-      description = "Memory for rows not yet flushed. Default: 128")
+      description = "Memory for metadata not yet flushed to disk. Default: 128")
   private long writeBufferMib = MetaServerConfig.WRITE_BUFFER_BYTES_DEFAULT >> 20;
 
   @Option(
       names = "--metrics",
       paramLabel = "HOST:PORT",
-      description = "Serve http://HOST:PORT/metrics to Prometheus; port 0: any free one.")
+      description = "Serve Prometheus metrics at http://HOST:PORT/metrics; port 0 picks a free port.")
   private @Nullable String metrics;
 
   @Option(
       names = "--election-millis",
       paramLabel = "N",
-      description = "Silence of a leader before an election. Default: 2000")
+      description = "Raft election timeout in milliseconds. Default: 2000")
   private int electionMillis = RaftSettings.DEFAULT.electionMillis();
 
   @Override

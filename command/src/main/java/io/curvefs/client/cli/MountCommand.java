@@ -22,8 +22,8 @@ import picocli.CommandLine.Spec;
 /** Mounts, and stays until the unmount. {@code bin/mount.curvefs} puts it into the background. */
 @Command(
     name = "mount",
-    description = "Mount a file system (also as mount.curvefs, 'mount -t curvefs' and in fstab).",
-    footerHeading = "%nMount options (-o), with what holds where they are not given:%n")
+    description = "Mount a file system. Also available as mount.curvefs, 'mount -t curvefs' and in" + " fstab.",
+    footerHeading = "%nMount options (-o) and their defaults:%n")
 final class MountCommand implements Callable<Integer> {
   private static final Logger log = LoggerFactory.getLogger(MountCommand.class);
 
@@ -36,10 +36,10 @@ final class MountCommand implements Callable<Integer> {
   @Option(
       names = "-o",
       paramLabel = "OPT[,OPT=VALUE...]",
-      description = "Mount options, see below.")
+      description = "Mount options; see below.")
   private List<String> options = new ArrayList<>();
 
-  @Option(names = "--foreground", description = "Stay in the foreground, log to standard error.")
+  @Option(names = "--foreground", description = "Stay in the foreground and log to standard error.")
   private boolean foreground;
 
   @Option(names = "-r", description = "Same as -o ro.")
@@ -47,11 +47,11 @@ final class MountCommand implements Callable<Integer> {
 
   @Option(
       names = {"-w", "-n", "-s", "-v"},
-      description = "As mount(8) hands on; no effect.")
+      description = "Ignored; accepted because mount(8) passes it.")
   @SuppressWarnings("UnusedVariable")
   private boolean[] ignored = {};
 
-  @Option(names = "-t", paramLabel = "TYPE", description = "As mount(8) hands on; no effect.")
+  @Option(names = "-t", paramLabel = "TYPE", description = "Ignored; accepted because mount(8) passes it.")
   @SuppressWarnings("UnusedVariable")
   private String type;
 

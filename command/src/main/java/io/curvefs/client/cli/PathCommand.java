@@ -29,7 +29,7 @@ abstract class PathCommand extends AdminCommand {
   @Parameters(
       index = "0",
       paramLabel = "NAME|PATH",
-      description = "A file system; or, alone, a path on a mount of this host.")
+      description = "A file system name, or (as the only argument) a path in a mount on this host.")
   String first;
 
   @Option(names = "--json", description = "Print JSON.")

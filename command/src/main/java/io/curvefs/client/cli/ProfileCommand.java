@@ -31,7 +31,7 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "profile",
     description = {
-      "Say where the time of requests went: from an access log, or of a mount as it goes on.",
+      "Break down request latency from an access log or a live mount.",
       "A mount writes an access log when it is mounted with -o access_log=FILE."
     })
 final class ProfileCommand implements Callable<Integer> {
@@ -41,28 +41,28 @@ final class ProfileCommand implements Callable<Integer> {
   @Parameters(
       index = "0",
       paramLabel = "FILE|-|DIR",
-      description = "An access log, standard input, or any directory in a mount that writes one.")
+      description = "An access log, '-' for standard input, or any directory in a mount that writes" + " an access log.")
   private String source;
 
   @Option(
       names = "--by",
       paramLabel = "op|uid|pid|inode",
-      description = "What requests are told apart by. Default: op")
+      description = "Field to group requests by. Default: op")
   private AccessProfile.By by = AccessProfile.By.OP;
 
   @Option(
       names = "--interval",
       paramLabel = "SECONDS",
-      description = "A table for each interval. Default: one for a whole log; 2 s of a mount")
+      description = "Print one table per interval. Default: one table for a whole log; 2 s for a mount")
   private @Nullable Integer interval;
 
   @Option(
       names = "--count",
       paramLabel = "N",
-      description = "Of a mount: end after so many tables. Default: at Ctrl-C; with --json 1")
+      description = "For a mount, stop after N tables. Default: run until Ctrl-C; 1 with --json")
   private @Nullable Integer count;
 
-  @Option(names = "--top", paramLabel = "N", description = "Lines of a table. Default: 20")
+  @Option(names = "--top", paramLabel = "N", description = "Number of rows per table. Default: 20")
   private int top = 20;
 
   @Option(names = "--json", description = "Print one JSON document.")

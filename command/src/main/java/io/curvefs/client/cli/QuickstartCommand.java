@@ -19,21 +19,20 @@ import picocli.CommandLine.Option;
 @Command(
     name = "quickstart",
     description = {
-      "Start an S3 store and a metaserver on this machine, mount, and measure a small training set.",
-      "In a checkout it first installs what is missing, and builds. Run it again to measure again and",
-      "to start what has died; 'curvefs stop' ends it."
+      "Try CurveFS on this machine. Starts an S3 store and a metaserver, mounts a file" + " system, and benchmarks a small training dataset.",
+      "In a source checkout it first installs missing packages and builds. Run it" + " again to repeat the benchmark and restart any stopped process; 'curvefs stop'" + " stops everything."
     })
 final class QuickstartCommand implements Callable<Integer> {
   @Option(
       names = "--mount",
       paramLabel = "DIR",
-      description = "Where to mount. Default: where it was, else ~/curvefs")
+      description = "Mount point. Default: the previous one, else ~/curvefs")
   private @Nullable Path mount;
 
   @Option(
       names = "--data",
       paramLabel = "DIR",
-      description = "Of servers, caches and logs. Default: ~/.curvefs-quickstart")
+      description = "Directory for server data, caches and logs. Default: ~/.curvefs-quickstart")
   private @Nullable Path data;
 
   @Override

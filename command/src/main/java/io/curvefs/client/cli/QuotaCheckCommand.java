@@ -21,9 +21,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "check",
     description = {
-      "Walk a tree, and compare it with what is counted for the quotas in it.",
-      "The exit status is 1 if there is a difference. Sums of trees that are being written to may not be",
-      "comparable; that is said, and is no difference."
+      "Scan a tree and compare its usage with the quota counters.",
+      "Exits with 1 if they differ. Totals of a tree that is being written may not be" + " comparable; this is reported but does not count as a difference."
     })
 final class QuotaCheckCommand extends QuotaAdminCommand {
   @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
@@ -31,7 +30,7 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
 
   @Option(
       names = "--repair",
-      description = "Have what counts for the wrong quotas counted anew, and check again.")
+      description = "Recount the usage of the quotas that are wrong, then check again.")
   private boolean repair;
 
   @Option(names = "--json", description = "Print JSON.")

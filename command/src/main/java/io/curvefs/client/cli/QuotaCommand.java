@@ -22,9 +22,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "quota",
     description = {
-      "Limit the bytes and inodes of a file system or of a directory tree.",
-      "Paths begin at the root of the file system; / is all of it. What would exceed a quota fails with",
-      "'Disk quota exceeded', for / with 'No space left on device'. docs/operating/quotas.md says what counts."
+      "Limit the bytes and inodes of a file system or directory tree.",
+      "Paths are relative to the root of the file system; / is the whole file system." + " An operation that would exceed a quota fails with 'Disk quota exceeded', or" + " with 'No space left on device' for the quota on /. See" + " docs/operating/quotas.md for what is counted."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
@@ -77,8 +76,8 @@ final class QuotaCommand {
   @Command(
       name = "set",
       description = {
-        "Give a directory a quota, or change it, and wait until what it has is counted.",
-        "A limit that is not given stays; 0 lifts it. Ctrl-C ends the wait, not the count."
+        "Set or change a directory's quota, and wait until its usage is counted.",
+        "An omitted limit is unchanged; 0 removes a limit. Ctrl-C stops the wait, but" + " counting continues."
       },
       footerHeading = "%nExamples:%n",
       footer = {
@@ -92,10 +91,10 @@ final class QuotaCommand {
     @Option(
         names = "--bytes",
         paramLabel = "SIZE",
-        description = "Lengths of all files, such as 10G.")
+        description = "Limit on the total length of all files, such as 10G.")
     private @Nullable String bytes;
 
-    @Option(names = "--inodes", paramLabel = "N", description = "Files, directories and links.")
+    @Option(names = "--inodes", paramLabel = "N", description = "Limit on the number of files, directories and links.")
     private @Nullable Long inodes;
 
     @Override
@@ -131,7 +130,7 @@ final class QuotaCommand {
     }
   }
 
-  @Command(name = "get", description = "Show the quota of a directory, and how much of it is used.")
+  @Command(name = "get", description = "Show a directory's quota and usage.")
   static final class Get extends QuotaAdminCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
     private String path;
@@ -155,7 +154,7 @@ final class QuotaCommand {
     }
   }
 
-  @Command(name = "list", description = "Show all quotas at a path or below it.")
+  @Command(name = "list", description = "List all quotas at or below a path.")
   static final class ListAll extends QuotaAdminCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
     private String path;
@@ -195,7 +194,7 @@ final class QuotaCommand {
 
   @Command(
       name = "remove",
-      description = "Take its quota from a directory; those above and below it stay.")
+      description = "Remove a directory's quota. Quotas above and below it are kept.")
   static final class Remove extends QuotaAdminCommand {
     @Parameters(index = "1", paramLabel = "PATH")
     private String path;

@@ -17,11 +17,9 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "restore",
     description = {
-      "Make the data directory of a metaserver from a file of 'curvefs backup'.",
-      "For a cluster of three, on each of their hosts, from the same file, before the first of them"
-          + " starts.",
-      "Their number and addresses may be others than before. Run it as the user who runs the"
-          + " metaserver."
+      "Restore a metaserver's data directory from a backup. The backup is a file" + " written by 'curvefs backup'.",
+      "For a cluster of three, restore the same file on each host before starting any" + " metaserver.",
+      "The number and addresses of the servers may differ from before. Run it as the" + " user that runs the metaserver."
     })
 final class RestoreCommand implements Callable<Integer> {
   private static final int BUFFER_BYTES = 1 << 20;
@@ -33,7 +31,7 @@ final class RestoreCommand implements Callable<Integer> {
       names = "--data-dir",
       paramLabel = "DIR",
       required = true,
-      description = "A new or an empty directory.")
+      description = "A new or empty directory.")
   private Path dataDirectory;
 
   @Option(names = "--json", description = "Print JSON.")

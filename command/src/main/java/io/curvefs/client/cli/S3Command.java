@@ -18,31 +18,31 @@ import picocli.CommandLine.Option;
 @Command(
     name = "s3",
     description = {
-      "Serve a local directory as S3 (s3proxy), for trials and tests.",
-      "It does not fsync: not for data that must survive a power cut."
+      "Serve a local directory over the S3 API, for evaluation and tests.",
+      "It is based on s3proxy and does not fsync: do not use it for data that must" + " survive a power failure."
     })
 final class S3Command implements Callable<Integer> {
-  @Option(names = "--data", required = true, paramLabel = "DIR", description = "Where objects lie.")
+  @Option(names = "--data", required = true, paramLabel = "DIR", description = "Directory that stores the objects.")
   private Path data;
 
   @Option(
       names = "--listen",
       paramLabel = "HOST:PORT",
       defaultValue = "127.0.0.1:9000",
-      description = "Default: ${DEFAULT-VALUE}")
+      description = "Address to listen on. Default: ${DEFAULT-VALUE}")
   private String listen;
 
   @Option(
       names = "--bucket",
       paramLabel = "NAME",
       required = true,
-      description = "Buckets to have from the start.")
+      description = "Buckets to create at startup.")
   private List<String> buckets;
 
   @Option(
       names = "--access-key",
       paramLabel = "KEY",
-      description = "Demand this key (with --secret-key).")
+      description = "Require this access key (with --secret-key).")
   private @Nullable String accessKey;
 
   @Option(names = "--secret-key", paramLabel = "KEY")
@@ -52,14 +52,14 @@ final class S3Command implements Callable<Integer> {
       names = "--latency-millis",
       paramLabel = "N",
       defaultValue = "0",
-      description = "Delay every request, to resemble a remote store.")
+      description = "Delay every request, to simulate a remote store.")
   private int latencyMillis;
 
   @Option(
       names = "--bandwidth",
       paramLabel = "SIZE",
       defaultValue = "0",
-      description = "Bytes per second, of all objects together. Default: no limit.")
+      description = "Total bandwidth limit in bytes per second. Default: no limit")
   private String bandwidth;
 
   @Override

@@ -23,8 +23,7 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "stats",
     description = {
-      "Show what a mount does: a line for each interval until Ctrl-C on a terminal, else (or with"
-          + " --once) every counter. docs/reference/metrics.md explains each.",
+      "Show a mount's activity and counters. On a terminal, prints one line per" + " interval until Ctrl-C; otherwise, or with --once, prints every counter. See" + " docs/reference/metrics.md.",
     })
 final class StatsCommand implements Callable<Integer> {
   /** Lines between two headers. */
@@ -36,16 +35,16 @@ final class StatsCommand implements Callable<Integer> {
   @Option(names = "--json", description = "Print every counter as one JSON document.")
   private boolean json;
 
-  @Option(names = "--once", description = "Print every counter, also on a terminal.")
+  @Option(names = "--once", description = "Print every counter once, even on a terminal.")
   private boolean once;
 
   @Option(
       names = "--interval",
       paramLabel = "SECONDS",
-      description = "Go on, with a line that often. Default on a terminal: 1")
+      description = "Keep running and print a line at this interval. Default on a terminal: 1")
   private @Nullable Integer interval;
 
-  @Option(names = "--count", paramLabel = "N", description = "End after so many lines.")
+  @Option(names = "--count", paramLabel = "N", description = "Stop after N lines.")
   private @Nullable Integer count;
 
   @Override

@@ -13,21 +13,21 @@ import picocli.CommandLine.Option;
 /** Ends what quickstart started. */
 @Command(
     name = "stop",
-    description = "End what 'curvefs quickstart' started: unmount, then stop its servers.")
+    description = "Unmount and stop the servers started by 'curvefs quickstart'.")
 final class StopCommand implements Callable<Integer> {
   @Option(
       names = "--mount",
       paramLabel = "DIR",
-      description = "Where it is mounted. Default: where quickstart mounted it")
+      description = "Mount point. Default: the one that quickstart used")
   private @Nullable Path mount;
 
   @Option(
       names = "--data",
       paramLabel = "DIR",
-      description = "Of servers, caches and logs. Default: ~/.curvefs-quickstart")
+      description = "Directory for server data, caches and logs. Default: ~/.curvefs-quickstart")
   private @Nullable Path data;
 
-  @Option(names = "--purge", description = "Delete the data too.")
+  @Option(names = "--purge", description = "Also delete the data.")
   private boolean purge;
 
   @Override

@@ -79,7 +79,8 @@ public final class Subcommands {
   /** All commands have --help and --version, and are of one version. */
   private static CommandLine withStandardOptions(CommandLine command) {
     command.getCommandSpec().mixinStandardHelpOptions(true).versionProvider(Subcommands::version);
-    command.getSubcommands().values().forEach(Subcommands::withStandardOptions);
+    CommandList.install(command);
+    command.getSubcommands().values().stream().distinct().forEach(Subcommands::withStandardOptions);
     return command;
   }
 

@@ -15,8 +15,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "summary",
     description = {
-      "Add up the sizes and files of a directory tree, by subdirectory, the largest first.",
-      "Asks the metaservers, not a mount. A file with several names counts once; the trash does not count."
+      "Show the size and file count of a tree by subdirectory, largest first.",
+      "Queries the metaservers, so no mount is needed. A file with several hard links" + " counts once; the trash is not counted."
     })
 final class SummaryCommand extends PathCommand {
   private static final int DEPTH_MAX = 100;
@@ -26,7 +26,7 @@ final class SummaryCommand extends PathCommand {
       index = "1",
       arity = "0..1",
       paramLabel = "PATH",
-      description = "Within the file system. Default: /")
+      description = "Path within the file system. Default: /")
   private @Nullable String path;
 
   @Option(
@@ -39,7 +39,7 @@ final class SummaryCommand extends PathCommand {
   @Option(
       names = "--top",
       paramLabel = "N",
-      description = "Subdirectories to show of each directory. Default: 20; with --json, all.")
+      description = "Subdirectories to show per directory. Default: 20; all with --json")
   private @Nullable Integer top;
 
   @Override

@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "token",
     description =
-        "Make, list and revoke the tokens with which mounts and commands enter a closed cluster.",
+        "Create, list and revoke the tokens that mounts and commands authenticate with.",
     subcommands = {TokenCommand.Create.class, TokenCommand.Show.class, TokenCommand.Revoke.class})
 final class TokenCommand {
   private static final String UPGRADE = "upgrade all of them, then run 'curvefs cluster close'";
@@ -51,24 +51,23 @@ final class TokenCommand {
   @Command(
       name = "create",
       description = {
-        "Print a new token: one line, shown this once. Put it into /etc/curvefs/tokens of a host, into a file that"
-            + " --token-file or the mount option token_file names, or into $CURVEFS_TOKEN.",
-        "Without --fs and --read-only it is an admin's."
+        "Create a token and print it. It is one line and is shown only once. Store it in" + " a host's /etc/curvefs/tokens, in a file named by --token-file or the mount" + " option token_file, or in $CURVEFS_TOKEN.",
+        "Without --fs and --read-only, it is an admin token."
       })
   static final class Create extends AdminCommand {
-    @Option(names = "--fs", paramLabel = "NAME", description = "For this file system alone.")
+    @Option(names = "--fs", paramLabel = "NAME", description = "Restrict the token to this file system.")
     private @Nullable String fileSystem;
 
-    @Option(names = "--read-only", description = "It changes nothing, and mounts with -o ro alone.")
+    @Option(names = "--read-only", description = "Allow no changes; the token can only mount with -o ro.")
     private boolean readOnly;
 
     @Option(
         names = "--expires",
         paramLabel = "TIME",
-        description = "After so long, such as 12h or 30d. Default: never")
+        description = "Lifetime, such as 12h or 30d. Default: never expires")
     private @Nullable String expires;
 
-    @Option(names = "--note", paramLabel = "TEXT", description = "Whose it is, for 'token list'.")
+    @Option(names = "--note", paramLabel = "TEXT", description = "A note for 'token list', such as the owner.")
     private String note = "";
 
     @Option(names = "--json", description = "Print JSON.")
@@ -99,7 +98,7 @@ final class TokenCommand {
     }
   }
 
-  @Command(name = "list", description = "Show the tokens that were made, without their secrets.")
+  @Command(name = "list", description = "List the tokens, without their secrets.")
   static final class Show extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
@@ -156,14 +155,14 @@ final class TokenCommand {
   @Command(
       name = "revoke",
       description = {
-        "Refuse a token from now on, within two seconds, also to mounts that run.",
-        "Its holder may have kept the keys of a bucket: change them too, with 'curvefs fs set'."
+        "Revoke a token. Takes effect within two seconds, including for running mounts.",
+        "Its holder may still have a bucket's keys: rotate them too, with 'curvefs fs set'."
       })
   static final class Revoke extends AdminCommand {
     @Parameters(
         index = "0",
         paramLabel = "ID",
-        description = "As 'token list' shows it; or the token itself.")
+        description = "The ID from 'token list', or the token itself.")
     private String named = "";
 
     @Override

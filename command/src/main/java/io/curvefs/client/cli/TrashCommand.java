@@ -29,10 +29,9 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "trash",
     description = {
-      "List, restore and drop what was removed from a file system that has a trash.",
-      "Kept is what loses its last name: by rm, rmdir, or when another file is renamed over it. For how",
-      "long, 'curvefs fs create' and 'curvefs fs set' say (--trash 7d). Paths begin at the root of the",
-      "file system. What is in the trash takes space; on full volumes the oldest files go early."
+      "List, restore and purge deleted files.",
+      "The trash keeps a file or directory when its last link is removed by rm, rmdir" + " or a rename over it. Set the retention period with 'curvefs fs create' or" + " 'curvefs fs set' (--trash 7d).",
+      "Paths are relative to the root of the file system. Files in the trash use" + " space; when volumes are full, the oldest are purged early."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
@@ -66,8 +65,8 @@ final class TrashCommand {
   @Command(
       name = "list",
       description = {
-        "Show what was removed at a path or below it: when, until when it is kept, its size.",
-        "A removed directory counts with all that was removed in it; its own path shows that."
+        "List deleted entries at or below a path, with deletion time, expiry and size.",
+        "A deleted directory's size includes everything deleted inside it; list its path" + " to see those entries."
       })
   static final class ListAll extends FileSystemCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
@@ -139,14 +138,13 @@ final class TrashCommand {
   @Command(
       name = "restore",
       description = {
-        "Bring back what was removed: a file, or a directory with all that was removed in it.",
-        "Of several that had the same name, the last removed. For a directory that is there: what was",
-        "removed below it."
+        "Restore a deleted file, or a directory with everything deleted inside it.",
+        "If several entries had the same name, the most recently deleted one is" + " restored. For a directory that still exists, the entries deleted below it are" + " restored."
       },
       footerHeading = "%nExamples:%n",
       footer = {
         "  curvefs trash restore train /images/a.jpg --meta HOST1:6700",
-        "  curvefs trash restore train /notes --to /old --meta HOST1:6700    when there is another /notes by now"
+        "  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new" + " /notes exists"
       })
   static final class Restore extends FileSystemCommand {
     @Parameters(index = "1", arity = "1..*", paramLabel = "PATH")
@@ -155,13 +153,13 @@ final class TrashCommand {
     @Option(
         names = "--to",
         paramLabel = "DIR",
-        description = "Into this directory of the file system, under the same name.")
+        description = "Restore into this directory of the file system, under the same name.")
     private @Nullable String to;
 
     @Option(
         names = "--inode",
         paramLabel = "NUMBER",
-        description = "Of several that had the same name, this one; 'list --json' has the numbers.")
+        description = "Choose among entries with the same name; 'list --json' shows their inode numbers.")
     private @Nullable Long inode;
 
     private int left;
@@ -229,7 +227,7 @@ final class TrashCommand {
 
   @Command(
       name = "empty",
-      description = "Let go of what was removed at a path or below it, before its time.")
+      description = "Permanently delete the trash at or below a path.")
   static final class Empty extends FileSystemCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
     private String path;
@@ -237,7 +235,7 @@ final class TrashCommand {
     @Option(
         names = "--older-than",
         paramLabel = "TIME",
-        description = "Only what was removed longer ago than this, such as 12h or 7d.")
+        description = "Only entries deleted longer ago than this, such as 12h or 7d.")
     private @Nullable String olderThan;
 
     @Override

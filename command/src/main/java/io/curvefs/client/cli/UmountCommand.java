@@ -24,7 +24,7 @@ import picocli.CommandLine.Parameters;
 /** Unmounts and waits until everything written is in the object store and the process is gone. */
 @Command(
     name = "umount",
-    description = "Unmount; returns when all is written and the mount process has ended.")
+    description = "Unmount a file system. Returns when all data is written and the mount process" + " has exited.")
 final class UmountCommand implements Callable<Integer> {
   private static final int SECONDS_MAX = 300;
   private static final int NOTICE_SECONDS = 5;
@@ -39,20 +39,19 @@ final class UmountCommand implements Callable<Integer> {
 
   @Option(
       names = {"-l", "--lazy"},
-      description = "Take the mount out of the tree although files are open there.")
+      description = "Detach the mount even if files are open in it.")
   private boolean lazy;
 
   @Option(
       names = "--no-wait",
       description =
-          "Leave what is in the write-back journal (-o writeback) there: the next mount on this"
-              + " host uploads it.")
+          "Do not wait for the write-back journal (-o writeback); the next mount on this" + " host uploads it.")
   private boolean noWait;
 
   @Option(
       names = "--wait-max",
       paramLabel = "SECONDS",
-      description = "Longest wait for the upload of the write-back journal (300).")
+      description = "Maximum time to wait for the upload of the write-back journal. Default: 300")
   private int waitSecondsMax = SECONDS_MAX;
 
   /** The mount answers questions; during an outage of the metaservers it does not. */

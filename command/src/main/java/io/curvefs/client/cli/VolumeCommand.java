@@ -14,8 +14,7 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "volume",
     description =
-        "Show, add, expand, readdress and defragment the volumes of a file system, and how they are"
-            + " used.",
+        "Manage a file system's block volumes.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       VolumeCommand.ListAll.class,
@@ -77,9 +76,8 @@ final class VolumeCommand {
   @Command(
       name = "add",
       description = {
-        "Format more volumes for a file system. Its mounts use them within seconds, so every host",
-        "must reach them already: what a mount writes to one that it does not reach is lost, with EIO.",
-        "A volume is never removed again, except with its file system."
+        "Format volumes and add them to a file system. Mounts use them within seconds," + " so every host must already be able to reach them: data that a mount writes to" + " an unreachable volume is lost, with EIO.",
+        "A volume cannot be removed again, except by deleting the file system."
       })
   static final class Add extends FileSystemCommand {
     @Parameters(index = "1", paramLabel = "URI[,URI...]", split = ",", description = URIS)
@@ -88,12 +86,12 @@ final class VolumeCommand {
     @Option(
         names = "--poolset",
         paramLabel = "NAME",
-        description = "Class of medium of these volumes. Default: the file system's own")
+        description = "Pool set (storage class) of these volumes. Default: the file system's pool set")
     private @Nullable String poolSet;
 
     @Option(
         names = "--force",
-        description = "Format devices that look used; what is on them will be lost.")
+        description = "Format devices even if they appear to contain data; that data is lost.")
     private boolean force;
 
     @Override
@@ -108,16 +106,15 @@ final class VolumeCommand {
   @Command(
       name = "expand",
       description = {
-        "Take over the sizes of volumes whose devices have grown. Enlarge the device first, and have every",
-        "host see its new size ('block:' over iSCSI: 'iscsiadm -m session --rescan'): mounts use it within",
-        "seconds, and what one writes behind the end that its host sees is lost, with EIO."
+        "Grow volumes to the size of their enlarged devices. Enlarge the device first" + " and make sure that every host sees the new size (for 'block:' over iSCSI:" + " 'iscsiadm -m session --rescan').",
+        "Mounts use the new space within seconds; data written past the end that a host" + " sees is lost, with EIO."
       })
   static final class Expand extends FileSystemCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
         paramLabel = "NUMBER|URI",
-        description = "Default: all of its volumes")
+        description = "Volume to expand. Default: all volumes of the file system")
     private @Nullable String which;
 
     @Override
@@ -131,14 +128,14 @@ final class VolumeCommand {
   @Command(
       name = "set",
       description = {
-        "Tell where a volume is now: its server has another address, or its password was changed.",
-        "Nothing is copied; the volume must be there."
+        "Change a volume's URI after its server's address or password has changed.",
+        "No data is copied; the volume must already be at the new URI."
       })
   static final class Settings extends FileSystemCommand {
-    @Parameters(index = "1", paramLabel = "NUMBER", description = "See 'curvefs volume list'.")
+    @Parameters(index = "1", paramLabel = "NUMBER", description = "Volume number; see 'curvefs volume list'.")
     private String which;
 
-    @Option(names = "--uri", required = true, paramLabel = "URI", description = "Its new address.")
+    @Option(names = "--uri", required = true, paramLabel = "URI", description = "The new URI.")
     private String uri;
 
     @Override

@@ -18,28 +18,25 @@ import picocli.CommandLine.Option;
 @Command(
     name = "defrag",
     description = {
-      "Move files that lie in pieces to where they lie in one, while the file system is in use.",
-      "Runs on a host that reaches the volumes, as a mount does. A chunk (64 MiB of a file) that lies in",
-      "more than one piece is copied to free space and then committed in one step: it may be ended at",
-      "any time, what was moved stays moved. Every fragmented file ends moved, skipped or failed, with",
-      "its reason: files that are open, or were within the last seconds, are skipped, as are those for",
-      "which there is no long enough free space. Moved blocks rest as freed ones do.",
-      "Exit status 0: none has failed."
+      "Defragment files while the file system is in use.",
+      "Run it on a host that can reach the volumes. Each fragmented chunk (64 MiB of a" + " file) is copied to contiguous free space and committed atomically, so the" + " command can be interrupted at any time without losing progress.",
+      "Each fragmented file is reported as moved, skipped or failed, with a reason. A" + " file is skipped if it is open, was open in the last few seconds, or no free" + " extent is long enough. The old blocks are quarantined like any freed space.",
+      "Exits with 0 if no file failed."
     },
     footerHeading = "%nExamples:%n",
     footer = {
-      "  curvefs volume defrag fast --meta HOST1:6700 --plan            what would be moved; changes nothing",
-      "  curvefs volume defrag fast --meta HOST1:6700 --bandwidth 100M  at most 100 MiB of files a second"
+      "  curvefs volume defrag fast --meta HOST1:6700 --plan            show the plan;" + " change nothing",
+      "  curvefs volume defrag fast --meta HOST1:6700 --bandwidth 100M  move at most" + " 100 MiB per second"
     })
 final class VolumeDefragCommand extends FileSystemCommand {
-  @Option(names = "--plan", description = "Say what would be moved; change nothing.")
+  @Option(names = "--plan", description = "Show what would be moved; change nothing.")
   private boolean plan;
 
   @Option(
       names = "--bandwidth",
       paramLabel = "SIZE",
       description =
-          "Most bytes of files a second, such as 100M; each is read and written. Default: no limit")
+          "Limit on file data moved per second, such as 100M; each byte is read and" + " written. Default: no limit")
   private @Nullable String bandwidth;
 
   @Option(names = "--json", description = "Print JSON at the end.")

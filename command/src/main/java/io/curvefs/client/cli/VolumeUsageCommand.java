@@ -19,15 +19,15 @@ import picocli.CommandLine.Option;
 @Command(
     name = "usage",
     description = {
-      "Show how the volumes of a file system are used, by pool set.",
-      "Freed space rests in quarantine for a while before it is free.",
-      "Block groups are 128 MiB of a volume, each in the hands of one raft group or not given yet."
+      "Show the space usage of a file system's volumes, by pool set.",
+      "Freed space is quarantined for a while before it becomes free.",
+      "A block group is 128 MiB of a volume; it is either assigned to one Raft group" + " or unassigned."
     })
 final class VolumeUsageCommand extends FileSystemCommand {
-  @Option(names = "--groups", description = "The same of each block group.")
+  @Option(names = "--groups", description = "Also show the usage of each block group.")
   private boolean groups;
 
-  @Option(names = "--map", description = "A picture of each block group: what is used of it.")
+  @Option(names = "--map", description = "Draw a usage map of each block group.")
   private boolean map;
 
   @Option(names = "--json", description = "Print JSON.")

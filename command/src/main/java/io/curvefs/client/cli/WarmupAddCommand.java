@@ -24,16 +24,15 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "add",
     description = {
-      "Warm files, and whole directories. Every file ends cached, failed or skipped, with its reason.",
-      "Exit status 0: all files are cached, or skipped for a good reason."
+      "Prefetch files and directory trees. Each file is reported as cached, failed or" + " skipped, with a reason.",
+      "Exits with 0 if all files were cached or skipped for a harmless reason."
     },
     footerHeading = "%nLists:%n",
     footer = {
-      "  One path a line, absolute or relative to the current directory; with --null, a NUL behind",
-      "  each path, for names that have newlines in them. Lines that are in no mount, or name nothing,",
-      "  fail and are named. Symbolic links are followed within the mount, up to 4 on the way of a",
-      "  path; pipes, sockets and devices are skipped. A name that is not valid in this locale is",
-      "  best given in a list."
+      "  One path per line, absolute or relative to the current directory. With" + " --null, each path ends",
+      "  with a NUL, so names can contain newlines. Paths that are outside any mount" + " or do not exist are",
+      "  reported as failed. Up to 4 symbolic links per path are followed, within the" + " mount. Pipes,",
+      "  sockets and devices are skipped. Use a list for names that are not valid in" + " the current locale."
     })
 final class WarmupAddCommand implements Callable<Integer> {
   @Parameters(paramLabel = "PATH", arity = "0..*")
@@ -42,38 +41,38 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(
       names = "--filelist",
       paramLabel = "FILE",
-      description = "Warm what this list names; '-' is standard input.")
+      description = "Prefetch the paths listed in FILE; '-' is standard input.")
   private @Nullable String fileList;
 
   @Option(
       names = "--storage",
       paramLabel = "WHERE",
-      description = "disk, memcached or both. Default: disk; with --distribute memcached")
+      description = "Target cache: disk, memcached or both. Default: disk; memcached with --distribute")
   private @Nullable Storage storage;
 
   @Option(
       names = "--threads",
       paramLabel = "N",
-      description = "That move blocks at once, 1 to 128. Default: ${DEFAULT-VALUE}")
+      description = "Number of download threads (1 to 128). Default: ${DEFAULT-VALUE}")
   private int threads = JobRequest.THREADS_DEFAULT;
 
   @Option(
       names = "--bandwidth",
       paramLabel = "SIZE",
-      description = "Most bytes a second, such as 100M. Default: no limit")
+      description = "Bandwidth limit in bytes per second, such as 100M. Default: no limit")
   private @Nullable String bandwidth;
 
   @Option(
       names = "--pin",
-      description = "Keep the blocks until 'curvefs warmup evict' or 'curvefs warmup unpin'.")
+      description = "Keep the blocks cached until 'curvefs warmup evict' or 'curvefs warmup unpin'.")
   private boolean pin;
 
   @Option(
       names = {"-d", "--detached"},
-      description = "Print the job's number and return; the job goes on.")
+      description = "Print the job number and return; the job continues in the background.")
   private boolean detached;
 
-  @Option(names = "--force", description = "Begin although it does not fit.")
+  @Option(names = "--force", description = "Start even if the data does not fit in the cache.")
   private boolean force;
 
   @Mixin private FailedList failed;
@@ -81,23 +80,21 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(
       names = "--distribute",
       paramLabel = "I/N",
-      description = "Warm the I-th of N shares: each of N hosts warms its own, into memcached.")
+      description = "Prefetch share I of N: each of N hosts loads its own share into memcached.")
   private @Nullable String distribute;
 
   @Option(
       names = "--order",
       paramLabel = "FILE",
       description = {
-        "A list of files in the order in which they will be read on this mount: run ahead of the",
-        "reader, and evict what was read; what fails is left to the reader. For sets that are larger",
-        "than the cache. It ends when nobody has read for three hours."
+        "A list of files in the order in which this mount will read them, for datasets" + " larger than the cache. The job prefetches ahead of the reader and evicts files" + " after they are read. The reader fetches failed files itself. The job ends" + " after three hours without a read."
       })
   private @Nullable String order;
 
   @Option(
       names = "--window",
       paramLabel = "SIZE",
-      description = "With --order: most bytes that are warmed and not read yet.")
+      description = "With --order, the maximum number of bytes prefetched but not yet read.")
   private @Nullable String window;
 
   @Option(names = "--json", description = "Print JSON at the end.")

@@ -9,12 +9,12 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** Ends a job. */
-@Command(name = "cancel", description = "End a job; what it has cached stays cached.")
+@Command(name = "cancel", description = "Cancel a job. Data that it has cached stays cached.")
 final class WarmupCancelCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "JOB")
   private int id;
 
-  @Option(names = "--mount", paramLabel = "DIR", description = "In the mount of the job.")
+  @Option(names = "--mount", paramLabel = "DIR", description = "Any path in the job's mount.")
   private @Nullable Path directory;
 
   @Override

@@ -18,8 +18,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "check",
     description = {
-      "Count which of the files, and how many of their bytes, each tier has.",
-      "Exit status 1: some files could not be looked at, or a tier does not answer."
+      "Count how many of the files and bytes are in each cache tier.",
+      "Exits with 1 if some files could not be checked or a tier does not respond."
     })
 final class WarmupCheckCommand implements Callable<Integer> {
   private static final double PERCENT = 100;

@@ -19,10 +19,8 @@ import picocli.CommandLine.Command;
 @Command(
     name = "warmup",
     description = {
-      "Bring files near before they are read: into the disk cache of this host, into the memcached",
-      "servers that all hosts share, or both. Jobs run in the mount: they outlive this command, and",
-      "are gone on with after an unmount or a crash. Users other than root need write permission on",
-      "the mount's root directory."
+      "Prefetch files into the cache. The target is this host's disk cache, the shared" + " memcached servers, or both.",
+      "Jobs run in the mount process: they continue after this command exits, and" + " resume after a remount or a crash. Users other than root need write permission" + " on the mount's root directory."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

@@ -15,7 +15,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** Takes files out of the caches. */
-@Command(name = "evict", description = "Take files out of the caches, pinned or not.")
+@Command(name = "evict", description = "Evict files from the caches, even if they are pinned.")
 final class WarmupEvictCommand implements Callable<Integer> {
   @Parameters(paramLabel = "PATH", arity = "1..*")
   private List<String> paths = new ArrayList<>();
@@ -23,7 +23,7 @@ final class WarmupEvictCommand implements Callable<Integer> {
   @Option(
       names = "--storage",
       paramLabel = "WHERE",
-      description = "disk, memcached or both. Default: ${DEFAULT-VALUE}")
+      description = "Cache to evict from: disk, memcached or both. Default: ${DEFAULT-VALUE}")
   private Storage storage = Storage.DISK;
 
   @Option(names = "--json", description = "Print JSON.")

@@ -16,9 +16,9 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** Lists jobs. */
-@Command(name = "list", description = "List the jobs of a mount, or of every mount of this host.")
+@Command(name = "list", description = "List the jobs of one mount, or of all mounts on this host.")
 final class WarmupListCommand implements Callable<Integer> {
-  @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "In the mount.")
+  @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "Any path in the mount.")
   private @Nullable Path directory;
 
   @Option(names = "--json", description = "Print JSON.")

@@ -16,20 +16,20 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "status",
     description = {
-      "Tell how far a job is, and which files have failed.",
-      "Exit status 0: it runs, or all its files are cached or skipped for a good reason."
+      "Show a job's progress and its failed files.",
+      "Exits with 0 if the job is running, or if all its files were cached or skipped" + " for a harmless reason."
     })
 final class WarmupStatusCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "JOB")
   private int id;
 
-  @Option(names = "--mount", paramLabel = "DIR", description = "In the mount of the job.")
+  @Option(names = "--mount", paramLabel = "DIR", description = "Any path in the job's mount.")
   private @Nullable Path directory;
 
-  @Option(names = "--watch", description = "Wait for its end.")
+  @Option(names = "--watch", description = "Wait until the job has finished.")
   private boolean watch;
 
-  @Option(names = "--skipped", description = "Name the files that were skipped, with reasons.")
+  @Option(names = "--skipped", description = "List the skipped files, with reasons.")
   private boolean skipped;
 
   @Mixin private FailedList failed;

@@ -17,8 +17,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "unpin",
     description = {
-      "End all pins in a mount's disk cache, also of files that were removed or have changed.",
-      "What was pinned stays until room is needed, and is evicted first then."
+      "Remove all pins from a mount's disk cache, including those of deleted or" + " changed files.",
+      "Unpinned data stays cached until space is needed, and is then evicted first."
     })
 final class WarmupUnpinCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "DIR", description = "Any path in the mount.")

@@ -54,6 +54,14 @@ class ConfigFileTest {
     assertThat(dataDirectory(text.replace("\uFEFF", ""), UTF_16LE)).isEqualTo("/data");
   }
 
+  @ParameterizedTest
+  @ValueSource(strings = {"no-auth", "open"})
+  void an_option_can_be_set_by_any_of_its_names(String key) throws IOException {
+    Path file = Files.writeString(directory.resolve("config"), key + " = true");
+    CommandLine command = new CommandLine(new MetaServerCommand());
+    assertThat(new ConfigFile(file, command).defaultValue(command.getCommandSpec().findOption("--no-auth"))).isEqualTo("true");
+  }
+
   @Test
   void what_stands_in_quotes_or_without_a_blank_before_it_belongs_to_the_value()
       throws IOException {
