@@ -35,14 +35,17 @@ abstract class AdminCommand implements Callable<Integer> {
       paramLabel = "HOST:PORT,...",
       defaultValue = "${env:CURVEFS_META}",
       description =
-          "Metaserver addresses. Default: $CURVEFS_META, else the addresses in the given" + " token, else " + LOCAL)
+          "Metaserver addresses. Default: $CURVEFS_META, else the addresses in the given"
+              + " token, else "
+              + LOCAL)
   private @Nullable String addresses;
 
   @Option(
       names = "--token-file",
       paramLabel = "FILE",
       description =
-          "File with an authentication token. Default: $CURVEFS_TOKEN, else this host's" + " token files")
+          "File with an authentication token. Default: $CURVEFS_TOKEN, else this host's"
+              + " token files")
   private @Nullable Path tokenFile;
 
   @Spec private @Nullable CommandSpec own;

@@ -18,9 +18,12 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "backup",
     description = {
-      "Back up the metadata of all file systems. The backup is a consistent snapshot;" + " mounts keep working.",
-      "FILE is replaced only when the new backup is complete. It contains bucket" + " credentials, so only its owner can read it.",
-      "File data is not included: it stays in the buckets and on the volumes. Use" + " 'curvefs restore' to restore the metadata.",
+      "Back up the metadata of all file systems. The backup is a consistent snapshot;"
+          + " mounts keep working.",
+      "FILE is replaced only when the new backup is complete. It contains bucket"
+          + " credentials, so only its owner can read it.",
+      "File data is not included: it stays in the buckets and on the volumes. Use"
+          + " 'curvefs restore' to restore the metadata.",
       "Prints nothing on success if standard output is not a terminal."
     })
 final class BackupCommand extends AdminCommand {

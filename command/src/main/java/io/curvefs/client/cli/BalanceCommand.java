@@ -29,7 +29,9 @@ import picocli.CommandLine.Parameters;
     name = "balance",
     description = {
       "Show and control load balancing between metaservers.",
-      "Each Raft group has one leader, which serves its requests. The cluster" + " rebalances leaders and replicas automatically, a few minutes after a server is" + " added or the load changes."
+      "Each Raft group has one leader, which serves its requests. The cluster"
+          + " rebalances leaders and replicas automatically, a few minutes after a server is"
+          + " added or the load changes."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
@@ -368,7 +370,8 @@ final class BalanceCommand {
   @Command(
       name = "history",
       description =
-          "Show the last 100 balancing steps with time, reason and outcome. The history" + " starts at the coordinator's last leader change.")
+          "Show the last 100 balancing steps with time, reason and outcome. The history"
+              + " starts at the coordinator's last leader change.")
   static final class History extends Shown {
     @Override
     List<JsonObject> described(BalanceReply reply) {
@@ -401,9 +404,7 @@ final class BalanceCommand {
     }
   }
 
-  @Command(
-      name = "pause",
-      description = "Stop automatic balancing until 'resume'.")
+  @Command(name = "pause", description = "Stop automatic balancing until 'resume'.")
   static final class Pause extends AdminCommand {
     @Override
     public Integer call() throws IOException {
@@ -432,7 +433,11 @@ final class BalanceCommand {
     @Parameters(index = "0", paramLabel = "GROUP")
     private int group;
 
-    @Option(names = "--on", required = true, paramLabel = "ID", description = "ID of the new leader.")
+    @Option(
+        names = "--on",
+        required = true,
+        paramLabel = "ID",
+        description = "ID of the new leader.")
     private int server;
 
     @Override

@@ -14,7 +14,8 @@ import picocli.CommandLine.Option;
     name = "config",
     description = {
       "Show or change the settings for moving and rebuilding replicas.",
-      "Without options, prints the current settings. Changes take effect immediately;" + " other settings keep their values."
+      "Without options, prints the current settings. Changes take effect immediately;"
+          + " other settings keep their values."
     })
 final class BalanceConfigCommand extends AdminCommand {
   private static final String NO_LIMIT = "none";
@@ -23,28 +24,32 @@ final class BalanceConfigCommand extends AdminCommand {
       names = "--lost-after",
       paramLabel = "TIME",
       description =
-          "How long a server may be unresponsive before its replicas are rebuilt on other" + " servers, such as 30m; at least 1m. Default: 10m")
+          "How long a server may be unresponsive before its replicas are rebuilt on other"
+              + " servers, such as 30m; at least 1m. Default: 10m")
   private @Nullable String lostAfter;
 
   @Option(
       names = "--replicas",
       paramLabel = "N",
       description =
-          "Replicas per Raft group, if there are enough servers: 1, 3 or 5. Three tolerate" + " the loss of one server, five the loss of two. Default: 3")
+          "Replicas per Raft group, if there are enough servers: 1, 3 or 5. Three tolerate"
+              + " the loss of one server, five the loss of two. Default: 3")
   private @Nullable Integer replicas;
 
   @Option(
       names = "--disk-max",
       paramLabel = "PERCENT",
       description =
-          "Maximum usage of the disk that holds a server's --data-dir. A fuller server" + " receives no replicas, and some are moved off it. Default: 85")
+          "Maximum usage of the disk that holds a server's --data-dir. A fuller server"
+              + " receives no replicas, and some are moved off it. Default: 85")
   private @Nullable String diskMax;
 
   @Option(
       names = "--move-rate",
       paramLabel = "BYTES|" + NO_LIMIT,
       description =
-          "Bandwidth limit per server for sending and receiving replicas, in bytes per" + " second, such as 50M; at least 1M. Default: 100M")
+          "Bandwidth limit per server for sending and receiving replicas, in bytes per"
+              + " second, such as 50M; at least 1M. Default: 100M")
   private @Nullable String moveRate;
 
   @Option(names = "--json", description = "Print JSON.")

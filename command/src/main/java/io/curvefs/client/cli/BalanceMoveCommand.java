@@ -14,7 +14,8 @@ import picocli.CommandLine.Parameters;
     name = "move",
     description = {
       "Move a group's replica to another server while clients keep working.",
-      "The old replica is removed only after the new one has a full copy. If the move" + " fails, the replica stays where it is.",
+      "The old replica is removed only after the new one has a full copy. If the move"
+          + " fails, the replica stays where it is.",
       "With --wait, exits with 1 if the move failed."
     })
 final class BalanceMoveCommand extends AdminCommand {
@@ -23,7 +24,10 @@ final class BalanceMoveCommand extends AdminCommand {
   /** The cluster gives up earlier, unless the group has no leader. */
   private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(3);
 
-  @Parameters(index = "0", paramLabel = "GROUP", description = "Raft group ID; 0 is the coordinator.")
+  @Parameters(
+      index = "0",
+      paramLabel = "GROUP",
+      description = "Raft group ID; 0 is the coordinator.")
   private int group;
 
   @Option(names = "--from", required = true, paramLabel = "ID", description = "Source server.")

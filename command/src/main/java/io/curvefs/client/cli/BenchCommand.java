@@ -21,8 +21,11 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "bench",
     description = {
-      "Benchmark a directory on any file system. Writes one big file and many small" + " files, then reads them cold and warm, with one thread and with several. All" + " data that is read is verified.",
-      "On a CurveFS mount it also reports requests, CPU time and memory. The test" + " files are deleted afterwards."
+      "Benchmark a directory on any file system. Writes one big file and many small"
+          + " files, then reads them cold and warm, with one thread and with several. All"
+          + " data that is read is verified.",
+      "On a CurveFS mount it also reports requests, CPU time and memory. The test"
+          + " files are deleted afterwards."
     })
 final class BenchCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "DIR")
@@ -88,10 +91,16 @@ final class BenchCommand implements Callable<Integer> {
 
   /** A bucket; what is not said of it is what the mount uses. */
   static final class S3 {
-    @Option(names = "--s3-endpoint", paramLabel = "URL", description = "S3 endpoint. Default: the mount's endpoint")
+    @Option(
+        names = "--s3-endpoint",
+        paramLabel = "URL",
+        description = "S3 endpoint. Default: the mount's endpoint")
     private @Nullable String endpoint;
 
-    @Option(names = "--s3-bucket", paramLabel = "BUCKET", description = "S3 endpoint. Default: the mount's endpoint")
+    @Option(
+        names = "--s3-bucket",
+        paramLabel = "BUCKET",
+        description = "S3 endpoint. Default: the mount's endpoint")
     private @Nullable String bucket;
 
     @Option(names = "--s3-region", paramLabel = "REGION", defaultValue = "us-east-1")
@@ -108,7 +117,8 @@ final class BenchCommand implements Callable<Integer> {
         names = "--secret-key",
         paramLabel = "KEY",
         defaultValue = "${env:CURVEFS_SECRET_KEY:-}",
-        description = "S3 secret key. Prefer $CURVEFS_SECRET_KEY: other users can see the command line.")
+        description =
+            "S3 secret key. Prefer $CURVEFS_SECRET_KEY: other users can see the command line.")
     private String secretKey = "";
 
     S3Location location(Path directory) throws IOException {

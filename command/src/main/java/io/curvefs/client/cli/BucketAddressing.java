@@ -16,7 +16,9 @@ final class BucketAddressing {
       names = "--addressing-style",
       paramLabel = "auto|path|virtual",
       description = {
-        "Whether requests put the bucket name in the path or in the host name (virtual)," + " which Alibaba OSS, Tencent COS and Huawei OBS require. Default: auto, which" + " probes the service"
+        "Whether requests put the bucket name in the path or in the host name (virtual),"
+            + " which Alibaba OSS, Tencent COS and Huawei OBS require. Default: auto, which"
+            + " probes the service"
       })
   private Style style = Style.auto;
 

@@ -8,14 +8,17 @@ final class BucketKeys {
       names = "--access-key",
       paramLabel = "KEY",
       defaultValue = "",
-      description = "Access key for the bucket. If empty, each process uses the AWS credential chain.")
+      description =
+          "Access key for the bucket. If empty, each process uses the AWS credential chain.")
   private String access;
 
   @Option(
       names = "--secret-key",
       paramLabel = "KEY",
       defaultValue = "${env:CURVEFS_SECRET_KEY:-}",
-      description = "Secret key for the bucket. Prefer $CURVEFS_SECRET_KEY: other users can see the" + " command line.")
+      description =
+          "Secret key for the bucket. Prefer $CURVEFS_SECRET_KEY: other users can see the"
+              + " command line.")
   private String secret;
 
   String access() {

@@ -11,7 +11,8 @@ final class BucketSettings {
       names = "--endpoint",
       paramLabel = "URL",
       description = {
-        "New endpoint for the same objects; if empty, the AWS endpoint of the region." + " The file system's marker object and a sample of its objects must exist there."
+        "New endpoint for the same objects; if empty, the AWS endpoint of the region."
+            + " The file system's marker object and a sample of its objects must exist there."
       })
   private @Nullable String endpoint;
 

@@ -105,7 +105,8 @@ final class CacheClusterCommand {
 
   @Command(
       name = "list",
-      description = "List cache clusters, the file systems that use them, and each server's status.")
+      description =
+          "List cache clusters, the file systems that use them, and each server's status.")
   static final class ListAll extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
@@ -184,7 +185,8 @@ final class CacheClusterCommand {
 
   @Command(
       name = "remove",
-      description = "Unregister a cache cluster that no file system uses. Its servers are not touched.")
+      description =
+          "Unregister a cache cluster that no file system uses. Its servers are not touched.")
   static final class Remove extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME")
     private String name;
@@ -239,9 +241,7 @@ final class CacheClusterCommand {
     }
   }
 
-  @Command(
-      name = "unbind",
-      description = "Stop a file system's mounts from using memcached.")
+  @Command(name = "unbind", description = "Stop a file system's mounts from using memcached.")
   static final class Unbind extends AdminCommand {
     @Option(names = "--fs", required = true, paramLabel = "FSNAME")
     private String fileSystem;

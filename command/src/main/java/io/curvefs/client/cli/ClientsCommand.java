@@ -19,7 +19,10 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "clients",
     description = {
-      "List the mounts and commands that have a session. Shows each client's location," + " version and token, the time since its last heartbeat (sent every 4 s; a client" + " is fenced after 20 s), how many cluster changes it has not received, and how" + " much of its write-back journal is not uploaded."
+      "List the mounts and commands that have a session. Shows each client's location,"
+          + " version and token, the time since its last heartbeat (sent every 4 s; a client"
+          + " is fenced after 20 s), how many cluster changes it has not received, and how"
+          + " much of its write-back journal is not uploaded."
     })
 final class ClientsCommand extends AdminCommand {
   @Parameters(

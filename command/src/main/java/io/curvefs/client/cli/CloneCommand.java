@@ -36,9 +36,13 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "clone",
     description = {
-      "Copy a file or directory tree without copying its data. Works within a mount of" + " a file system that is stored in a bucket.",
-      "The clone shares the original's objects; either can be changed or deleted" + " without affecting the other.",
-      "Links, special files, modes, times, extended attributes and ACLs are preserved," + " and owners if you have permission to set them. A clone is not a snapshot: each" + " file is cloned in its state at that moment."
+      "Copy a file or directory tree without copying its data. Works within a mount of"
+          + " a file system that is stored in a bucket.",
+      "The clone shares the original's objects; either can be changed or deleted"
+          + " without affecting the other.",
+      "Links, special files, modes, times, extended attributes and ACLs are preserved,"
+          + " and owners if you have permission to set them. A clone is not a snapshot: each"
+          + " file is cloned in its state at that moment."
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs clone /mnt/train/imagenet /mnt/train/imagenet-cleaned")
@@ -51,7 +55,10 @@ final class CloneCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "SRC", description = "Source file or directory in a mount.")
   private Path source;
 
-  @Parameters(index = "1", paramLabel = "DST", description = "Destination in the same mount; it must not exist.")
+  @Parameters(
+      index = "1",
+      paramLabel = "DST",
+      description = "Destination in the same mount; it must not exist.")
   private Path destination;
 
   @Option(

@@ -37,10 +37,13 @@ import picocli.CommandLine.Option;
 /** Takes all metaservers through the steps of {@link Closure}, and the mounts along. */
 @Command(
     name = "enable-auth",
- aliases = "close",
+    aliases = "close",
     description = {
-      "Enable token authentication and TLS on a running cluster. 'close' is an older" + " name of this command.",
-      "All metaservers must be up. Each running mount obtains a token for its file" + " system and stores it on its host; the current user gets an admin token. If" + " interrupted, run the command again."
+      "Enable token authentication and TLS on a running cluster. 'close' is an older"
+          + " name of this command.",
+      "All metaservers must be up. Each running mount obtains a token for its file"
+          + " system and stores it on its host; the current user gets an admin token. If"
+          + " interrupted, run the command again."
     })
 final class ClusterCloseCommand extends AdminCommand {
   /** A mount that has not reported by then is fenced. */
@@ -54,7 +57,9 @@ final class ClusterCloseCommand extends AdminCommand {
 
   @Option(
       names = "--force",
-      description = "Enable authentication even if some mounts cannot obtain a token; their requests" + " then fail.")
+      description =
+          "Enable authentication even if some mounts cannot obtain a token; their requests"
+              + " then fail.")
   private boolean force;
 
   @Override

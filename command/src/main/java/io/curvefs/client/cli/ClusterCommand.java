@@ -8,8 +8,13 @@ import picocli.CommandLine.Option;
 @Command(
     name = "cluster",
     description = {
-      "Show cluster health, and manage metaservers and tokens. Without a subcommand," + " shows each metaserver's state, leader count, replication lag and free disk" + " space, then 'healthy' or each problem with its fix.",
-      "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if" + " a Raft group has no leader, or fewer replicas than the servers allow; or if a" + " data disk is full (below 1 GiB free, nothing new can be created) or nearly" + " full (below 2 GiB)."
+      "Show cluster health, and manage metaservers and tokens. Without a subcommand,"
+          + " shows each metaserver's state, leader count, replication lag and free disk"
+          + " space, then 'healthy' or each problem with its fix.",
+      "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if"
+          + " a Raft group has no leader, or fewer replicas than the servers allow; or if a"
+          + " data disk is full (below 1 GiB free, nothing new can be created) or nearly"
+          + " full (below 2 GiB)."
     },
     subcommands = {
       TokenCommand.class,

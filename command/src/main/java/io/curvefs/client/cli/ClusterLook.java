@@ -204,7 +204,7 @@ final class ClusterLook {
     Set<Integer> own = others.remove(address);
     return own != null
         && !others.isEmpty()
-        && (own.stream().filter(other -> other != id).count() >= others.size()
+        && (own.size() >= others.size()
             || others.values().stream().allMatch(failed -> failed.contains(id)));
   }
 

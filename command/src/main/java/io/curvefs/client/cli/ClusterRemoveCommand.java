@@ -9,14 +9,18 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "remove",
     description = {
-      "Drain a metaserver and remove it from the cluster. Its replicas move to other" + " servers while clients keep working. If it is running, it then exits. Its ID is" + " never reused.",
+      "Drain a metaserver and remove it from the cluster. Its replicas move to other"
+          + " servers while clients keep working. If it is running, it then exits. Its ID is"
+          + " never reused.",
       "If this command is interrupted, the cluster continues the removal."
     })
 final class ClusterRemoveCommand extends AdminCommand {
   @Parameters(index = "0", paramLabel = "ID")
   private int id;
 
-  @Option(names = "--cancel", description = "Cancel the removal; the server keeps its remaining replicas.")
+  @Option(
+      names = "--cancel",
+      description = "Cancel the removal; the server keeps its remaining replicas.")
   private boolean cancel;
 
   @Override

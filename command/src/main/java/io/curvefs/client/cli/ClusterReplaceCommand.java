@@ -8,7 +8,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "replace",
     description = {
-      "Rebuild a failed metaserver's replicas on other servers now, and remove it." + " This skips the time that the cluster would wait for it. Its ID is never reused.",
+      "Rebuild a failed metaserver's replicas on other servers now, and remove it."
+          + " This skips the time that the cluster would wait for it. Its ID is never reused.",
       "In a cluster of three, first start another metaserver with --join."
     })
 final class ClusterReplaceCommand extends AdminCommand {

@@ -20,8 +20,10 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "compact",
     description = {
-      "Rewrite fragmented files in a bucket as fewer objects. Files become fragmented" + " by small writes and partial overwrites.",
-      "The files may be in use; their data passes through this host. Exits with 1 if a" + " required object is missing or corrupt."
+      "Rewrite fragmented files in a bucket as fewer objects. Files become fragmented"
+          + " by small writes and partial overwrites.",
+      "The files may be in use; their data passes through this host. Exits with 1 if a"
+          + " required object is missing or corrupt."
     })
 final class CompactCommand extends PathCommand {
   @Parameters(

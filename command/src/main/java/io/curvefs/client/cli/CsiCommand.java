@@ -26,7 +26,8 @@ import picocli.CommandLine.Spec;
 @Command(
     name = "csi",
     description = {
-      "Run the Kubernetes CSI driver. It provides directories of file systems as" + " Kubernetes volumes.",
+      "Run the Kubernetes CSI driver. It provides directories of file systems as"
+          + " Kubernetes volumes.",
       "The Helm chart in deploy/ starts it; see docs/operating/kubernetes.md."
     })
 final class CsiCommand extends AdminCommand {
@@ -75,20 +76,24 @@ final class CsiCommand extends AdminCommand {
       names = "--mounter",
       paramLabel = "SOCKET",
       description =
-          "Socket of the node's mounter. Without it, mounts run in this container and stop" + " with it.")
+          "Socket of the node's mounter. Without it, mounts run in this container and stop"
+              + " with it.")
   private @Nullable String mounter;
 
   @Option(
       names = "--state-dir",
       paramLabel = "DIR",
       defaultValue = "/var/lib/curvefs-csi",
-      description = "Directory for the mounts' logs and write-back journals. Default: ${DEFAULT-VALUE}")
+      description =
+          "Directory for the mounts' logs and write-back journals. Default: ${DEFAULT-VALUE}")
   private Path state;
 
   @Option(
       names = "-o",
       paramLabel = "OPT[,OPT=VALUE...]",
-      description = "Mount options for all volumes, such as cache_dir; a volume's own options take" + " precedence.")
+      description =
+          "Mount options for all volumes, such as cache_dir; a volume's own options take"
+              + " precedence.")
   private List<String> options = new ArrayList<>();
 
   @Spec private CommandSpec command;

@@ -28,8 +28,10 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "dump",
     description = {
-      "Export a file system's metadata as JSON lines. The dump is a consistent" + " snapshot; mounts keep working.",
-      "It contains no bucket credentials and no file data, which stays in the bucket." + " 'curvefs load' reads it. See docs/operating/dump.md."
+      "Export a file system's metadata as JSON lines. The dump is a consistent"
+          + " snapshot; mounts keep working.",
+      "It contains no bucket credentials and no file data, which stays in the bucket."
+          + " 'curvefs load' reads it. See docs/operating/dump.md."
     })
 final class DumpCommand extends FileSystemCommand {
   static final String STANDARD_STREAM = "-";
@@ -46,18 +48,23 @@ final class DumpCommand extends FileSystemCommand {
       index = "1",
       paramLabel = "FILE",
       description =
-          "Output file, replaced only when the new dump is complete; compressed if it ends" + " in .gz. '-' is standard output.")
+          "Output file, replaced only when the new dump is complete; compressed if it ends"
+              + " in .gz. '-' is standard output.")
   private Path file;
 
   @Option(
       names = "--release",
       description = {
-        "For a migration: first release ownership of the objects, so that the dump can" + " be loaded elsewhere.",
-        "The file system must be unmounted and cannot be mounted afterwards; 'curvefs" + " load' in this cluster undoes the release."
+        "For a migration: first release ownership of the objects, so that the dump can"
+            + " be loaded elsewhere.",
+        "The file system must be unmounted and cannot be mounted afterwards; 'curvefs"
+            + " load' in this cluster undoes the release."
       })
   private boolean release;
 
-  @Option(names = "--json", description = "Print the report as JSON; to standard error if FILE is '-'.")
+  @Option(
+      names = "--json",
+      description = "Print the report as JSON; to standard error if FILE is '-'.")
   private boolean json;
 
   /** What was written. */

@@ -18,8 +18,10 @@ import picocli.CommandLine.Option;
 @Command(
     name = "create",
     description = {
-      "Create a file system that stores its data in an S3 bucket (--bucket) or on" + " volumes (--volume).",
-      "The cluster stores the keys given here and passes them to mounts. Without keys," + " each process uses its own AWS credential chain (environment, profile, role).",
+      "Create a file system that stores its data in an S3 bucket (--bucket) or on"
+          + " volumes (--volume).",
+      "The cluster stores the keys given here and passes them to mounts. Without keys,"
+          + " each process uses its own AWS credential chain (environment, profile, role).",
       "Volumes are block devices that every host can open; a header is written to each."
     })
 final class FsCreateCommand extends FileSystemCommand {
@@ -52,7 +54,8 @@ final class FsCreateCommand extends FileSystemCommand {
       paramLabel = "TIME",
       defaultValue = TimeSpan.OFF,
       description =
-          "How long deleted files stay in the trash, such as 7d or 12h; see 'curvefs" + " trash'. Default: off")
+          "How long deleted files stay in the trash, such as 7d or 12h; see 'curvefs"
+              + " trash'. Default: off")
   private String trash;
 
   @ArgGroup(exclusive = false)
@@ -79,8 +82,11 @@ final class FsCreateCommand extends FileSystemCommand {
         names = "--quarantine",
         paramLabel = "SECONDS",
         description = {
-          "How long freed space is quarantined before reuse. Use at least 1.5 times the" + " longest time a volume can delay a write. I/O fails if a volume is unresponsive" + " for a quarter of this period.",
-          "Default: 180; 60 if all volumes are plain files; longer if a volume is mapped" + " by curve-nbd with a --timeout above 120"
+          "How long freed space is quarantined before reuse. Use at least 1.5 times the"
+              + " longest time a volume can delay a write. I/O fails if a volume is unresponsive"
+              + " for a quarter of this period.",
+          "Default: 180; 60 if all volumes are plain files; longer if a volume is mapped"
+              + " by curve-nbd with a --timeout above 120"
         })
     @Nullable Integer quarantineSeconds;
 

@@ -20,7 +20,8 @@ import picocli.CommandLine.Option;
     name = "delete",
     description = {
       "Delete a file system and all its files. Its objects are deleted in the background.",
-      "Objects that it has released ('curvefs dump --release'), and those of an" + " unfinished load, are kept.",
+      "Objects that it has released ('curvefs dump --release'), and those of an"
+          + " unfinished load, are kept.",
       "Its volumes are discarded and their headers wiped, so the devices can be reused."
     })
 final class FsDeleteCommand extends FileSystemCommand {
@@ -29,7 +30,8 @@ final class FsDeleteCommand extends FileSystemCommand {
 
   @Option(
       names = "--keep-objects",
-      description = "Keep its objects in the bucket, so that 'curvefs load' can use them with a dump.")
+      description =
+          "Keep its objects in the bucket, so that 'curvefs load' can use them with a dump.")
   private boolean keepObjects;
 
   @Override

@@ -23,14 +23,17 @@ final class FsSetCommand extends FileSystemCommand {
         names = "--trash",
         paramLabel = "TIME|off",
         description = {
-          "How long deleted files stay in the trash, such as 7d or 12h. Also applies to" + " files already in the trash; 'off' empties it immediately."
+          "How long deleted files stay in the trash, such as 7d or 12h. Also applies to"
+              + " files already in the trash; 'off' empties it immediately."
         })
     private @Nullable String trash;
 
     @Option(
         names = "--quarantine",
         paramLabel = "SECONDS",
-        description = "Increase the quarantine period of freed space on volumes; see 'curvefs fs" + " create --help'.")
+        description =
+            "Increase the quarantine period of freed space on volumes; see 'curvefs fs"
+                + " create --help'.")
     private @Nullable Integer quarantineSeconds;
 
     @ArgGroup(exclusive = false, multiplicity = "1")

@@ -12,9 +12,12 @@ import picocli.CommandLine.Option;
 @Command(
     name = "fsck",
     description = {
-      "Check a file system for missing data and allocation errors. In a bucket, every" + " object that a file references must exist with the right length.",
-      "On volumes, every allocated block must belong to exactly one file, reservation" + " or quarantine, and every block of a file must be allocated.",
-      "The check is read-only and can run while the file system is in use. Exits with" + " 1 if it finds a problem."
+      "Check a file system for missing data and allocation errors. In a bucket, every"
+          + " object that a file references must exist with the right length.",
+      "On volumes, every allocated block must belong to exactly one file, reservation"
+          + " or quarantine, and every block of a file must be allocated.",
+      "The check is read-only and can run while the file system is in use. Exits with"
+          + " 1 if it finds a problem."
     })
 final class FsckCommand extends FileSystemCommand {
   @Option(names = "--json", description = "Print JSON.")

@@ -25,8 +25,11 @@ import picocli.CommandLine.Option;
 @Command(
     name = "gc",
     description = {
-      "Find and delete leaked objects in a bucket. These are objects that no file" + " references, for example after a mount was killed.",
-      "Changes nothing without --delete, and can run while the file system is in use." + " Objects needed by mounts, write-back journals, the trash, open files or clones" + " are kept. See docs/operating/inspect.md."
+      "Find and delete leaked objects in a bucket. These are objects that no file"
+          + " references, for example after a mount was killed.",
+      "Changes nothing without --delete, and can run while the file system is in use."
+          + " Objects needed by mounts, write-back journals, the trash, open files or clones"
+          + " are kept. See docs/operating/inspect.md."
     })
 final class GcCommand extends FileSystemCommand {
   /** A mount that has lost its session for less than this is nothing rare. */
@@ -42,7 +45,8 @@ final class GcCommand extends FileSystemCommand {
       paramLabel = "TIME",
       defaultValue = "7d",
       description =
-          "Keep objects younger than this, because a host may have been suspended or" + " disconnected that long. Default: ${DEFAULT-VALUE}")
+          "Keep objects younger than this, because a host may have been suspended or"
+              + " disconnected that long. Default: ${DEFAULT-VALUE}")
   private String age;
 
   @Option(names = "--force", description = "Allow --delete with an --age of less than 1h.")
@@ -52,7 +56,8 @@ final class GcCommand extends FileSystemCommand {
       names = "--lost-journal",
       paramLabel = "ID",
       description =
-          "Declare this write-back journal permanently lost; objects uploaded from it" + " count as leaked.")
+          "Declare this write-back journal permanently lost; objects uploaded from it"
+              + " count as leaked.")
   private List<String> lostJournals = new ArrayList<>();
 
   @Option(names = "--list", description = "List each leaked object.")

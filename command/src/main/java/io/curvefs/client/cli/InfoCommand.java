@@ -40,7 +40,8 @@ import picocli.CommandLine.Parameters;
       "  curvefs info /mnt/data/a.bin     a path on a mount of this host",
       "  curvefs info NAME /a.bin         a path within a file system",
       "  curvefs info NAME 68719476737    an inode",
-      "  curvefs info NAME UUID/data/3f/01d8a2c400000007_0_4194304    an object key," + " or its last component"
+      "  curvefs info NAME UUID/data/3f/01d8a2c400000007_0_4194304    an object key,"
+          + " or its last component"
     })
 final class InfoCommand extends PathCommand {
   private static final Pattern INODE = Pattern.compile("[0-9]+");

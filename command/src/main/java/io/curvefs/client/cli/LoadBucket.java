@@ -9,16 +9,23 @@ import picocli.CommandLine.Option;
 
 /** Where the objects of a dump are now; what is not said is as in the dump. */
 final class LoadBucket {
-  @Option(names = "--bucket", paramLabel = "BUCKET", description = "Bucket name. Default: as in the dump")
+  @Option(
+      names = "--bucket",
+      paramLabel = "BUCKET",
+      description = "Bucket name. Default: as in the dump")
   private @Nullable String bucket;
 
   @Option(
       names = "--endpoint",
       paramLabel = "URL",
-      description = "S3 endpoint; if empty, the AWS endpoint of the region. Default: as in the dump")
+      description =
+          "S3 endpoint; if empty, the AWS endpoint of the region. Default: as in the dump")
   private @Nullable String endpoint;
 
-  @Option(names = "--region", paramLabel = "REGION", description = "Bucket name. Default: as in the dump")
+  @Option(
+      names = "--region",
+      paramLabel = "REGION",
+      description = "Bucket name. Default: as in the dump")
   private @Nullable String region;
 
   @Mixin private BucketAddressing addressing;

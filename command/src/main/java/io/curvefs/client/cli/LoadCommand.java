@@ -51,8 +51,11 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "load",
     description = {
-      "Create a file system from a metadata dump. It uses the same objects as the" + " original, and only one file system may own them: load a dump taken with" + " 'curvefs dump --release', or pass --copy or --take-over.",
-      "The file system can be mounted once the load is complete. An interrupted load" + " can be run again. See docs/operating/dump.md."
+      "Create a file system from a metadata dump. It uses the same objects as the"
+          + " original, and only one file system may own them: load a dump taken with"
+          + " 'curvefs dump --release', or pass --copy or --take-over.",
+      "The file system can be mounted once the load is complete. An interrupted load"
+          + " can be run again. See docs/operating/dump.md."
     })
 final class LoadCommand extends FileSystemCommand {
   /** As it is shown among the mounts. */
@@ -70,18 +73,21 @@ final class LoadCommand extends FileSystemCommand {
 
   @Option(
       names = "--copy",
-      description = "The bucket is a copy of the original bucket, and no other file system uses it.")
+      description =
+          "The bucket is a copy of the original bucket, and no other file system uses it.")
   private boolean copy;
 
   @Option(
       names = "--take-over",
       description =
-          "The file system that owned the objects is permanently gone. If it still exists," + " each will delete objects that the other needs.")
+          "The file system that owned the objects is permanently gone. If it still exists,"
+              + " each will delete objects that the other needs.")
   private boolean takeOver;
 
   @Option(
       names = "--allow-missing",
-      description = "Load even if objects are missing from the bucket; reading their data fails with EIO.")
+      description =
+          "Load even if objects are missing from the bucket; reading their data fails with EIO.")
   private boolean allowMissing;
 
   @Option(

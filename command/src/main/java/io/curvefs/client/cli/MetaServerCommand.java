@@ -25,17 +25,24 @@ import picocli.CommandLine.Spec;
 /** Runs one metaserver until it is ended. */
 @Command(
     name = "metaserver",
-    description = "Run a metadata server. One is enough to serve a cluster; three tolerate the" + " loss of one.")
+    description =
+        "Run a metadata server. One is enough to serve a cluster; three tolerate the"
+            + " loss of one.")
 final class MetaServerCommand implements Callable<Integer> {
   @Spec private CommandLine.Model.CommandSpec command;
 
   @Option(
       names = ConfigFile.OPTION,
       paramLabel = "FILE",
-      description = "Read options from 'key = value' lines, without the dashes. Command-line options" + " take precedence.")
+      description =
+          "Read options from 'key = value' lines, without the dashes. Command-line options"
+              + " take precedence.")
   private @Nullable Path config;
 
-  @Option(names = "--id", paramLabel = "N", description = "Server ID; unique in the cluster and never reused.")
+  @Option(
+      names = "--id",
+      paramLabel = "N",
+      description = "Server ID; unique in the cluster and never reused.")
   private @Nullable Integer id;
 
   @Option(
@@ -44,7 +51,10 @@ final class MetaServerCommand implements Callable<Integer> {
       description = "Address for clients; Raft uses the next port.")
   private @Nullable String listen;
 
-  @Option(names = "--data-dir", paramLabel = "DIR", description = "Data directory, used only by this server.")
+  @Option(
+      names = "--data-dir",
+      paramLabel = "DIR",
+      description = "Data directory, used only by this server.")
   private @Nullable Path dataDirectory;
 
   @Option(
@@ -53,14 +63,17 @@ final class MetaServerCommand implements Callable<Integer> {
       fallbackValue = "true",
       paramLabel = "true|false",
       description =
-          "Refuse to start if --data-dir holds no cluster data, which means that its disk" + " is not mounted. Set it for every start except the first, and the first with a" + " new disk. Default: false")
+          "Refuse to start if --data-dir holds no cluster data, which means that its disk"
+              + " is not mounted. Set it for every start except the first, and the first with a"
+              + " new disk. Default: false")
   private boolean established;
 
   @Option(
       names = "--peers",
       paramLabel = "ID=HOST:PORT,...",
       description =
-          "The initial metaservers of the cluster (one or three), including this one." + " Default: only this one")
+          "The initial metaservers of the cluster (one or three), including this one."
+              + " Default: only this one")
   private @Nullable String peers;
 
   @Option(
@@ -68,7 +81,8 @@ final class MetaServerCommand implements Callable<Integer> {
       split = ",",
       paramLabel = "HOST:PORT",
       description =
-          "Join a running cluster, given the address of any of its metaservers. Applies" + " only to the first start.")
+          "Join a running cluster, given the address of any of its metaservers. Applies"
+              + " only to the first start.")
   private List<String> join = List.of();
 
   @Option(
@@ -77,28 +91,34 @@ final class MetaServerCommand implements Callable<Integer> {
       fallbackValue = "true",
       paramLabel = "true|false",
       description =
-          "Create the cluster without authentication or TLS; 'curvefs cluster enable-auth'" + " enables both later. Applies only to the first start. --open is an older name." + " Default: false")
+          "Create the cluster without authentication or TLS; 'curvefs cluster enable-auth'"
+              + " enables both later. Applies only to the first start. --open is an older name."
+              + " Default: false")
   private boolean open;
 
   @Option(
       names = "--token-file",
       paramLabel = "FILE",
       description =
-          "File that receives an admin token for this host. If it already holds one, the" + " server uses it to join a cluster that requires authentication. Default: a file" + " in ~/.config/curvefs/tokens.d")
+          "File that receives an admin token for this host. If it already holds one, the"
+              + " server uses it to join a cluster that requires authentication. Default: a file"
+              + " in ~/.config/curvefs/tokens.d")
   private @Nullable Path tokenFile;
 
   @Option(
       names = "--zone",
       paramLabel = "NAME",
       description =
-          "Failure domain, such as a rack, room or site. The replicas of a group are" + " placed in different zones. Can be changed with a restart. Default: none")
+          "Failure domain, such as a rack, room or site. The replicas of a group are"
+              + " placed in different zones. Can be changed with a restart. Default: none")
   private String zone = "";
 
   @Option(
       names = "--groups",
       paramLabel = "N",
       description =
-          "Number of Raft data groups in a new cluster. Default: " + MetaServerConfig.DATA_GROUPS_DEFAULT)
+          "Number of Raft data groups in a new cluster. Default: "
+              + MetaServerConfig.DATA_GROUPS_DEFAULT)
   private int groups = MetaServerConfig.DATA_GROUPS_DEFAULT;
 
   @Option(
@@ -116,7 +136,8 @@ final class MetaServerCommand implements Callable<Integer> {
   @Option(
       names = "--metrics",
       paramLabel = "HOST:PORT",
-      description = "Serve Prometheus metrics at http://HOST:PORT/metrics; port 0 picks a free port.")
+      description =
+          "Serve Prometheus metrics at http://HOST:PORT/metrics; port 0 picks a free port.")
   private @Nullable String metrics;
 
   @Option(

@@ -22,7 +22,9 @@ import picocli.CommandLine.Spec;
 /** Mounts, and stays until the unmount. {@code bin/mount.curvefs} puts it into the background. */
 @Command(
     name = "mount",
-    description = "Mount a file system. Also available as mount.curvefs, 'mount -t curvefs' and in" + " fstab.",
+    description =
+        "Mount a file system. Also available as mount.curvefs, 'mount -t curvefs' and in"
+            + " fstab.",
     footerHeading = "%nMount options (-o) and their defaults:%n")
 final class MountCommand implements Callable<Integer> {
   private static final Logger log = LoggerFactory.getLogger(MountCommand.class);
@@ -51,7 +53,10 @@ final class MountCommand implements Callable<Integer> {
   @SuppressWarnings("UnusedVariable")
   private boolean[] ignored = {};
 
-  @Option(names = "-t", paramLabel = "TYPE", description = "Ignored; accepted because mount(8) passes it.")
+  @Option(
+      names = "-t",
+      paramLabel = "TYPE",
+      description = "Ignored; accepted because mount(8) passes it.")
   @SuppressWarnings("UnusedVariable")
   private String type;
 

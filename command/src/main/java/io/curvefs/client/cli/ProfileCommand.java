@@ -41,7 +41,9 @@ final class ProfileCommand implements Callable<Integer> {
   @Parameters(
       index = "0",
       paramLabel = "FILE|-|DIR",
-      description = "An access log, '-' for standard input, or any directory in a mount that writes" + " an access log.")
+      description =
+          "An access log, '-' for standard input, or any directory in a mount that writes"
+              + " an access log.")
   private String source;
 
   @Option(
@@ -53,7 +55,8 @@ final class ProfileCommand implements Callable<Integer> {
   @Option(
       names = "--interval",
       paramLabel = "SECONDS",
-      description = "Print one table per interval. Default: one table for a whole log; 2 s for a mount")
+      description =
+          "Print one table per interval. Default: one table for a whole log; 2 s for a mount")
   private @Nullable Integer interval;
 
   @Option(

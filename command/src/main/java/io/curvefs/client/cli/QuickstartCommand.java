@@ -19,8 +19,11 @@ import picocli.CommandLine.Option;
 @Command(
     name = "quickstart",
     description = {
-      "Try CurveFS on this machine. Starts an S3 store and a metaserver, mounts a file" + " system, and benchmarks a small training dataset.",
-      "In a source checkout it first installs missing packages and builds. Run it" + " again to repeat the benchmark and restart any stopped process; 'curvefs stop'" + " stops everything."
+      "Try CurveFS on this machine. Starts an S3 store and a metaserver, mounts a file"
+          + " system, and benchmarks a small training dataset.",
+      "In a source checkout it first installs missing packages and builds. Run it"
+          + " again to repeat the benchmark and restart any stopped process; 'curvefs stop'"
+          + " stops everything."
     })
 final class QuickstartCommand implements Callable<Integer> {
   @Option(

@@ -22,7 +22,8 @@ import picocli.CommandLine.Parameters;
     name = "check",
     description = {
       "Scan a tree and compare its usage with the quota counters.",
-      "Exits with 1 if they differ. Totals of a tree that is being written may not be" + " comparable; this is reported but does not count as a difference."
+      "Exits with 1 if they differ. Totals of a tree that is being written may not be"
+          + " comparable; this is reported but does not count as a difference."
     })
 final class QuotaCheckCommand extends QuotaAdminCommand {
   @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")

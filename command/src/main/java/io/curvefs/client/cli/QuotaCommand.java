@@ -23,7 +23,10 @@ import picocli.CommandLine.Parameters;
     name = "quota",
     description = {
       "Limit the bytes and inodes of a file system or directory tree.",
-      "Paths are relative to the root of the file system; / is the whole file system." + " An operation that would exceed a quota fails with 'Disk quota exceeded', or" + " with 'No space left on device' for the quota on /. See" + " docs/operating/quotas.md for what is counted."
+      "Paths are relative to the root of the file system; / is the whole file system."
+          + " An operation that would exceed a quota fails with 'Disk quota exceeded', or"
+          + " with 'No space left on device' for the quota on /. See"
+          + " docs/operating/quotas.md for what is counted."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
@@ -77,7 +80,8 @@ final class QuotaCommand {
       name = "set",
       description = {
         "Set or change a directory's quota, and wait until its usage is counted.",
-        "An omitted limit is unchanged; 0 removes a limit. Ctrl-C stops the wait, but" + " counting continues."
+        "An omitted limit is unchanged; 0 removes a limit. Ctrl-C stops the wait, but"
+            + " counting continues."
       },
       footerHeading = "%nExamples:%n",
       footer = {
@@ -94,7 +98,10 @@ final class QuotaCommand {
         description = "Limit on the total length of all files, such as 10G.")
     private @Nullable String bytes;
 
-    @Option(names = "--inodes", paramLabel = "N", description = "Limit on the number of files, directories and links.")
+    @Option(
+        names = "--inodes",
+        paramLabel = "N",
+        description = "Limit on the number of files, directories and links.")
     private @Nullable Long inodes;
 
     @Override

@@ -17,9 +17,12 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "restore",
     description = {
-      "Restore a metaserver's data directory from a backup. The backup is a file" + " written by 'curvefs backup'.",
-      "For a cluster of three, restore the same file on each host before starting any" + " metaserver.",
-      "The number and addresses of the servers may differ from before. Run it as the" + " user that runs the metaserver."
+      "Restore a metaserver's data directory from a backup. The backup is a file"
+          + " written by 'curvefs backup'.",
+      "For a cluster of three, restore the same file on each host before starting any"
+          + " metaserver.",
+      "The number and addresses of the servers may differ from before. Run it as the"
+          + " user that runs the metaserver."
     })
 final class RestoreCommand implements Callable<Integer> {
   private static final int BUFFER_BYTES = 1 << 20;

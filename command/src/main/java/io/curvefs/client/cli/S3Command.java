@@ -19,10 +19,15 @@ import picocli.CommandLine.Option;
     name = "s3",
     description = {
       "Serve a local directory over the S3 API, for evaluation and tests.",
-      "It is based on s3proxy and does not fsync: do not use it for data that must" + " survive a power failure."
+      "It is based on s3proxy and does not fsync: do not use it for data that must"
+          + " survive a power failure."
     })
 final class S3Command implements Callable<Integer> {
-  @Option(names = "--data", required = true, paramLabel = "DIR", description = "Directory that stores the objects.")
+  @Option(
+      names = "--data",
+      required = true,
+      paramLabel = "DIR",
+      description = "Directory that stores the objects.")
   private Path data;
 
   @Option(

@@ -23,7 +23,9 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "stats",
     description = {
-      "Show a mount's activity and counters. On a terminal, prints one line per" + " interval until Ctrl-C; otherwise, or with --once, prints every counter. See" + " docs/reference/metrics.md.",
+      "Show a mount's activity and counters. On a terminal, prints one line per"
+          + " interval until Ctrl-C; otherwise, or with --once, prints every counter. See"
+          + " docs/reference/metrics.md.",
     })
 final class StatsCommand implements Callable<Integer> {
   /** Lines between two headers. */

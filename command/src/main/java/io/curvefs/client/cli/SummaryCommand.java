@@ -16,7 +16,8 @@ import picocli.CommandLine.Parameters;
     name = "summary",
     description = {
       "Show the size and file count of a tree by subdirectory, largest first.",
-      "Queries the metaservers, so no mount is needed. A file with several hard links" + " counts once; the trash is not counted."
+      "Queries the metaservers, so no mount is needed. A file with several hard links"
+          + " counts once; the trash is not counted."
     })
 final class SummaryCommand extends PathCommand {
   private static final int DEPTH_MAX = 100;

@@ -20,8 +20,7 @@ import picocli.CommandLine.Parameters;
 /** Who may enter. */
 @Command(
     name = "token",
-    description =
-        "Create, list and revoke the tokens that mounts and commands authenticate with.",
+    description = "Create, list and revoke the tokens that mounts and commands authenticate with.",
     subcommands = {TokenCommand.Create.class, TokenCommand.Show.class, TokenCommand.Revoke.class})
 final class TokenCommand {
   private static final String UPGRADE = "upgrade all of them, then run 'curvefs cluster close'";
@@ -51,14 +50,21 @@ final class TokenCommand {
   @Command(
       name = "create",
       description = {
-        "Create a token and print it. It is one line and is shown only once. Store it in" + " a host's /etc/curvefs/tokens, in a file named by --token-file or the mount" + " option token_file, or in $CURVEFS_TOKEN.",
+        "Create a token and print it. It is one line and is shown only once. Store it in"
+            + " a host's /etc/curvefs/tokens, in a file named by --token-file or the mount"
+            + " option token_file, or in $CURVEFS_TOKEN.",
         "Without --fs and --read-only, it is an admin token."
       })
   static final class Create extends AdminCommand {
-    @Option(names = "--fs", paramLabel = "NAME", description = "Restrict the token to this file system.")
+    @Option(
+        names = "--fs",
+        paramLabel = "NAME",
+        description = "Restrict the token to this file system.")
     private @Nullable String fileSystem;
 
-    @Option(names = "--read-only", description = "Allow no changes; the token can only mount with -o ro.")
+    @Option(
+        names = "--read-only",
+        description = "Allow no changes; the token can only mount with -o ro.")
     private boolean readOnly;
 
     @Option(
@@ -67,7 +73,10 @@ final class TokenCommand {
         description = "Lifetime, such as 12h or 30d. Default: never expires")
     private @Nullable String expires;
 
-    @Option(names = "--note", paramLabel = "TEXT", description = "A note for 'token list', such as the owner.")
+    @Option(
+        names = "--note",
+        paramLabel = "TEXT",
+        description = "A note for 'token list', such as the owner.")
     private String note = "";
 
     @Option(names = "--json", description = "Print JSON.")

@@ -30,8 +30,11 @@ import picocli.CommandLine.Parameters;
     name = "trash",
     description = {
       "List, restore and purge deleted files.",
-      "The trash keeps a file or directory when its last link is removed by rm, rmdir" + " or a rename over it. Set the retention period with 'curvefs fs create' or" + " 'curvefs fs set' (--trash 7d).",
-      "Paths are relative to the root of the file system. Files in the trash use" + " space; when volumes are full, the oldest are purged early."
+      "The trash keeps a file or directory when its last link is removed by rm, rmdir"
+          + " or a rename over it. Set the retention period with 'curvefs fs create' or"
+          + " 'curvefs fs set' (--trash 7d).",
+      "Paths are relative to the root of the file system. Files in the trash use"
+          + " space; when volumes are full, the oldest are purged early."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
@@ -66,7 +69,8 @@ final class TrashCommand {
       name = "list",
       description = {
         "List deleted entries at or below a path, with deletion time, expiry and size.",
-        "A deleted directory's size includes everything deleted inside it; list its path" + " to see those entries."
+        "A deleted directory's size includes everything deleted inside it; list its path"
+            + " to see those entries."
       })
   static final class ListAll extends FileSystemCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
@@ -139,12 +143,15 @@ final class TrashCommand {
       name = "restore",
       description = {
         "Restore a deleted file, or a directory with everything deleted inside it.",
-        "If several entries had the same name, the most recently deleted one is" + " restored. For a directory that still exists, the entries deleted below it are" + " restored."
+        "If several entries had the same name, the most recently deleted one is"
+            + " restored. For a directory that still exists, the entries deleted below it are"
+            + " restored."
       },
       footerHeading = "%nExamples:%n",
       footer = {
         "  curvefs trash restore train /images/a.jpg --meta HOST1:6700",
-        "  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new" + " /notes exists"
+        "  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new"
+            + " /notes exists"
       })
   static final class Restore extends FileSystemCommand {
     @Parameters(index = "1", arity = "1..*", paramLabel = "PATH")
@@ -159,7 +166,8 @@ final class TrashCommand {
     @Option(
         names = "--inode",
         paramLabel = "NUMBER",
-        description = "Choose among entries with the same name; 'list --json' shows their inode numbers.")
+        description =
+            "Choose among entries with the same name; 'list --json' shows their inode numbers.")
     private @Nullable Long inode;
 
     private int left;
@@ -225,9 +233,7 @@ final class TrashCommand {
     }
   }
 
-  @Command(
-      name = "empty",
-      description = "Permanently delete the trash at or below a path.")
+  @Command(name = "empty", description = "Permanently delete the trash at or below a path.")
   static final class Empty extends FileSystemCommand {
     @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
     private String path;

@@ -24,7 +24,9 @@ import picocli.CommandLine.Parameters;
 /** Unmounts and waits until everything written is in the object store and the process is gone. */
 @Command(
     name = "umount",
-    description = "Unmount a file system. Returns when all data is written and the mount process" + " has exited.")
+    description =
+        "Unmount a file system. Returns when all data is written and the mount process"
+            + " has exited.")
 final class UmountCommand implements Callable<Integer> {
   private static final int SECONDS_MAX = 300;
   private static final int NOTICE_SECONDS = 5;
@@ -45,7 +47,8 @@ final class UmountCommand implements Callable<Integer> {
   @Option(
       names = "--no-wait",
       description =
-          "Do not wait for the write-back journal (-o writeback); the next mount on this" + " host uploads it.")
+          "Do not wait for the write-back journal (-o writeback); the next mount on this"
+              + " host uploads it.")
   private boolean noWait;
 
   @Option(

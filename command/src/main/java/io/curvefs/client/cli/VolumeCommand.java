@@ -13,8 +13,7 @@ import picocli.CommandLine.Parameters;
 /** Volumes of a file system. */
 @Command(
     name = "volume",
-    description =
-        "Manage a file system's block volumes.",
+    description = "Manage a file system's block volumes.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       VolumeCommand.ListAll.class,
@@ -76,7 +75,9 @@ final class VolumeCommand {
   @Command(
       name = "add",
       description = {
-        "Format volumes and add them to a file system. Mounts use them within seconds," + " so every host must already be able to reach them: data that a mount writes to" + " an unreachable volume is lost, with EIO.",
+        "Format volumes and add them to a file system. Mounts use them within seconds,"
+            + " so every host must already be able to reach them: data that a mount writes to"
+            + " an unreachable volume is lost, with EIO.",
         "A volume cannot be removed again, except by deleting the file system."
       })
   static final class Add extends FileSystemCommand {
@@ -86,7 +87,8 @@ final class VolumeCommand {
     @Option(
         names = "--poolset",
         paramLabel = "NAME",
-        description = "Pool set (storage class) of these volumes. Default: the file system's pool set")
+        description =
+            "Pool set (storage class) of these volumes. Default: the file system's pool set")
     private @Nullable String poolSet;
 
     @Option(
@@ -106,8 +108,11 @@ final class VolumeCommand {
   @Command(
       name = "expand",
       description = {
-        "Grow volumes to the size of their enlarged devices. Enlarge the device first" + " and make sure that every host sees the new size (for 'block:' over iSCSI:" + " 'iscsiadm -m session --rescan').",
-        "Mounts use the new space within seconds; data written past the end that a host" + " sees is lost, with EIO."
+        "Grow volumes to the size of their enlarged devices. Enlarge the device first"
+            + " and make sure that every host sees the new size (for 'block:' over iSCSI:"
+            + " 'iscsiadm -m session --rescan').",
+        "Mounts use the new space within seconds; data written past the end that a host"
+            + " sees is lost, with EIO."
       })
   static final class Expand extends FileSystemCommand {
     @Parameters(
@@ -132,7 +137,10 @@ final class VolumeCommand {
         "No data is copied; the volume must already be at the new URI."
       })
   static final class Settings extends FileSystemCommand {
-    @Parameters(index = "1", paramLabel = "NUMBER", description = "Volume number; see 'curvefs volume list'.")
+    @Parameters(
+        index = "1",
+        paramLabel = "NUMBER",
+        description = "Volume number; see 'curvefs volume list'.")
     private String which;
 
     @Option(names = "--uri", required = true, paramLabel = "URI", description = "The new URI.")

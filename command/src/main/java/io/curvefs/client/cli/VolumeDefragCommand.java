@@ -19,14 +19,20 @@ import picocli.CommandLine.Option;
     name = "defrag",
     description = {
       "Defragment files while the file system is in use.",
-      "Run it on a host that can reach the volumes. Each fragmented chunk (64 MiB of a" + " file) is copied to contiguous free space and committed atomically, so the" + " command can be interrupted at any time without losing progress.",
-      "Each fragmented file is reported as moved, skipped or failed, with a reason. A" + " file is skipped if it is open, was open in the last few seconds, or no free" + " extent is long enough. The old blocks are quarantined like any freed space.",
+      "Run it on a host that can reach the volumes. Each fragmented chunk (64 MiB of a"
+          + " file) is copied to contiguous free space and committed atomically, so the"
+          + " command can be interrupted at any time without losing progress.",
+      "Each fragmented file is reported as moved, skipped or failed, with a reason. A"
+          + " file is skipped if it is open, was open in the last few seconds, or no free"
+          + " extent is long enough. The old blocks are quarantined like any freed space.",
       "Exits with 0 if no file failed."
     },
     footerHeading = "%nExamples:%n",
     footer = {
-      "  curvefs volume defrag fast --meta HOST1:6700 --plan            show the plan;" + " change nothing",
-      "  curvefs volume defrag fast --meta HOST1:6700 --bandwidth 100M  move at most" + " 100 MiB per second"
+      "  curvefs volume defrag fast --meta HOST1:6700 --plan            show the plan;"
+          + " change nothing",
+      "  curvefs volume defrag fast --meta HOST1:6700 --bandwidth 100M  move at most"
+          + " 100 MiB per second"
     })
 final class VolumeDefragCommand extends FileSystemCommand {
   @Option(names = "--plan", description = "Show what would be moved; change nothing.")
@@ -36,7 +42,8 @@ final class VolumeDefragCommand extends FileSystemCommand {
       names = "--bandwidth",
       paramLabel = "SIZE",
       description =
-          "Limit on file data moved per second, such as 100M; each byte is read and" + " written. Default: no limit")
+          "Limit on file data moved per second, such as 100M; each byte is read and"
+              + " written. Default: no limit")
   private @Nullable String bandwidth;
 
   @Option(names = "--json", description = "Print JSON at the end.")

@@ -21,7 +21,8 @@ import picocli.CommandLine.Option;
     description = {
       "Show the space usage of a file system's volumes, by pool set.",
       "Freed space is quarantined for a while before it becomes free.",
-      "A block group is 128 MiB of a volume; it is either assigned to one Raft group" + " or unassigned."
+      "A block group is 128 MiB of a volume; it is either assigned to one Raft group"
+          + " or unassigned."
     })
 final class VolumeUsageCommand extends FileSystemCommand {
   @Option(names = "--groups", description = "Also show the usage of each block group.")

@@ -24,15 +24,20 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "add",
     description = {
-      "Prefetch files and directory trees. Each file is reported as cached, failed or" + " skipped, with a reason.",
+      "Prefetch files and directory trees. Each file is reported as cached, failed or"
+          + " skipped, with a reason.",
       "Exits with 0 if all files were cached or skipped for a harmless reason."
     },
     footerHeading = "%nLists:%n",
     footer = {
-      "  One path per line, absolute or relative to the current directory. With" + " --null, each path ends",
-      "  with a NUL, so names can contain newlines. Paths that are outside any mount" + " or do not exist are",
-      "  reported as failed. Up to 4 symbolic links per path are followed, within the" + " mount. Pipes,",
-      "  sockets and devices are skipped. Use a list for names that are not valid in" + " the current locale."
+      "  One path per line, absolute or relative to the current directory. With"
+          + " --null, each path ends",
+      "  with a NUL, so names can contain newlines. Paths that are outside any mount"
+          + " or do not exist are",
+      "  reported as failed. Up to 4 symbolic links per path are followed, within the"
+          + " mount. Pipes,",
+      "  sockets and devices are skipped. Use a list for names that are not valid in"
+          + " the current locale."
     })
 final class WarmupAddCommand implements Callable<Integer> {
   @Parameters(paramLabel = "PATH", arity = "0..*")
@@ -47,7 +52,8 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(
       names = "--storage",
       paramLabel = "WHERE",
-      description = "Target cache: disk, memcached or both. Default: disk; memcached with --distribute")
+      description =
+          "Target cache: disk, memcached or both. Default: disk; memcached with --distribute")
   private @Nullable Storage storage;
 
   @Option(
@@ -64,7 +70,8 @@ final class WarmupAddCommand implements Callable<Integer> {
 
   @Option(
       names = "--pin",
-      description = "Keep the blocks cached until 'curvefs warmup evict' or 'curvefs warmup unpin'.")
+      description =
+          "Keep the blocks cached until 'curvefs warmup evict' or 'curvefs warmup unpin'.")
   private boolean pin;
 
   @Option(
@@ -87,7 +94,10 @@ final class WarmupAddCommand implements Callable<Integer> {
       names = "--order",
       paramLabel = "FILE",
       description = {
-        "A list of files in the order in which this mount will read them, for datasets" + " larger than the cache. The job prefetches ahead of the reader and evicts files" + " after they are read. The reader fetches failed files itself. The job ends" + " after three hours without a read."
+        "A list of files in the order in which this mount will read them, for datasets"
+            + " larger than the cache. The job prefetches ahead of the reader and evicts files"
+            + " after they are read. The reader fetches failed files itself. The job ends"
+            + " after three hours without a read."
       })
   private @Nullable String order;
 

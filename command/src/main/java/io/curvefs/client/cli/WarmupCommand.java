@@ -19,8 +19,11 @@ import picocli.CommandLine.Command;
 @Command(
     name = "warmup",
     description = {
-      "Prefetch files into the cache. The target is this host's disk cache, the shared" + " memcached servers, or both.",
-      "Jobs run in the mount process: they continue after this command exits, and" + " resume after a remount or a crash. Users other than root need write permission" + " on the mount's root directory."
+      "Prefetch files into the cache. The target is this host's disk cache, the shared"
+          + " memcached servers, or both.",
+      "Jobs run in the mount process: they continue after this command exits, and"
+          + " resume after a remount or a crash. Users other than root need write permission"
+          + " on the mount's root directory."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {

@@ -18,7 +18,11 @@ import picocli.CommandLine.Parameters;
 /** Lists jobs. */
 @Command(name = "list", description = "List the jobs of one mount, or of all mounts on this host.")
 final class WarmupListCommand implements Callable<Integer> {
-  @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "Any path in the mount.")
+  @Parameters(
+      index = "0",
+      arity = "0..1",
+      paramLabel = "DIR",
+      description = "Any path in the mount.")
   private @Nullable Path directory;
 
   @Option(names = "--json", description = "Print JSON.")

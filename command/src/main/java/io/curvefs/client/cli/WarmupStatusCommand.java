@@ -17,7 +17,8 @@ import picocli.CommandLine.Parameters;
     name = "status",
     description = {
       "Show a job's progress and its failed files.",
-      "Exits with 0 if the job is running, or if all its files were cached or skipped" + " for a harmless reason."
+      "Exits with 0 if the job is running, or if all its files were cached or skipped"
+          + " for a harmless reason."
     })
 final class WarmupStatusCommand implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "JOB")

@@ -17,7 +17,8 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "unpin",
     description = {
-      "Remove all pins from a mount's disk cache, including those of deleted or" + " changed files.",
+      "Remove all pins from a mount's disk cache, including those of deleted or"
+          + " changed files.",
       "Unpinned data stays cached until space is needed, and is then evicted first."
     })
 final class WarmupUnpinCommand implements Callable<Integer> {

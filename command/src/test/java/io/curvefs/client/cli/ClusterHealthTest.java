@@ -1,13 +1,13 @@
 package io.curvefs.client.cli;
 
-import java.lang.reflect.Field;
-import java.util.Collection;
-import io.curvefs.metaserver.raft.RaftHost;
-import com.alipay.sofa.jraft.rpc.RpcServer;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
+import com.alipay.sofa.jraft.rpc.RpcServer;
+import com.alipay.sofa.jraft.util.Endpoint;
 import io.curvefs.client.cli.AskedCluster.Said;
 import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.AccessConfig;
 import io.curvefs.metaserver.server.MetaServer;
@@ -15,17 +15,12 @@ import io.curvefs.metaserver.server.MetaServerConfig;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.testing.FreePorts;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
-import java.io.IOException;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.net.ServerSocket;
-import java.net.Socket;
+import java.lang.reflect.Field;
 import java.nio.file.Path;
-import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
@@ -39,16 +34,25 @@ class ClusterHealthTest {
   private final Map<ServerId, MetaServer> servers = new HashMap<>();
   private final Map<ServerId, HostPort> peers = new HashMap<>();
 
-  /** The listener on a server's Raft port. Closing it stands in for a firewall rule. */
-  private static RpcServer raftPort(MetaServer server) throws ReflectiveOperationException {
-    Object host = ((Collection<?>) field(server, "open")).stream().filter(RaftHost.class::isInstance).findAny().orElseThrow();
-    return (RpcServer) field(host, "rpcServer");
+  private static Field field(Class<?> owner, String name) throws ReflectiveOperationException {
+    Field field = owner.getDeclaredField(name);
+    field.setAccessible(true);
+    return field;
   }
 
-  private static Object field(Object owner, String name) throws ReflectiveOperationException {
-    Field field = owner.getClass().getDeclaredField(name);
-    field.setAccessible(true);
-    return field.get(owner);
+  /** Closes a server's Raft port, as a firewall rule would, until the result is closed. */
+  private AutoCloseable closeRaftPort(ServerId id) throws ReflectiveOperationException {
+    Collection<?> parts = (Collection<?>) field(MetaServer.class, "open").get(servers.get(id));
+    Object host = parts.stream().filter(RaftHost.class::isInstance).findAny().orElseThrow();
+    Field listener = field(RaftHost.class, "rpcServer");
+    ((RpcServer) listener.get(host)).shutdown();
+    return () -> {
+      RpcServer reopened =
+          RaftRpcServerFactory.createRaftRpcServer(
+              new Endpoint("127.0.0.1", peers.get(id).port() + 1));
+      reopened.init(null);
+      listener.set(host, reopened);
+    };
   }
 
   @AfterEach
@@ -77,24 +81,42 @@ class ClusterHealthTest {
       peers.put(new ServerId(id), new HostPort("127.0.0.1", FreePorts.pair()));
     }
     for (Map.Entry<ServerId, HostPort> peer : peers.entrySet()) {
-      MetaServerConfig config = new MetaServerConfig(peer.getKey(), peer.getValue(), directory.resolve("server-" + peer.getKey()),
-          peers, List.of(), "", 1, 8 << 20, 8 << 20, new RaftSettings(800, 3600, 0, 5_000), AccessConfig.OPEN);
-      servers.put(peer.getKey(), MetaServer.start(config, new SimpleMeterRegistry(), message -> {}));
+      MetaServerConfig config =
+          new MetaServerConfig(
+              peer.getKey(),
+              peer.getValue(),
+              directory.resolve("server-" + peer.getKey()),
+              peers,
+              List.of(),
+              "",
+              1,
+              8 << 20,
+              8 << 20,
+              new RaftSettings(800, 3600, 0, 5_000),
+              AccessConfig.OPEN);
+      servers.put(
+          peer.getKey(), MetaServer.start(config, new SimpleMeterRegistry(), message -> {}));
     }
     await(said -> said.exit() == 0);
     ServerId third = new ServerId(3);
-    servers.get(third).handOver(); // a leader would not need its own Raft port
-    RpcServer raft = raftPort(servers.get(third));
+    // The third must follow in some group; the balancer never moves the coordinator's leader.
+    HostPort first = peers.get(new ServerId(1));
+    while (AskedCluster.run("balance", "lead", 0, "--on", 1, "--meta", first).exit() != 0) {
+      TimeUnit.MILLISECONDS.sleep(200);
+    }
 
-    raft.shutdown();
+    AutoCloseable firewall = closeRaftPort(third);
     try {
       Said cut = await(said -> said.out().contains("server 3 has no contact with the leader"));
       assertThat(cut.exit()).isEqualTo(1);
       assertThat(cut.out())
-          .contains("cut off", "servers 1 and 2 cannot connect to the Raft port of server 3 (127.0.0.1:" + (peers.get(third).port() + 1))
+          .contains(
+              "cut off",
+              "servers 1 and 2 cannot connect to the Raft port of server 3 (127.0.0.1:"
+                  + (peers.get(third).port() + 1))
           .doesNotContain("healthy");
     } finally {
-      raft.init(null);
+      firewall.close();
     }
     assertThat(await(said -> said.exit() == 0).out()).contains("healthy");
   }

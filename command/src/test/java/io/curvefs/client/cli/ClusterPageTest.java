@@ -35,14 +35,24 @@ class ClusterPageTest {
 
   @Test
   void a_row_says_since_when_a_server_is_up_or_down() {
-    ServerBalance up = told().setSilentMillis(1000).setUpMillis(63 * 60_000 - 1000).setZone("east").setInodes(5).build();
+    ServerBalance up =
+        told()
+            .setSilentMillis(1000)
+            .setUpMillis(63 * 60_000 - 1000)
+            .setZone("east")
+            .setInodes(5)
+            .build();
     assertThat(row(server(true, up)).split(" {2,}"))
         .containsExactly("1", "host1:6700", "east", "up 63m", "4", "2", "12", "5", "3.0 GiB", "7");
     assertThat(row(server(false, told().build()))).contains("down 3m");
     assertThat(row(server(false, told().setUnheard(true).build()))).contains("down over 3m");
-    assertThat(row(server(true, told().setSilentMillis(0).setUpMillis(3 * 60_000).setLeaving(true).build())))
+    assertThat(
+            row(
+                server(
+                    true,
+                    told().setSilentMillis(0).setUpMillis(3 * 60_000).setLeaving(true).build())))
         .contains("leaving, up 3m");
- assertThat(row(server(true, told().setUpMillis(1).build()))).contains("cut off, up 3m");
+    assertThat(row(server(true, told().setUpMillis(1).build()))).contains("cut off, up 3m");
   }
 
   @Test

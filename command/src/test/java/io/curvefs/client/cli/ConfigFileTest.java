@@ -59,7 +59,10 @@ class ConfigFileTest {
   void an_option_can_be_set_by_any_of_its_names(String key) throws IOException {
     Path file = Files.writeString(directory.resolve("config"), key + " = true");
     CommandLine command = new CommandLine(new MetaServerCommand());
-    assertThat(new ConfigFile(file, command).defaultValue(command.getCommandSpec().findOption("--no-auth"))).isEqualTo("true");
+    assertThat(
+            new ConfigFile(file, command)
+                .defaultValue(command.getCommandSpec().findOption("--no-auth")))
+        .isEqualTo("true");
   }
 
   @Test

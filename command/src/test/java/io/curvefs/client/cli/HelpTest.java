@@ -38,16 +38,24 @@ class HelpTest {
   void the_top_level_help_groups_commands_by_task_with_one_line_each() {
     String help = AskedCluster.run("--help").out();
     assertThat(help).contains("\nGet started:\n  quickstart ", "\nRun a cluster:\n");
-    List<String> lines = help.substring(help.indexOf("Get started:")).lines().filter(line -> line.startsWith(" ")).toList();
+    List<String> lines =
+        help.substring(help.indexOf("Get started:"))
+            .lines()
+            .filter(line -> line.startsWith(" "))
+            .toList();
     assertThat(lines).allSatisfy(line -> assertThat(line).hasSizeLessThanOrEqualTo(100));
     assertThat(lines.stream().map(line -> line.strip().split(" ", 2)[0]))
-        .containsExactlyInAnyOrderElementsOf(ManPage.subcommands(new CommandLine(Curvefs.class)).stream().map(CommandLine::getCommandName).toList());
+        .containsExactlyInAnyOrderElementsOf(
+            ManPage.subcommands(new CommandLine(Curvefs.class)).stream()
+                .map(CommandLine::getCommandName)
+                .toList());
   }
 
   @Test
   void authentication_keeps_its_older_spellings() {
     for (String name : List.of("enable-auth", "close")) {
-      List<CommandLine> parsed = ALL.named("cluster").parseArgs("cluster", name).asCommandLineList();
+      List<CommandLine> parsed =
+          ALL.named("cluster").parseArgs("cluster", name).asCommandLineList();
       assertThat(parsed.get(2).<Object>getCommand()).isInstanceOf(ClusterCloseCommand.class);
     }
     for (String flag : List.of("--no-auth", "--open", "--open=true")) {

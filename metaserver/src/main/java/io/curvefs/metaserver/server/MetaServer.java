@@ -325,7 +325,7 @@ public final class MetaServer implements AutoCloseable {
             metrics,
             ids ->
                 RaftPort.unreachable(
-                    servers.all().stream().filter(server -> ids.contains(server.getId())).toList(),
+                    servers.others(self.getId()).stream().filter(server -> ids.contains(server.getId())).toList(),
                     probes),
             readers);
     opened(
