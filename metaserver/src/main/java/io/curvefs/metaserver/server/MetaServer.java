@@ -325,7 +325,9 @@ public final class MetaServer implements AutoCloseable {
             metrics,
             ids ->
                 RaftPort.unreachable(
-                    servers.others(self.getId()).stream().filter(server -> ids.contains(server.getId())).toList(),
+                    servers.others(self.getId()).stream()
+                        .filter(server -> ids.contains(server.getId()))
+                        .toList(),
                     probes),
             readers);
     opened(
