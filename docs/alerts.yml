@@ -1,5 +1,5 @@
-# Alert rules for Prometheus: name this file under rule_files. docs/reference/metrics.md explains them.
-# Metaservers of several clusters in one scrape job need a target label 'cluster'.
+# Prometheus alert rules. List this file under rule_files; docs/reference/metrics.md explains each rule.
+# If one scrape job covers the metaservers of several clusters, give the targets a 'cluster' label.
 groups:
   - name: curvefs-metaservers
     rules:
@@ -11,7 +11,7 @@ groups:
           summary: 'Raft group {{ $labels.group }} has no leader'
           description: Its files can be neither looked up nor changed. Start the metaservers that 'curvefs cluster' shows as down.
 
-      # Also when all are down, and none is left to tell of a missing majority.
+      # This also fires when all metaservers are down and none is left to report the missing majority.
       - alert: CurveFSMetaserverDown
         expr: up == 0 and on (job, instance) last_over_time(curvefs_info{server_id!=""}[1d])
         for: 2m
@@ -74,7 +74,7 @@ groups:
           summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} has lost bytes'
           description: "'curvefs stats --once' on that host names each file, with the remedy."
 
-      # A cache that is still being filled misses too, but neither evicts nor turns blocks away.
+      # A cache that is still being filled misses too, but it neither evicts nor rejects blocks.
       - alert: CurveFSCacheUseless
         expr: |
           rate(curvefs_cache_hits_total{tier="disk"}[30m])

@@ -121,7 +121,7 @@ public final class EpochsReport {
     return table;
   }
 
-  /** For JSON; its keys stay what they are. docs/reference/metrics.md explains them. */
+  /** The JSON output. Its keys are stable; docs/reference/benchmarks.md explains them. */
   public Map<String, Object> values() {
     Map<String, Object> values = new LinkedHashMap<>();
     values.put("files", options.shape().samples());

@@ -11,7 +11,7 @@ public record TrialReport(
     return findings.anythingWrong();
   }
 
-  /** For JSON; its keys stay what they are. docs/reference/metrics.md explains them. */
+  /** The JSON output. Its keys are stable; docs/reference/benchmarks.md explains them. */
   public Map<String, Object> values() {
     Map<String, Object> values = new LinkedHashMap<>();
     values.put("leaked_blocks", findings.leakedBlocks.get());
