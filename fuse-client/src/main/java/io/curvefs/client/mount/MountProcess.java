@@ -57,6 +57,9 @@ public final class MountProcess implements AutoCloseable {
   /** How long an unmounted file system goes on uploading its write-back journal. */
   private static final Duration UPLOAD_MAX = Duration.ofMinutes(4);
 
+  /** How long the end of a mount waits for a store or metaservers that do not respond. */
+  private static final Duration FLUSH_STALL_MAX = Duration.ofSeconds(60);
+
   private static final Duration UPLOAD_LOOK = Duration.ofSeconds(1);
 
   /** More than anything takes to close whose disk answers. */
@@ -71,6 +74,7 @@ public final class MountProcess implements AutoCloseable {
   private final MountTable.Entry entry;
   private final DataPath path;
   private final Contents data;
+  private final FinalFlush finalFlush;
   private final Vfs vfs;
   private final MountWarmup warmup;
   private final CountDownLatch ended = new CountDownLatch(1);
@@ -136,6 +140,7 @@ public final class MountProcess implements AutoCloseable {
                       watcher::goesOn));
       warn(watcher, path.warnings());
       this.data = path.contents();
+      this.finalFlush = new FinalFlush(data::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_MAX);
       Backlog backlog = data.backlog();
       meta.tellOfStaged(() -> backlog.staged().map(StagedUsage::bytes).orElse(0L));
       InodeId root = root(namespace, options);
@@ -340,7 +345,7 @@ public final class MountProcess implements AutoCloseable {
       log.info("{} is unmounted already; ending", mountPoint);
     } else if (!MountPoint.unmount(mountPoint)) {
       log.warn("{} is in use; taking it out of the tree", mountPoint);
-      data.flushAll();
+      finalFlush.run();
       MountPoint.detach(mountPoint);
     }
     if (!ended.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
@@ -359,7 +364,7 @@ public final class MountProcess implements AutoCloseable {
     if (ended.getCount() == 0) {
       return;
     }
-    data.flushAll();
+    finalFlush.run();
     // First, so that it takes nothing from the uploads, and the next mount can go on with the jobs.
     open.remove(warmup);
     close(warmup);

@@ -123,11 +123,12 @@ final class OptionList {
           "open_cache",
           OptionForm.SECONDS,
           text(MetaOptions.DEFAULTS.openCache()),
-          "how long what is known of a file is enough to open it for reading; 0: each open asks, and"
-              + " sees what other mounts closed before");
+          "how long an open for reading may use cached metadata without revalidating it; 0 gives"
+              + " close-to-open consistency");
   static final MountOption<Boolean> NO_LEASES =
       NAMES.toggle(
-          "noleases", "ask again for what is older than these times, though nobody has changed it");
+          "noleases",
+          "disable metadata leases; revalidate when attr_timeout or entry_timeout expires");
   static final MountOption<Integer> KNOWN_FILES =
       NAMES.add(
           "known_files",
@@ -175,25 +176,32 @@ final class OptionList {
           "30",
           "age of the journal's oldest bytes from which on writers are held up");
 
+  /** A job waits through an outage of this length, as on a hard NFS mount. */
+  private static final String OUTAGE_SECONDS = "1800";
+
   private static final Section RUNNING = new Section("Running");
 
   static final MountOption<Duration> META_TIMEOUT =
       RUNNING.add(
           "meta_timeout",
           OptionForm.SECONDS,
-          text(MetaOptions.DEFAULTS.operationMax()),
-          "longest wait for the metaservers, then EIO",
+          OUTAGE_SECONDS,
+          "how long a request waits for the metaservers before it fails with EIO",
           "1");
   static final MountOption<Duration> S3_TIMEOUT =
       RUNNING.add(
           "s3_timeout",
           OptionForm.SECONDS,
-          "60",
-          "longest wait for an answer of the object store, then EIO; a slow upload that moves may"
-              + " take five times as long");
+          OUTAGE_SECONDS,
+          "how long a request waits for the object store before it fails with EIO; a slow upload that"
+              + " makes progress may take five times as long");
   static final MountOption<Integer> THREADS =
       RUNNING.add(
-          "threads", OptionForm.COUNT, "32", "threads that answer the kernel, at most 256", "1");
+          "threads",
+          OptionForm.COUNT,
+          "32",
+          "threads that serve the kernel, at most 256; when all are busy more start, up to 64 times as many",
+          "1");
 
   /** {@code mount.curvefs} sees to it. */
   static final MountOption<Path> LOG_FILE =

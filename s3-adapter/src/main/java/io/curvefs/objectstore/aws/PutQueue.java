@@ -32,6 +32,9 @@ final class PutQueue {
   /** A put that took more of its bound lets less be sent at once. */
   private static final int SLOW_PART = 6;
 
+  /** A longer timeout is for outages, and does not make a slow put acceptable. */
+  private static final Duration PACE_MAX = Duration.ofSeconds(60);
+
   private final int countMax;
   private final long fastNanos;
   private final long slowNanos;
@@ -77,8 +80,9 @@ final class PutQueue {
    */
   PutQueue(int countMax, Duration bound, LongSupplier nanoClock) {
     this.countMax = countMax;
-    this.fastNanos = bound.toNanos() / FAST_PART;
-    this.slowNanos = bound.toNanos() / SLOW_PART;
+    long paceNanos = Math.min(bound.toNanos(), PACE_MAX.toNanos());
+    this.fastNanos = paceNanos / FAST_PART;
+    this.slowNanos = paceNanos / SLOW_PART;
     this.hopelessNanos = bound.toNanos() / 2;
     this.nanoClock = nanoClock;
     this.lastSuccessNanos = nanoClock.getAsLong();

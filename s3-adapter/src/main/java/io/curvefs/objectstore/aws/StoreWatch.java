@@ -13,9 +13,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells once when the store stops answering, and once when it answers again. While something waits
- * and nothing is answered, it asks a small question of its own: a slow line is no outage, and the
- * end of one is noticed though nobody needs the store any more. Thread-safe.
+ * Logs when the store stops answering, every minute after that, and when it answers again. While
+ * something waits and nothing is answered, it asks a small question of its own: a slow line is no
+ * outage, and the end of one is noticed though nobody needs the store any more. Thread-safe.
  */
 final class StoreWatch {
   private static final Logger log = LoggerFactory.getLogger(StoreWatch.class);
@@ -24,6 +24,8 @@ final class StoreWatch {
   static final Duration SILENCE_MAX = Duration.ofSeconds(3);
 
   static final Duration ANSWER_MAX = Duration.ofSeconds(4);
+
+  private static final Duration REMINDER = Duration.ofMinutes(1);
 
   private final ObjectStoreMetrics metrics;
   private final LongSupplier nanoClock;
@@ -46,6 +48,9 @@ final class StoreWatch {
 
   @GuardedBy("this")
   private boolean away;
+
+  @GuardedBy("this")
+  private long loggedNanos;
 
   @GuardedBy("this")
   private boolean closed;
@@ -124,9 +129,14 @@ final class StoreWatch {
     asking = false;
     if (!isSilence(failure)) {
       answered();
-    } else if (failure != null && !away && !closed) {
-      away = true;
-      metrics.outageBegan(wellNanos);
+    } else if (failure != null
+        && !closed
+        && (!away || nanoClock.getAsLong() - loggedNanos >= REMINDER.toNanos())) {
+      if (!away) {
+        away = true;
+        metrics.outageBegan(wellNanos);
+      }
+      loggedNanos = nanoClock.getAsLong();
       log.warn(
           "the object store has not answered for {} s, what needs it waits: {}",
           seconds(),
