@@ -7,7 +7,6 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
-import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -35,6 +34,9 @@ final class DirectoryReads {
   /** Whether answers are good for long although they are not leased. */
   private final boolean keepsAnswers;
 
+  /** Whether only leased attributes prove that an inode is unchanged. */
+  private final boolean needsLeases;
+
   private final Predicate<InodeId> isRemoved;
 
   /**
@@ -45,6 +47,7 @@ final class DirectoryReads {
     this.meta = meta;
     this.cache = cache;
     this.keepsAnswers = options.keepsAnswers();
+    this.needsLeases = options.validatesWholePaths();
     this.isRemoved = isRemoved;
     this.names =
         new DirectoryNames(
@@ -69,7 +72,7 @@ final class DirectoryReads {
     }
     MetadataCache.Found known = cache.name(parent, name);
     if (known == null) {
-      known = names.find(parent, name);
+      known = leased(parent, name);
       if (known == null && names.lookUp(parent)) {
         known = cache.name(parent, name);
         known = known != null ? known : names.find(parent, name);
@@ -85,6 +88,54 @@ final class DirectoryReads {
       askWithSiblings(known.child(), known.listing(), meta.operationMax());
     }
     return known.child();
+  }
+
+  /** What a name leads to according to a lease, or null if no lease covers it. */
+  MetadataCache.@Nullable Found leased(InodeId parent, ByteString name) {
+    MetadataCache.Found found = cache.leasedName(parent, name);
+    return found != null ? found : names.find(parent, name);
+  }
+
+  /** See {@link NamespaceClient#versionWithName}. */
+  long versionWithName(InodeId parent, ByteString name, Attributes child) {
+    MetadataCache.Found found = leased(parent, name);
+    return found != null && child.id().equals(found.child())
+        ? child.version()
+        : cache.versionWithName(parent, name, child.id());
+  }
+
+  /** See {@link NamespaceClient#leadsTo}. An inode's version grows when it loses a name. */
+  boolean leadsTo(InodeId parent, ByteString name, InodeId child, long version)
+      throws RefusedException {
+    MetadataCache.Found found = leased(parent, name);
+    if (found != null) {
+      return child.equals(found.child());
+    }
+    Attributes now = needsLeases ? cache.leasedAttributes(child) : cache.lastAttributes(child);
+    if (now != null && now.nlink() > 0 && version != 0 && now.version() == version) {
+      return true;
+    }
+    try {
+      return ask(parent, name).equals(child);
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.ENOENT || e.refusal() == Refusal.ESTALE) {
+        return false;
+      }
+      throw e;
+    }
+  }
+
+  /**
+   * A version at which an inode had the name that a response shows, or 0. The metaserver reads the
+   * name before the inode, and only a lease proves that no rename came in between.
+   *
+   * @param inResponse the inode, if the response has it
+   */
+  private long versionAtLookup(
+      InodeId child, @Nullable Attributes inResponse, MetaClient.Answer response, long asked) {
+    return inResponse != null && (!needsLeases || response.leased(child) != null)
+        ? inResponse.version()
+        : cache.versionBefore(child, asked);
   }
 
   /** See {@link NamespaceClient#ask}. */
@@ -109,9 +160,12 @@ final class DirectoryReads {
       throw new RefusedException(Refusal.ENOENT);
     }
     InodeId child = new InodeId(answer.reply().getDentry().getChild());
-    cache.heard(parent, name, child, null, answer.leased(parent), asked);
-    for (Inode inode : answer.reply().getInodesList()) {
-      cache.answered(Attributes.of(inode), answer.leased(child), asked);
+    Attributes attributes =
+        answer.reply().getInodesCount() == 0 ? null : Attributes.of(answer.reply().getInodes(0));
+    long version = versionAtLookup(child, attributes, answer, asked);
+    cache.heard(parent, name, child, version, null, answer.leased(parent), asked);
+    if (attributes != null) {
+      cache.answered(attributes, answer.leased(child), asked);
     }
     return child;
   }
@@ -239,9 +293,12 @@ final class DirectoryReads {
     List<InodeId> elsewhere = new ArrayList<>();
     for (DirectoryEntry entry : page.reply().getEntriesList()) {
       InodeId child = new InodeId(entry.getDentry().getChild());
-      cache.heard(directory, entry.getName(), child, listing, page.leased(directory), asked);
-      if (!entry.getInode().isEmpty()) {
-        Attributes attributes = EncodedInode.attributes(entry.getInode());
+      Attributes attributes =
+          entry.getInode().isEmpty() ? null : EncodedInode.attributes(entry.getInode());
+      long version = versionAtLookup(child, attributes, page, asked);
+      cache.heard(
+          directory, entry.getName(), child, version, listing, page.leased(directory), asked);
+      if (attributes != null) {
         cache.heard(new MetaClient.Heard(attributes, page.leased(child)), listing, asked);
       } else {
         elsewhere.add(child);

@@ -69,6 +69,14 @@ public record MetaOptions(
         others);
   }
 
+  /**
+   * Whether an open validates the directories and symbolic links on its path, and not only the
+   * file's own name. Without leases that would cost a request for each of them.
+   */
+  public boolean validatesWholePaths() {
+    return leases && openCache.isZero();
+  }
+
   /** Whether answers are still good when somebody comes to need them, leased or not. */
   boolean keepsAnswers() {
     return attributeTimeout.compareTo(LONG) >= 0

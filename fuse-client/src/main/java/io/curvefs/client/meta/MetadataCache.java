@@ -223,17 +223,22 @@ public final class MetadataCache {
     /** Null: there is no such name. */
     final @Nullable InodeId child;
 
+    /** A version of the child at which it had this name; 0 if none is known. */
+    final long childVersion;
+
     volatile boolean isLookedUp;
 
     KnownName(
         InodeId parent,
         @Nullable InodeId child,
+        long childVersion,
         long freshUntil,
         @Nullable Listing listing,
         HeldLeases.@Nullable Question leased) {
       super(freshUntil, listing, leased);
       this.parent = parent;
       this.child = child;
+      this.childVersion = childVersion;
     }
 
     @Override
@@ -270,6 +275,38 @@ public final class MetadataCache {
     return known != null && known.isUsable(nanoTime.getAsLong(), attributeNanos)
         ? known.attributes
         : null;
+  }
+
+  /** What a name leads to, or null unless a lease on its directory or on its inode covers it. */
+  @Nullable Found leasedName(InodeId parent, ByteString name) {
+    KnownName known = names.look(new NameKey(parent, name));
+    return known != null && (known.isLeased() || isChildUnchanged(known))
+        ? new Found(known.child, null, true)
+        : null;
+  }
+
+  private boolean isChildUnchanged(KnownName known) {
+    Attributes now =
+        known.child == null || known.childVersion == 0 ? null : leasedAttributes(known.child);
+    return now != null && now.version() == known.childVersion;
+  }
+
+  /** Null unless a lease guarantees that they are current. */
+  @Nullable Attributes leasedAttributes(InodeId inode) {
+    KnownInode known = inodes.look(inode);
+    return known != null && known.isLeased() ? known.attributes : null;
+  }
+
+  /** See {@link NamespaceClient#versionWithName}. */
+  long versionWithName(InodeId parent, ByteString name, InodeId child) {
+    KnownName known = names.look(new NameKey(parent, name));
+    return known != null && child.equals(known.child) ? known.childVersion : 0;
+  }
+
+  /** The cached version of an inode if it was cached before {@link #asking} returned, else 0. */
+  long versionBefore(InodeId inode, long asked) {
+    KnownInode known = inodes.look(inode);
+    return known != null && known.learnt <= asked ? known.attributes.version() : 0;
   }
 
   /** Whether a name is known to lead to an inode; does not use it. */
@@ -456,11 +493,25 @@ public final class MetadataCache {
       @Nullable Listing listing,
       HeldLeases.@Nullable Question leased,
       long asked) {
+    heard(parent, name, child, 0, listing, leased, asked);
+  }
+
+  /**
+   * @param childVersion see {@link #versionWithName}
+   */
+  void heard(
+      InodeId parent,
+      ByteString name,
+      @Nullable InodeId child,
+      long childVersion,
+      @Nullable Listing listing,
+      HeldLeases.@Nullable Question leased,
+      long asked) {
     NameKey key = new NameKey(parent, name);
     if (lastChanges.get(place(key)) > asked) {
       return;
     }
-    put(key, child, listing, leased);
+    put(key, child, childVersion, listing, leased);
     if (lastChanges.get(place(key)) > asked) {
       names.forget(key); // it was changed in between, and may have come back
     }
@@ -476,12 +527,13 @@ public final class MetadataCache {
       ByteString name,
       @Nullable InodeId child,
       HeldLeases.@Nullable Question leased) {
-    put(new NameKey(parent, name), child, null, leased);
+    put(new NameKey(parent, name), child, 0, null, leased);
   }
 
   private void put(
       NameKey key,
       @Nullable InodeId child,
+      long childVersion,
       @Nullable Listing listing,
       HeldLeases.@Nullable Question leased) {
     long fresh = child == null ? negativeNanos : entryNanos;
@@ -490,7 +542,8 @@ public final class MetadataCache {
       return;
     }
     KnownName next =
-        new KnownName(key.parent, child, nanoTime.getAsLong() + fresh, listing, leased);
+        new KnownName(
+            key.parent, child, childVersion, nanoTime.getAsLong() + fresh, listing, leased);
     names.put(key, next, listing != null);
   }
 

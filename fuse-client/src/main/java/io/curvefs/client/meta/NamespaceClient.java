@@ -36,6 +36,7 @@ public final class NamespaceClient {
   private static final int REMOVED_KEPT = 10_000;
 
   private final MetaClient meta;
+  private final MetaOptions options;
   private final MetaChanges changes;
   private final MetadataCache cache;
   private final DirectoryReads directories;
@@ -53,6 +54,7 @@ public final class NamespaceClient {
 
   public NamespaceClient(MetaClient meta, MetaOptions options) {
     this.meta = meta;
+    this.options = options;
     this.changes = meta.changes();
     this.cache =
         new MetadataCache(
@@ -73,6 +75,10 @@ public final class NamespaceClient {
     return meta;
   }
 
+  public MetaOptions options() {
+    return options;
+  }
+
   // ---- names ----
 
   /**
@@ -87,6 +93,27 @@ public final class NamespaceClient {
   /** {@link #child} as it is now. */
   public InodeId ask(InodeId parent, ByteString name) throws RefusedException {
     return directories.ask(parent, name);
+  }
+
+  /** Whether a lease guarantees that the cached result of {@link #child} is current. */
+  public boolean isLeased(InodeId parent, ByteString name) {
+    return directories.leased(parent, name) != null;
+  }
+
+  /** A version of an inode at which it had this name, or 0 if none is known. Sends no request. */
+  public long versionWithName(InodeId parent, ByteString name, Attributes child) {
+    return directories.versionWithName(parent, name, child);
+  }
+
+  /**
+   * Whether a name leads to an inode now. Sends a request only if both the directory and the inode
+   * may have changed.
+   *
+   * @param version see {@link #versionWithName}
+   */
+  public boolean leadsTo(InodeId parent, ByteString name, InodeId child, long version)
+      throws RefusedException {
+    return directories.leadsTo(parent, name, child, version);
   }
 
   /** What is remembered of a name counts no more. */

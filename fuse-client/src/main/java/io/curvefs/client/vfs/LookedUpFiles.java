@@ -12,27 +12,26 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Files and links that threads have looked up and are about to use. Each stays until its thread
- * looks up the next one, or for some seconds, although another mount replaces it meanwhile: a file
- * because it is held open, a link because where it leads never changes. Thread-safe.
+ * Files and symbolic links that were just looked up for the retry of an open. Each stays available
+ * for a few seconds even if another mount replaces it: a file is held open, and a link's target
+ * never changes. A hold does not make a name valid. Thread-safe.
  */
 final class LookedUpFiles {
   private static final Duration HELD_MAX = Duration.ofSeconds(5);
-  private static final int THREADS_MAX = 10_000;
+  private static final int FILES_MAX = 10_000;
 
   private final NamespaceClient namespace;
-
-  private final Cache<Integer, Held> held =
+  private final Cache<InodeId, Held> held =
       Caffeine.newBuilder()
-          .maximumSize(THREADS_MAX)
-          .expireAfterWrite(HELD_MAX)
+          .maximumSize(FILES_MAX)
+          .expireAfterAccess(HELD_MAX)
           .scheduler(Scheduler.systemScheduler())
           .executor(Runnable::run)
           .removalListener(
-              (@Nullable Integer thread, @Nullable Held last, RemovalCause cause) -> letGo(last))
+              (@Nullable InodeId inode, @Nullable Held last, RemovalCause cause) -> release(last))
           .build();
 
-  /** What one lookup has found; no two are the same, so that each open is ended once. */
+  /** Compared by identity, so that each open is closed once. */
   private static final class Held {
     final Attributes found;
 
@@ -46,22 +45,24 @@ final class LookedUpFiles {
   }
 
   /**
-   * @throws RefusedException ENOENT when the file is gone
+   * @throws RefusedException ENOENT if the file is gone
    */
-  void hold(int thread, Attributes found) throws RefusedException {
-    if (found.isRegular()) {
-      namespace.open(found.id());
+  void hold(Attributes found) throws RefusedException {
+    if (found.isDirectory() || held(found.id()) != null) {
+      return;
     }
-    held.put(thread, new Held(found));
+    if (found.isRegular()) {
+      namespace.openKnown(found.id());
+    }
+    held.put(found.id(), new Held(found));
   }
 
-  /** What a thread has looked up last, if that is this inode. */
-  @Nullable Attributes heldFor(int thread, InodeId inode) {
-    Held last = held.getIfPresent(thread);
-    return last != null && last.found.id().equals(inode) ? last.found : null;
+  @Nullable Attributes held(InodeId inode) {
+    Held last = held.getIfPresent(inode);
+    return last == null ? null : last.found;
   }
 
-  private void letGo(@Nullable Held last) {
+  private void release(@Nullable Held last) {
     if (last != null && last.found.isRegular()) {
       namespace.close(last.found.id());
     }

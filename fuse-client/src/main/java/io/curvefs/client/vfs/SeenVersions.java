@@ -6,8 +6,6 @@ import com.github.benmanes.caffeine.cache.RemovalCause;
 import io.curvefs.client.content.ContentListener;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
-import java.util.HashSet;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -56,11 +54,9 @@ final class SeenVersions implements ContentListener {
     }
   }
 
-  /**
-   * @param askAgain callers that were sent to ask for the attributes and have not opened since
-   */
-  private record Seen(long length, long pages, Set<Integer> askAgain) {
-    static final Seen NOTHING = new Seen(NONE, NONE, Set.of());
+  /** The data versions of the length and of the pages that the kernel has. */
+  private record Seen(long length, long pages) {
+    static final Seen NOTHING = new Seen(NONE, NONE);
   }
 
   /** The attributes are about to be handed out. */
@@ -76,7 +72,7 @@ final class SeenVersions implements ContentListener {
       return; // nothing is new, as with most names of a listing
     }
     if (known == null
-        && seen.asMap().putIfAbsent(attributes.id(), new Seen(version, NONE, Set.of())) == null) {
+        && seen.asMap().putIfAbsent(attributes.id(), new Seen(version, NONE)) == null) {
       return; // as each name of a new listing: cheaper than what follows
     }
     boolean[] stale = {false};
@@ -86,7 +82,7 @@ final class SeenVersions implements ContentListener {
             (id, s) -> {
               Seen before = orNothing(s);
               stale[0] = stalePages != null && before.pages != NONE && before.pages != version;
-              return new Seen(version, stale[0] ? version : before.pages, before.askAgain);
+              return new Seen(version, stale[0] ? version : before.pages);
             });
     if (stale[0]) {
       tellStale(attributes.id());
@@ -106,7 +102,7 @@ final class SeenVersions implements ContentListener {
               Seen before = orNothing(s);
               return before.pages != NONE
                   ? before
-                  : new Seen(before.length, attributes.dataVersion(), before.askAgain);
+                  : new Seen(before.length, attributes.dataVersion());
             });
   }
 
@@ -122,8 +118,7 @@ final class SeenVersions implements ContentListener {
             (id, before) ->
                 new Seen(
                     before.length == dataVersion - 1 ? dataVersion : before.length,
-                    before.pages == dataVersion - 1 ? dataVersion : before.pages,
-                    before.askAgain));
+                    before.pages == dataVersion - 1 ? dataVersion : before.pages));
   }
 
   @Override
@@ -131,31 +126,9 @@ final class SeenVersions implements ContentListener {
     seen.invalidate(inode);
   }
 
-  /**
-   * Whether somebody must be sent to look at the name again and to ask for the attributes: to Linux
-   * an ESTALE says so (path lookup is repeated with LOOKUP_REVAL, once). Who appends must, when the
-   * length that is known there is old; everybody, when the file has no name any more, which it was
-   * opened by if not by /proc/PID/fd. Nobody is sent twice in a row.
-   *
-   * @param nameless whether the name that the file was opened by must lead to another one
-   * @param thread that opens the file, by the kernel's number
-   */
-  boolean mustAskAgain(Attributes attributes, boolean appends, boolean nameless, int thread) {
-    boolean[] must = {false};
-    seen.asMap()
-        .compute(
-            attributes.id(),
-            (id, s) -> {
-              Seen before = orNothing(s);
-              Set<Integer> sent = new HashSet<>(before.askAgain);
-              boolean isOld = appends && before.length != attributes.dataVersion();
-              must[0] = !sent.remove(thread) && (isOld || nameless);
-              if (must[0]) {
-                sent.add(thread);
-              }
-              return new Seen(before.length, before.pages, Set.copyOf(sent));
-            });
-    return must[0];
+  /** Whether the kernel has the length that these attributes show. */
+  boolean hasLength(Attributes attributes) {
+    return orNothing(seen.getIfPresent(attributes.id())).length == attributes.dataVersion();
   }
 
   /** What an open finds of the caches. */
@@ -174,9 +147,7 @@ final class SeenVersions implements ContentListener {
             (id, s) -> {
               Seen before = orNothing(s);
               found[0] = before;
-              return before.pages == version
-                  ? before
-                  : new Seen(before.length, NONE, before.askAgain);
+              return before.pages == version ? before : new Seen(before.length, NONE);
             });
     return new Caches(found[0].length == version, found[0].pages == version);
   }
@@ -186,8 +157,7 @@ final class SeenVersions implements ContentListener {
     seen.asMap()
         .computeIfPresent(
             inode,
-            (id, before) ->
-                before.pages == NONE ? new Seen(before.length, version, before.askAgain) : before);
+            (id, before) -> before.pages == NONE ? new Seen(before.length, version) : before);
   }
 
   /** Whether all that the asking side may have of a file is of this version, or a later one. */
@@ -199,10 +169,7 @@ final class SeenVersions implements ContentListener {
   /** The asking side has dropped the pages and attributes of a file when it had this version. */
   void dropped(Attributes attributes) {
     long version = attributes.dataVersion();
-    seen.asMap()
-        .compute(
-            attributes.id(),
-            (id, before) -> new Seen(version, version, orNothing(before).askAgain));
+    seen.asMap().compute(attributes.id(), (id, before) -> new Seen(version, version));
   }
 
   /** Nothing cached counts any more. */

@@ -33,15 +33,9 @@ public final class Vfs {
 
   private static final Duration ROOT_MAX = Duration.ofSeconds(2);
 
-  /** NAME_MAX of Linux. */
-  private static final int NAME_BYTES_MAX = 255;
-
-  /** Tries to find a file that other mounts replace all the time. */
-  private static final int LOOKUPS_MAX = 100;
-
   private final NamespaceClient namespace;
   private final OpenFiles files;
-  private final LookedUpFiles lookedUp;
+  private final PathResolver paths;
   private final UnopenedFiles unopened;
   private final OpenDirectories directories;
   private final FileSpace space;
@@ -65,7 +59,7 @@ public final class Vfs {
       VfsOptions options) {
     this.namespace = namespace;
     this.files = new OpenFiles(namespace, data, seen.versions, options.readAheadBytesMax());
-    this.lookedUp = new LookedUpFiles(namespace);
+    this.paths = new PathResolver(namespace, this::attributes);
     this.unopened = new UnopenedFiles(files, this::openUnasked);
     this.siblings = data.siblings();
     this.seen = seen.versions;
@@ -116,10 +110,7 @@ public final class Vfs {
   // ---- names and attributes ----
 
   public InodeId lookup(InodeId parent, ByteString name) throws RefusedException {
-    if (name.size() > NAME_BYTES_MAX) {
-      throw new RefusedException(Refusal.ENAMETOOLONG);
-    }
-    return namespace.child(parent, name);
+    return paths.child(parent, name);
   }
 
   /**
@@ -142,26 +133,6 @@ public final class Vfs {
     namespace.forgetName(parent, name);
   }
 
-  /**
-   * What a name leads to now, for a thread that is about to use it: a file stays there for it, as
-   * if it were open, although another mount replaces it.
-   */
-  public Attributes lookupToUse(InodeId parent, ByteString name, int thread)
-      throws RefusedException {
-    for (int tries = 1; ; tries++) {
-      InodeId child = namespace.ask(parent, name);
-      try {
-        Attributes found = attributes(child);
-        lookedUp.hold(thread, found);
-        return found;
-      } catch (RefusedException e) {
-        if (e.refusal() != Refusal.ENOENT || tries == LOOKUPS_MAX) {
-          throw e;
-        }
-      }
-    }
-  }
-
   /** Attributes as they look from this mount, its own uncommitted writes included. */
   public Attributes attributes(InodeId inode) throws RefusedException {
     FileContent open = files.find(inode);
@@ -181,12 +152,8 @@ public final class Vfs {
     return attributes;
   }
 
-  /**
-   * @param thread that asks, see {@link #lookupToUse}
-   */
-  public ByteString readLink(InodeId inode, int thread) throws RefusedException {
-    Attributes held = lookedUp.heldFor(thread, inode);
-    Attributes attributes = held != null ? held : namespace.attributes(inode);
+  public ByteString readLink(InodeId inode) throws RefusedException {
+    Attributes attributes = paths.link(inode);
     if (attributes.type() != FileType.SYMLINK) {
       throw new RefusedException(Refusal.EINVAL);
     }
@@ -324,7 +291,7 @@ public final class Vfs {
     APPEND
   }
 
-  /** {@link #open(InodeId, Access, int)} by a thread that nobody else is. */
+  /** {@link #open(InodeId, Access, int)} for a caller whose thread id is unknown. */
   public Opened open(InodeId inode, Access access) throws RefusedException {
     return open(inode, access, 0);
   }
@@ -332,9 +299,9 @@ public final class Vfs {
   /**
    * Opens a file; what other mounts have closed before is seen from now on (close-to-open).
    *
-   * @param thread that opens it, by a number of its own
-   * @throws RefusedException ESTALE when the name may lead to another file by now, or somebody who
-   *     appends has to ask for the attributes first: to look again, and to open again then
+   * @param thread the caller's thread id, or 0 if unknown
+   * @throws RefusedException ESTALE if the path is stale, or the kernel would append at a stale
+   *     length; it then looks the path up again and retries
    */
   public Opened open(InodeId inode, Access access, int thread) throws RefusedException {
     if (access != Access.READ) {
@@ -342,12 +309,14 @@ public final class Vfs {
     }
     NamespaceClient.Opened opened =
         access == Access.READ ? namespace.openKnown(inode) : namespace.open(inode);
-    boolean appends = access == Access.APPEND;
-    boolean nameless = opened.attributes().nlink() == 0 && lookedUp.heldFor(thread, inode) == null;
-    if ((appends || nameless)
-        && seen.mustAskAgain(opened.attributes(), appends, nameless, thread)) {
+    try {
+      paths.validate(inode, thread);
+      if (access == Access.APPEND && !seen.hasLength(opened.attributes())) {
+        throw new RefusedException(Refusal.ESTALE);
+      }
+    } catch (RefusedException e) {
       namespace.close(inode);
-      throw new RefusedException(Refusal.ESTALE);
+      throw e;
     }
     long handle = files.add(opened);
     SeenVersions.Caches caches = seen.opened(opened.attributes());
@@ -502,6 +471,10 @@ public final class Vfs {
   }
 
   // ---- the rest ----
+
+  public PathResolver paths() {
+    return paths;
+  }
 
   public OpenDirectories directories() {
     return directories;

@@ -431,20 +431,20 @@ class VfsTest extends OnLocalMount {
     }
     vfs.symlink(CALLER, root, name("link"), name("f"));
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      InodeId file = other.vfs.lookupToUse(root, name("f"), 7).id();
-      InodeId link = other.vfs.lookupToUse(root, name("link"), 8).id();
+      InodeId file = other.vfs.paths().lookupAndHold(root, name("f")).id();
+      InodeId link = other.vfs.paths().lookupAndHold(root, name("link")).id();
       vfs.renames().rename(root, name("next"), root, name("f"));
       vfs.unlink(root, name("link"));
       other.vfs.forgetCached();
 
-      assertThat(other.vfs.readLink(link, 8)).isEqualTo(name("f"));
+      assertThat(other.vfs.readLink(link)).isEqualTo(name("f"));
       assertThat(other.vfs.attributes(file).length()).isEqualTo(1_000);
       Vfs.Opened opened = other.vfs.open(file, Vfs.Access.READ, 7);
       ByteBuffer found = ByteBuffer.allocate(1_000);
       other.vfs.read(opened.handle(), 0, found);
       assertThat(found.flip()).isEqualTo(random(1, 1_000));
       other.vfs.release(opened.handle());
-      assertThat(other.vfs.lookupToUse(root, name("f"), 7).id()).isNotEqualTo(file);
+      assertThat(other.vfs.paths().lookupAndHold(root, name("f")).id()).isNotEqualTo(file);
     }
   }
 

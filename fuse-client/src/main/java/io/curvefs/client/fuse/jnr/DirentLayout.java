@@ -47,6 +47,10 @@ final class DirentLayout {
     }
   }
 
+  static boolean fitsWithAttributes(ByteBuffer data, ByteString name) {
+    return data.remaining() >= ENTRY_BYTES + padded(BYTES + name.size());
+  }
+
   /**
    * As {@link #put}, with what a lookup of the name would answer.
    *
@@ -61,7 +65,7 @@ final class DirentLayout {
       long next,
       @Nullable Attributes attributes,
       double keptSeconds) {
-    if (data.remaining() < ENTRY_BYTES + padded(BYTES + name.size())) {
+    if (!fitsWithAttributes(data, name)) {
       return false;
     }
     if (attributes == null) {

@@ -4,6 +4,7 @@ import io.curvefs.cache.queue.OwnThread;
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.text.RawText;
 import io.curvefs.client.vfs.Vfs;
+import io.curvefs.error.Refusal;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -29,6 +30,9 @@ public final class JnrFuseMount {
   /** struct fuse_args: argc, argv, allocated. */
   private static final int ARGS_BYTES = 24;
 
+  /** struct fuse_out_header: len, error, unique. */
+  private static final int OUT_HEADER_BYTES = 16;
+
   private static final int MAX_BACKGROUND = 64;
 
   /** Of requests that are left when the kernel lets go: files are closed that nobody waits for. */
@@ -39,6 +43,7 @@ public final class JnrFuseMount {
   /** The mount point as a C string. */
   private final long place;
 
+  private final Replies replies;
   private final Callbacks callbacks;
   private final long channel;
   private final long session;
@@ -65,7 +70,7 @@ public final class JnrFuseMount {
         accessLog == null ? null : new AccessTrace(accessLog, libFuse, InstantSource.system());
 
     FuseMetrics metrics = new FuseMetrics(registry);
-    Replies replies =
+    this.replies =
         new Replies(
             libFuse,
             seconds(options.attributeTimeout()),
@@ -85,6 +90,8 @@ public final class JnrFuseMount {
     this.pages = new PageInvalidator(this::dropPages);
     if (options.noOpen()) {
       vfs.tellStalePages(pages);
+    } else {
+      vfs.paths().track(new DentryInvalidator(libFuse, channel, vfs.root()));
     }
 
     NewerRequests newer = new NewerRequests();
@@ -92,12 +99,14 @@ public final class JnrFuseMount {
         options.localFiles().isEmpty()
             ? null
             : new LocalFiles(libFuse, libFuse.fuse_chan_fd(channel), metrics);
-    this.threads = new RequestThreads(options.threads(), this::serve, LAST_MAX);
-    Requests requests = new Requests(vfs.root(), replies, metrics, threads);
+    InFlightRequests inFlight =
+        new InFlightRequests(FatalSignals::isKilled, this::interrupt, System::nanoTime);
+    this.threads = new RequestThreads(options.threads(), this::serve, inFlight::check, LAST_MAX);
+    Requests requests = new Requests(vfs, replies, metrics);
     this.callbacks = new Callbacks(requests, trace);
     if (!options.localLocks()) {
       vfs.locks().tellStalePages(inode -> dropPages(inode.value()));
-      new LockOperations(vfs.locks(), replies).install(callbacks);
+      new LockOperations(vfs.locks(), replies, inFlight).install(callbacks);
     }
     new SpaceOperations(vfs, replies, requests, newer).install(callbacks);
     new XattrOperations(vfs.xattrs(), replies, requests, options.acls()).install(callbacks);
@@ -120,7 +129,7 @@ public final class JnrFuseMount {
           "libfuse does not take the mount options " + options.more() + ": its reason is above");
     }
     libFuse.fuse_session_add_chan(session, channel);
-    this.loop = new RequestLoop(libFuse, session, channel, newer);
+    this.loop = new RequestLoop(libFuse, session, channel, newer, inFlight);
     shakeHands(options, localFiles);
     threads.start();
   }
@@ -220,8 +229,22 @@ public final class JnrFuseMount {
     return false;
   }
 
-  private boolean serve() {
-    return loop.run();
+  private RequestThreads.Exit serve() {
+    try {
+      return loop.run(threads);
+    } finally {
+      replies.releaseScratch();
+    }
+  }
+
+  /** Fails a request with EINTR past libfuse, which ignores that its own reply then comes late. */
+  private void interrupt(long unique) {
+    long reply = Memory.allocate(OUT_HEADER_BYTES);
+    Memory.putInt(reply, OUT_HEADER_BYTES);
+    Memory.putInt(reply + 4, -Refusal.EINTR.code());
+    Memory.putLong(reply + 8, unique);
+    libFuse.write(libFuse.fuse_chan_fd(channel), reply, OUT_HEADER_BYTES);
+    Memory.free(reply);
   }
 
   /**

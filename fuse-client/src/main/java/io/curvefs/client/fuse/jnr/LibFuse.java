@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
 
 /**
@@ -78,6 +79,8 @@ public interface LibFuse {
   long lseek(int descriptor, long offset, int from);
 
   int ioctl(int descriptor, long request, long argument);
+
+  int fuse_lowlevel_notify_inval_entry(long channel, long parent, @In byte[] name, long length);
 
   int fuse_lowlevel_notify_inval_inode(long channel, long inode, long offset, long length);
 }

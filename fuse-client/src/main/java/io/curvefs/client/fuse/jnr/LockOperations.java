@@ -30,8 +30,10 @@ final class LockOperations {
 
   private final FileLocks locks;
   private final Replies replies;
+  private final InFlightRequests inFlight;
 
-  LockOperations(FileLocks locks, Replies replies) {
+  LockOperations(FileLocks locks, Replies replies, InFlightRequests inFlight) {
+    this.inFlight = inFlight;
     this.locks = locks;
     this.replies = replies;
   }
@@ -91,6 +93,7 @@ final class LockOperations {
 
   private void set(Place place, long request, long handle, FileLock lock, boolean waits)
       throws IOException {
+    InFlightRequests.Request pending = inFlight.defer();
     FileLocks.Waiter waiter =
         new FileLocks.Waiter() {
           @Override
@@ -101,17 +104,24 @@ final class LockOperations {
           @Override
           public void granted() {
             replies.done(request);
+            pending.end();
           }
 
           @Override
           public void failed(Exception why) {
             replies.error(request, Errnos.of(place, why));
+            pending.end();
           }
         };
-    if (waits) {
-      locks.await(handle, lock, waiter);
-    } else {
-      locks.set(handle, lock, waiter);
+    try {
+      if (waits) {
+        locks.await(handle, lock, waiter);
+      } else {
+        locks.set(handle, lock, waiter);
+      }
+    } catch (IOException | RuntimeException e) {
+      pending.end();
+      throw e;
     }
   }
 }

@@ -10,7 +10,7 @@ final class Memory {
 
   private Memory() {}
 
-  /** Zeroed memory that is never freed: for what lives as long as its thread or mount. */
+  /** Zeroed memory, for what lives as long as its thread or mount. */
   static long allocate(long bytes) {
     return IO.allocateMemory(bytes, true);
   }
@@ -18,6 +18,10 @@ final class Memory {
   /** The same with any content: the kernel gives the pages when they are first written to. */
   static long allocateUntouched(long bytes) {
     return IO.allocateMemory(bytes, false);
+  }
+
+  static void free(long address) {
+    IO.freeMemory(address);
   }
 
   static long getLong(long address) {

@@ -132,9 +132,15 @@ final class Operations {
   // ---- names ----
 
   private void lookup(long request, long parent, long nameAddress) throws IOException {
+    InodeId directory = requests.inode(parent);
+    ByteString name = Requests.name(nameAddress);
+    boolean isDots = name.equals(DOT) || name.equals(DOT_DOT);
     Attributes found;
     try {
-      found = find(requests.inode(parent), Requests.name(nameAddress), replies.thread(request));
+      found =
+          isDots
+              ? vfs.lookupDots(directory, name.equals(DOT_DOT))
+              : vfs.paths().lookup(directory, name, replies.thread(request));
     } catch (RefusedException e) {
       if (e.refusal() != Refusal.ENOENT) {
         throw e;
@@ -142,42 +148,31 @@ final class Operations {
       replies.absent(request);
       return;
     }
-    if (found.id().equals(vfs.root())) {
-      replies.rootEntry(request, found);
-    } else {
-      replies.entry(request, found);
-    }
-  }
-
-  private Attributes find(InodeId parent, ByteString name, int thread) throws RefusedException {
-    if (name.equals(DOT) || name.equals(DOT_DOT)) {
-      return vfs.lookupDots(parent, name.equals(DOT_DOT));
-    }
-    if (!requests.isWalking(thread)) {
-      InodeId known = vfs.lookup(parent, name);
-      try {
-        Attributes found = attributes(known);
-        if (found.nlink() > 0) {
-          return found;
-        }
-      } catch (RefusedException e) {
-        if (e.refusal() != Refusal.ENOENT) {
-          throw e;
-        }
-      }
-    }
-    // What was remembered leads to another inode by now; the kernel will not look a third time.
-    Attributes found = vfs.lookupToUse(parent, name, thread);
     if (noOpen) {
       pages.await();
     }
-    return found;
+    if (found.id().equals(vfs.root())) {
+      replies.rootEntry(request, found);
+    } else {
+      replies.entry(request, found, isDots || vfs.paths().mayCache(directory, name, found));
+    }
+  }
+
+  /** Replies with the entry that a request has created. */
+  private void replyEntry(long request, long parent, long nameAddress, Attributes child) {
+    replies.entry(request, child, mayCache(parent, nameAddress, child));
+  }
+
+  private boolean mayCache(long parent, long nameAddress, Attributes child) {
+    return vfs.paths().mayCache(requests.inode(parent), Requests.name(nameAddress), child);
   }
 
   private void mknod(long request, long parent, long nameAddress, long mode, long device)
       throws IOException {
-    replies.entry(
+    replyEntry(
         request,
+        parent,
+        nameAddress,
         vfs.make(
             replies.caller(request),
             requests.inode(parent),
@@ -188,8 +183,10 @@ final class Operations {
   }
 
   private void mkdir(long request, long parent, long nameAddress, long mode) throws IOException {
-    replies.entry(
+    replyEntry(
         request,
+        parent,
+        nameAddress,
         vfs.make(
             replies.caller(request),
             requests.inode(parent),
@@ -201,8 +198,10 @@ final class Operations {
 
   private void symlink(long request, long target, long parent, long nameAddress)
       throws IOException {
-    replies.entry(
+    replyEntry(
         request,
+        parent,
+        nameAddress,
         vfs.symlink(
             replies.caller(request),
             requests.inode(parent),
@@ -213,16 +212,20 @@ final class Operations {
   private void link(long request, long inode, long newParent, long newName) throws IOException {
     vfs.renames().link(requests.inode(inode), requests.inode(newParent), Requests.name(newName));
     // The kernel takes the length from it, so what is not committed has to be in it.
-    replies.entry(request, attributes(requests.inode(inode)));
+    replyEntry(request, newParent, newName, attributes(requests.inode(inode)));
   }
 
   private void unlink(long request, long parent, long nameAddress) throws IOException {
-    vfs.unlink(requests.inode(parent), Requests.name(nameAddress));
+    ByteString name = Requests.name(nameAddress);
+    vfs.unlink(requests.inode(parent), name);
+    vfs.paths().removed(requests.inode(parent), name);
     replies.done(request);
   }
 
   private void rmdir(long request, long parent, long nameAddress) throws IOException {
-    vfs.removeDirectory(requests.inode(parent), Requests.name(nameAddress));
+    ByteString name = Requests.name(nameAddress);
+    vfs.removeDirectory(requests.inode(parent), name);
+    vfs.paths().removed(requests.inode(parent), name);
     replies.done(request);
   }
 
@@ -230,20 +233,22 @@ final class Operations {
       throws IOException {
     InodeId from = requests.inode(parent);
     InodeId to = requests.inode(newParent);
+    ByteString source = Requests.name(nameAddress);
+    ByteString target = Requests.name(newName);
     switch (newer.renameFlags()) {
-      case 0 -> vfs.renames().rename(from, Requests.name(nameAddress), to, Requests.name(newName));
-      case NO_REPLACE ->
-          vfs.renames().renameToNew(from, Requests.name(nameAddress), to, Requests.name(newName));
-      case EXCHANGE ->
-          vfs.renames().exchange(from, Requests.name(nameAddress), to, Requests.name(newName));
+      case 0 -> vfs.renames().rename(from, source, to, target);
+      case NO_REPLACE -> vfs.renames().renameToNew(from, source, to, target);
+      case EXCHANGE -> vfs.renames().exchange(from, source, to, target);
       default -> throw new RefusedException(Refusal.EINVAL);
     }
+    vfs.paths().renamed(from, source, to, target, newer.renameFlags() == EXCHANGE);
     replies.done(request);
   }
 
   private void readlink(long request, long inode) throws IOException {
-    replies.link(
-        request, vfs.readLink(requests.inode(inode), replies.thread(request)).toByteArray());
+    ByteString target = vfs.readLink(requests.inode(inode));
+    vfs.paths().validate(requests.inode(inode), replies.thread(request));
+    replies.link(request, target.toByteArray());
   }
 
   // ---- attributes ----
@@ -305,7 +310,9 @@ final class Operations {
     boolean stands = false;
     try {
       Attributes attributes = vfs.attributes(vfs.inodeOf(handle));
-      stands = replies.created(request, fileInfo, handle, attributes);
+      stands =
+          replies.created(
+              request, fileInfo, handle, attributes, mayCache(parent, nameAddress, attributes));
     } finally {
       if (!stands) {
         takeBack(Place.CREATE, () -> vfs.release(handle));
@@ -327,7 +334,7 @@ final class Operations {
     }
     int thread = replies.thread(request);
     Vfs.Access access = access(Replies.flags(fileInfo));
-    if (access == Vfs.Access.APPEND && requests.isWalking(thread)) {
+    if (requests.isRetry(thread) && access == Vfs.Access.APPEND) {
       access = Vfs.Access.WRITE; // the kernel walks once more, not twice; see write()
     }
     Vfs.Opened opened = vfs.open(requests.inode(inode), access, thread);
@@ -426,6 +433,7 @@ final class Operations {
   // ---- directories ----
 
   private void opendir(long request, long inode, long fileInfo) throws IOException {
+    vfs.paths().validate(requests.inode(inode), replies.thread(request));
     long handle = vfs.directories().open(requests.inode(inode));
     if (!replies.opened(request, fileInfo, handle, false)) {
       takeBack(Place.OPENDIR, () -> vfs.directories().release(handle));
@@ -443,7 +451,14 @@ final class Operations {
               handle,
               offset,
               (name, child, type, next, attributes) ->
-                  replies.name(data, name, child, type, next, attributes));
+                  replies.name(
+                      data,
+                      name,
+                      child,
+                      type,
+                      next,
+                      attributes,
+                      found -> vfs.paths().mayCache(requests.inode(inode), name, found)));
       if (noOpen) {
         pages.await();
       }

@@ -9,6 +9,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.nio.ByteBuffer;
 import java.util.function.IntConsumer;
+import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import jnr.ffi.Pointer;
 import jnr.ffi.Runtime;
@@ -120,23 +121,26 @@ final class Replies {
     answer().fuse_reply_err(request, 0);
   }
 
-  void entry(long request, Attributes attributes) {
-    answer().fuse_reply_entry(request, entry(attributes));
+  /**
+   * @param cached whether the kernel may cache the name
+   */
+  void entry(long request, Attributes attributes, boolean cached) {
+    answer().fuse_reply_entry(request, entry(attributes, cached));
   }
 
-  private long entry(Attributes attributes) {
+  private long entry(Attributes attributes, boolean cached) {
     long entry = scratch.get().entry;
     Memory.putLong(entry, attributes.id().value());
     Memory.putLong(entry + 8, attributes.born()); // the kernel compares 32 bits
     StatLayout.write(entry + ENTRY_ATTR, attributes);
     Memory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES, attributeSeconds);
-    Memory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, entrySeconds);
+    Memory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, cached ? entrySeconds : 0);
     return entry;
   }
 
   /** The same of the root of the mount, for which the kernel has a number of its own. */
   void rootEntry(long request, Attributes attributes) {
-    long entry = entry(attributes);
+    long entry = entry(attributes, true);
     Memory.putLong(entry, Requests.KERNEL_ROOT);
     Memory.putLong(entry + 8, 0);
     answer().fuse_reply_entry(request, entry);
@@ -198,9 +202,9 @@ final class Replies {
   }
 
   /** See {@link #opened}. */
-  boolean created(long request, long fileInfo, long handle, Attributes attributes) {
+  boolean created(long request, long fileInfo, long handle, Attributes attributes, boolean cached) {
     setHandle(fileInfo, handle, true);
-    return answer().fuse_reply_create(request, entry(attributes), fileInfo) == 0;
+    return answer().fuse_reply_create(request, entry(attributes, cached), fileInfo) == 0;
   }
 
   private static void setHandle(long fileInfo, long handle, boolean keepPages) {
@@ -264,6 +268,7 @@ final class Replies {
    * it up once the attributes are old, rather than to ask for those alone: what lies beside the
    * name is then asked for with it.
    *
+   * @param mayCache called if the name fits: whether the kernel may cache it
    * @see DirentLayout#putWithAttributes
    */
   boolean name(
@@ -272,9 +277,29 @@ final class Replies {
       InodeId inode,
       FileType type,
       long next,
-      @Nullable Attributes attributes) {
+      @Nullable Attributes attributes,
+      Predicate<Attributes> mayCache) {
+    boolean cached =
+        attributes != null
+            && DirentLayout.fitsWithAttributes(data, name)
+            && mayCache.test(attributes);
     return DirentLayout.putWithAttributes(
-        data, name, inode, type, next, attributes, Math.min(attributeSeconds, entrySeconds));
+        data,
+        name,
+        inode,
+        type,
+        next,
+        cached ? attributes : null,
+        Math.min(attributeSeconds, entrySeconds));
+  }
+
+  /** Frees the calling thread's scratch memory before the thread exits. */
+  void releaseScratch() {
+    Scratch own = scratch.get();
+    scratch.remove();
+    Memory.free(own.entry);
+    Memory.free(own.statvfs);
+    Memory.free(own.data);
   }
 
   void xattrBytes(long request, int count) {

@@ -12,8 +12,11 @@ final class RequestLoop {
   private final long session;
   private final long channel;
   private final NewerRequests newer;
+  private final InFlightRequests inFlight;
 
-  RequestLoop(LibFuse libFuse, long session, long channel, NewerRequests newer) {
+  RequestLoop(
+      LibFuse libFuse, long session, long channel, NewerRequests newer, InFlightRequests inFlight) {
+    this.inFlight = inFlight;
     this.libFuse = libFuse;
     this.session = session;
     this.channel = channel;
@@ -23,22 +26,36 @@ final class RequestLoop {
   /**
    * Serves one request after the other, until the mount ends. Must begin after the {@link
    * Handshake}, which says how long requests may be.
-   *
-   * @return whether the kernel has let go; false: requests cannot be received
    */
-  boolean run() {
+  RequestThreads.Exit run(RequestThreads threads) {
     long bytes = libFuse.fuse_chan_bufsize(channel);
     long buffer = Memory.allocateUntouched(bytes);
     long holder = Memory.allocate(Long.BYTES);
-    while (true) {
-      Memory.putLong(holder, channel); // which receiving may change
-      int received = libFuse.fuse_chan_recv(holder, buffer, bytes);
-      if (received > 0) {
-        int begin = newer.translate(buffer);
-        libFuse.fuse_session_process(session, buffer + begin, received - begin, channel);
-      } else if (received != INTERRUPTED) {
-        return received == 0;
+    try {
+      while (true) {
+        Memory.putLong(holder, channel); // which receiving may change
+        int received = libFuse.fuse_chan_recv(holder, buffer, bytes);
+        if (received > 0) {
+          threads.begun();
+          inFlight.serve(buffer, () -> process(buffer, received));
+          if (!threads.ended()) {
+            return RequestThreads.Exit.RETIRED;
+          }
+        } else if (received != INTERRUPTED) {
+          return received == 0 ? RequestThreads.Exit.UNMOUNTED : RequestThreads.Exit.FAILED;
+        }
       }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      return RequestThreads.Exit.FAILED;
+    } finally {
+      Memory.free(buffer);
+      Memory.free(holder);
     }
+  }
+
+  private void process(long request, int bytes) {
+    int begin = newer.translate(request);
+    libFuse.fuse_session_process(session, request + begin, bytes - begin, channel);
   }
 }

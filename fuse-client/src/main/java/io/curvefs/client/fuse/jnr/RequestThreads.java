@@ -3,52 +3,70 @@ package io.curvefs.client.fuse.jnr;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.LongAdder;
-import java.util.function.BooleanSupplier;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The threads that take requests from the kernel. Each request keeps its thread until it is
- * answered. When all of them wait, for an object store or for space, more come: what needs neither,
- * such as the listing of a directory, is answered all the same. Thread-safe.
+ * The threads that serve the kernel's requests. A request occupies its thread until it is answered,
+ * so the pool grows as soon as all threads are busy: a cache hit never queues behind requests to
+ * the object store. Threads that have not been needed for a while exit. Thread-safe.
  */
 final class RequestThreads {
   private static final Logger log = LoggerFactory.getLogger(RequestThreads.class);
 
-  /** So many times as many as in normal use. */
-  private static final int TIMES_MAX = 8;
+  /** The pool grows to this multiple of its core size. */
+  static final int GROWTH_MAX = 64;
 
-  private static final long LOOK_NANOS = TimeUnit.SECONDS.toNanos(1);
+  private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+  private static final int TICKS_PER_SHRINK = 20;
 
   private final int count;
-  private final BooleanSupplier loop;
+  private final Supplier<Exit> loop;
+  private final Runnable tick;
   private final Duration lastMax;
-  private final LongAdder begun = new LongAdder();
-  private final LongAdder ended = new LongAdder();
+  private final AtomicInteger busy = new AtomicInteger();
+
+  /** The most threads that were busy at once since the last {@link #shrink}. */
+  private volatile int peak;
+
+  /** Threads that should exit after their next request. */
+  private volatile int surplus;
+
+  /** Threads that accept requests. Written under the lock. */
+  private volatile int size;
 
   @GuardedBy("this")
   private int running;
 
   @GuardedBy("this")
-  private long endedBefore;
-
-  @GuardedBy("this")
   private boolean unmounted;
 
+  /** Why a thread's loop has returned. */
+  enum Exit {
+    UNMOUNTED,
+    FAILED,
+    RETIRED
+  }
+
   /**
-   * @param count in normal use
-   * @param loop takes requests until the mount ends, and says whether it has; false: it failed
-   * @param lastMax how long requests may take that are left then
+   * @param count threads that are always there
+   * @param loop serves requests, each between {@link #begun} and {@link #ended}
+   * @param tick runs twice a second
+   * @param lastMax how long the requests that are in flight at the unmount may take
    */
-  RequestThreads(int count, BooleanSupplier loop, Duration lastMax) {
+  RequestThreads(int count, Supplier<Exit> loop, Runnable tick, Duration lastMax) {
     this.count = count;
     this.loop = loop;
+    this.tick = tick;
     this.lastMax = lastMax;
   }
 
   void start() {
-    add(count);
+    for (int i = 0; i < count; i++) {
+      add();
+    }
     thread("fuse-watch", this::watch);
   }
 
@@ -58,65 +76,94 @@ final class RequestThreads {
     thread.start();
   }
 
-  private synchronized void add(int more) {
-    for (int i = 0; i < more; i++) {
-      thread("fuse-" + running, this::serve);
-      running++;
-    }
+  private synchronized void add() {
+    thread("fuse-" + size, this::serve);
+    size = size + 1;
+    running++;
   }
 
   private void serve() {
-    boolean hasEnded = false;
+    Exit exit = Exit.FAILED;
     try {
-      hasEnded = loop.getAsBoolean();
+      exit = loop.get();
     } finally {
       synchronized (this) {
-        unmounted |= hasEnded;
+        unmounted |= exit == Exit.UNMOUNTED;
+        if (exit != Exit.RETIRED) {
+          size = size - 1;
+        }
         running--;
         notifyAll();
       }
     }
   }
 
-  /** A request is taken up; {@link #ended} follows. */
+  /** The calling thread has received a request. */
   void begun() {
-    begun.increment();
+    int now = busy.incrementAndGet();
+    if (now > peak) {
+      peak = now;
+    }
+    if (now >= size) {
+      grow();
+    }
   }
 
-  void ended() {
-    ended.increment();
+  private synchronized void grow() {
+    surplus = 0;
+    if (busy.get() >= size && size < count * GROWTH_MAX && !unmounted) {
+      try {
+        add();
+      } catch (OutOfMemoryError e) { // the host's limit of threads
+        log.debug("cannot start another request thread: {}", e.getMessage());
+      }
+    }
+  }
+
+  /**
+   * The calling thread has served its request.
+   *
+   * @return false if the thread should exit with {@link Exit#RETIRED}
+   */
+  boolean ended() {
+    boolean retires = surplus > 0 && retire();
+    busy.decrementAndGet();
+    return !retires;
+  }
+
+  private synchronized boolean retire() {
+    if (surplus == 0 || busy.get() >= size - 1) {
+      return false;
+    }
+    surplus = surplus - 1;
+    size = size - 1;
+    return true;
   }
 
   private void watch() {
     try {
-      while (!awaitEnd(LOOK_NANOS)) {
-        look();
+      for (long ticks = 1; !awaitEnd(TICK_NANOS); ticks++) {
+        tick.run();
+        if (ticks % TICKS_PER_SHRINK == 0) {
+          shrink();
+        }
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
   }
 
-  /** Adds half as many threads when all are busy, and have been since the last look. */
-  synchronized void look() {
-    long endedNow = ended.sum();
-    boolean stuck = endedNow == endedBefore && begun.sum() - endedNow >= running;
-    endedBefore = endedNow;
-    int more = Math.min((running + 1) / 2, count * TIMES_MAX - running);
-    if (stuck && more > 0 && !unmounted) {
-      log.warn("all {} threads wait for answers: {} more take requests", running, more);
-      add(more);
-    }
+  /** Retires the threads that were not needed since the last call. */
+  synchronized void shrink() {
+    surplus = Math.max(0, size - Math.max(count, peak + 1));
+    peak = busy.get();
   }
 
   synchronized int running() {
     return running;
   }
 
-  /**
-   * Waits until the mount has ended and every request is answered; but not for ever for those that
-   * a disk that hangs keeps: nobody gets their answers any more.
-   */
+  /** Waits for the unmount, and then for a limited time for the requests that are in flight. */
   void awaitEnd() throws InterruptedException {
     synchronized (this) {
       while (running > 0 && !unmounted) {
@@ -125,7 +172,7 @@ final class RequestThreads {
     }
     if (!awaitEnd(lastMax.toNanos())) {
       log.warn(
-          "unmounted; {} requests have not ended within {} s and are given up: a disk may hang",
+          "unmounted; {} requests have not ended within {} s and are given up: a disk may hang, or a server is unreachable",
           running(),
           lastMax.toSeconds());
     }

@@ -5,43 +5,38 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.fuse.jnr.Callbacks.Place;
+import io.curvefs.client.vfs.PathResolver;
+import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.Refusal;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
-import java.time.Duration;
 
 /** How requests of the kernel are carried out, and what names inodes in them. Thread-safe. */
 final class Requests {
   /** The kernel's number for the root of the mount, whichever directory that is. */
   static final long KERNEL_ROOT = 1;
 
-  private static final Duration WALK_MAX = Duration.ofSeconds(1);
-  private static final int WALKING_MAX = 10_000;
+  private static final int RETRYING_MAX = 10_000;
 
   private final InodeId root;
   private final Replies replies;
   private final FuseMetrics metrics;
-  private final RequestThreads threads;
 
-  /**
-   * Threads that were answered with ESTALE a moment ago. To them no name is answered from memory:
-   * the kernel walks the path once more, and any directory on it may be another by now.
-   */
-  private final Cache<Integer, Boolean> walking =
+  private final PathResolver paths;
+
+  /** Threads that got ESTALE and may be retrying: Linux retries a system call only once. */
+  private final Cache<Integer, Boolean> retrying =
       Caffeine.newBuilder()
-          .maximumSize(WALKING_MAX)
-          .expireAfterWrite(WALK_MAX)
+          .maximumSize(RETRYING_MAX)
+          .expireAfterWrite(PathResolver.RETRY_PERIOD)
           .executor(Runnable::run)
           .build();
 
-  /**
-   * @param root of the mount
-   */
-  Requests(InodeId root, Replies replies, FuseMetrics metrics, RequestThreads threads) {
-    this.root = root;
+  Requests(Vfs vfs, Replies replies, FuseMetrics metrics) {
+    this.root = vfs.root();
+    this.paths = vfs.paths();
     this.replies = replies;
     this.metrics = metrics;
-    this.threads = threads;
   }
 
   @FunctionalInterface
@@ -52,7 +47,7 @@ final class Requests {
   /** Carries out a request; one that fails is answered with its errno. */
   void run(Place operation, long request, Work work) {
     metrics.begun(operation);
-    threads.begun();
+
     try {
       work.run();
     } catch (Throwable failure) {
@@ -62,18 +57,20 @@ final class Requests {
         errno = Refusal.ESTALE.code();
       }
       if (errno == Refusal.ESTALE.code()) {
-        walking.put(replies.thread(request), true);
+        paths.startRetryPeriod();
+        retrying.put(replies.thread(request), true);
       }
       replies.error(request, errno);
     } finally {
-      threads.ended();
+
       metrics.done(); // a lock that waits is answered later, by another thread
     }
   }
 
-  /** Whether a thread was answered with ESTALE a moment ago. */
-  boolean isWalking(int thread) {
-    return walking.getIfPresent(thread) != null;
+  /** Whether an open may be the retry after an ESTALE. All unknown threads share the id 0. */
+  boolean isRetry(int thread) {
+    return retrying.getIfPresent(thread) != null
+        && (thread == 0 || retrying.asMap().remove(thread) != null);
   }
 
   InodeId inode(long kernelInode) {

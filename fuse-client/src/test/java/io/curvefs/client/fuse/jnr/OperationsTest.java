@@ -16,7 +16,6 @@ import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
@@ -70,9 +69,7 @@ class OperationsTest {
   void wire() {
     FuseMetrics metrics = new FuseMetrics(registry);
     Replies replies = new Replies(libFuse(), 1, 1, 0, metrics, errno -> {});
-    Requests requests =
-        new Requests(
-            mount.vfs.root(), replies, metrics, new RequestThreads(1, () -> true, Duration.ZERO));
+    Requests requests = new Requests(mount.vfs, replies, metrics);
     callbacks = new Callbacks(requests, null);
     new Operations(
             mount.vfs,

@@ -14,9 +14,10 @@ class RequestThreadsTest {
   private final CountDownLatch unmounted = new CountDownLatch(1);
   private final CountDownLatch answer = new CountDownLatch(1);
   private final AtomicInteger stuck = new AtomicInteger();
-  private final RequestThreads threads = new RequestThreads(4, this::loop, Duration.ofMillis(100));
+  private final RequestThreads threads =
+      new RequestThreads(4, this::loop, () -> {}, Duration.ofMillis(100));
 
-  private boolean loop() {
+  private RequestThreads.Exit loop() {
     try {
       if (stuck.getAndDecrement() > 0) {
         answer.await();
@@ -25,7 +26,7 @@ class RequestThreadsTest {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    return true;
+    return RequestThreads.Exit.UNMOUNTED;
   }
 
   private void begin(int requests) {
@@ -51,27 +52,30 @@ class RequestThreadsTest {
   }
 
   @Test
-  void when_all_threads_wait_more_take_requests_within_a_bound() {
+  void one_thread_is_always_free_up_to_a_limit() {
     threads.start();
-    begin(4);
-    threads.look();
-    assertThat(threads.running()).isEqualTo(6);
-    begin(100);
-    for (int i = 0; i < 20; i++) {
-      threads.look();
-    }
-    assertThat(threads.running()).isEqualTo(32);
+    begin(3);
+    assertThat(threads.running()).isEqualTo(4);
+    begin(10);
+    assertThat(threads.running()).isEqualTo(14);
+    begin(1000);
+    assertThat(threads.running()).isEqualTo(4 * RequestThreads.GROWTH_MAX);
   }
 
   @Test
-  void while_one_is_free_or_requests_end_there_are_no_more() {
+  void threads_that_were_not_needed_for_a_whole_period_retire() {
     threads.start();
-    begin(3);
-    threads.look();
-    begin(1);
-    threads.ended();
-    threads.begun();
-    threads.look();
-    assertThat(threads.running()).isEqualTo(4);
+    begin(10);
+    for (int i = 0; i < 10; i++) {
+      assertThat(threads.ended()).isTrue();
+    }
+    threads.shrink();
+    threads.shrink();
+    int retired = 0;
+    for (int i = 0; i < 20; i++) {
+      threads.begun();
+      retired += threads.ended() ? 0 : 1;
+    }
+    assertThat(retired).isEqualTo(11 - 4);
   }
 }

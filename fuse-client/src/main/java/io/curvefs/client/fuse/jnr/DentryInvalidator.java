@@ -1,0 +1,42 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.client.vfs.PathResolver;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.concurrent.Callable;
+
+/**
+ * Removes stale entries from the kernel's cache. The kernel may need the directory's lock for that,
+ * which the waiting request can hold, so a thread of its own makes the call. Thread-safe.
+ */
+final class DentryInvalidator implements PathResolver.EntryInvalidator {
+  private static final Duration WAIT_MAX = Duration.ofSeconds(1);
+
+  private final LibFuse libFuse;
+  private final long channel;
+  private final InodeId root;
+
+  DentryInvalidator(LibFuse libFuse, long channel, InodeId root) {
+    this.libFuse = libFuse;
+    this.channel = channel;
+    this.root = root;
+  }
+
+  @Override
+  public boolean invalidate(InodeId parent, ByteString name) {
+    long directory = parent.equals(root) ? Requests.KERNEL_ROOT : parent.value();
+    byte[] terminated = Arrays.copyOf(name.toByteArray(), name.size() + 1);
+    Callable<Integer> call =
+        () -> libFuse.fuse_lowlevel_notify_inval_entry(channel, directory, terminated, name.size());
+    try {
+      OwnThread.await("the kernel", OwnThread.begin("fuse-invalidate-entry", call), WAIT_MAX);
+      return true;
+    } catch (IOException e) {
+      return false; // it completes once the lock is free
+    }
+  }
+}

@@ -1,0 +1,85 @@
+package io.curvefs.client.fuse.jnr;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(60)
+class InFlightRequestsTest {
+  private static final int GETATTR = 3;
+  private static final int WRITE = 16;
+  private static final int RELEASE = 18;
+  private static final int KILLED = 100;
+  private static final int ALIVE = 101;
+
+  private final List<Long> interrupted = new CopyOnWriteArrayList<>();
+  private final List<Long> served = new CopyOnWriteArrayList<>();
+  private final InFlightRequests requests =
+      new InFlightRequests(thread -> thread == KILLED, interrupted::add, System::nanoTime);
+
+  private static long header(int opcode, long unique, long node, int thread) {
+    long header = Memory.allocate(128);
+    Memory.putInt(header + 4, opcode);
+    Memory.putLong(header + 8, unique);
+    Memory.putLong(header + 16, node);
+    Memory.putInt(header + 32, thread);
+    return header;
+  }
+
+  private InFlightRequests.Request waiting(long unique, long node, int thread)
+      throws InterruptedException {
+    List<InFlightRequests.Request> deferred = new ArrayList<>();
+    requests.serve(header(WRITE, unique, node, thread), () -> deferred.add(requests.defer()));
+    return deferred.get(0);
+  }
+
+  private Thread serve(int opcode, long unique, long node) {
+    Thread thread =
+        new Thread(
+            new FutureTask<>(
+                () -> {
+                  requests.serve(header(opcode, unique, node, ALIVE), () -> served.add(unique));
+                  return true;
+                }));
+    thread.start();
+    while (thread.isAlive() && thread.getState() != Thread.State.WAITING) {
+      Thread.onSpinWait();
+    }
+    return thread;
+  }
+
+  @Test
+  void only_a_killed_caller_is_interrupted_and_only_once() throws InterruptedException {
+    waiting(1, 5, KILLED);
+    waiting(2, 6, ALIVE);
+    waiting(3, 7, KILLED).end();
+    for (int i = 0; i < 4; i++) {
+      requests.check();
+    }
+    assertThat(interrupted).containsExactly(1L);
+  }
+
+  @Test
+  void an_abandoned_write_is_not_overtaken_by_a_later_write_or_the_release()
+      throws InterruptedException {
+    InFlightRequests.Request abandoned = waiting(1, 5, KILLED);
+    requests.check();
+    requests.check();
+
+    Thread write = serve(WRITE, 2, 5);
+    Thread release = serve(RELEASE, 3, 5);
+    serve(GETATTR, 4, 5).join();
+    serve(WRITE, 5, 6).join();
+    assertThat(served).containsExactly(4L, 5L);
+
+    abandoned.end();
+    write.join();
+    release.join();
+    assertThat(served).containsExactlyInAnyOrder(2L, 3L, 4L, 5L);
+  }
+}
