@@ -65,6 +65,7 @@ class ArchitectureTest {
     "io.curvefs.posix..",
     "io.curvefs.fault..",
     "io.curvefs.time..",
+    "io.curvefs.flow..",
     "io.curvefs.metrics..",
     "io.curvefs.rpc.."
   };

@@ -382,6 +382,7 @@ class VfsTest extends OnLocalMount {
       vfs.release(opened.handle());
 
       assertThat(refusal(() -> other.vfs.open(inode, Vfs.Access.APPEND))).isEqualTo(Refusal.ESTALE);
+      other.vfs.attributes(inode); // as the kernel does before its retry
       other.vfs.release(other.vfs.open(inode, Vfs.Access.APPEND).handle());
     }
   }
