@@ -3,6 +3,7 @@ package io.curvefs.client.content;
 import io.curvefs.cache.LocalCopy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
@@ -39,10 +40,25 @@ public interface FileContent {
     return null;
   }
 
-  /** Takes bytes in; src is read to its end. */
-  void write(long offset, ByteBuffer src) throws IOException;
+  /**
+   * Accepts bytes, which stay dirty until they are durable or dropped. The position of src advances
+   * over those that were accepted.
+   *
+   * @param failuresSeen {@link #failures} when the writer opened the file. If data was dropped
+   *     since, the write fails: it could leave a hole where that data was
+   */
+  void write(long offset, ByteBuffer src, long failuresSeen) throws IOException;
 
-  /** Returns once everything written is safe. */
+  /** The same for a writer that depends on no earlier write. */
+  default void write(long offset, ByteBuffer src) throws IOException {
+    write(offset, src, failures());
+  }
+
+  /**
+   * Returns once everything written is durable.
+   *
+   * @throws IOException the data is still dirty and will be retried, unless {@link #failures} grew
+   */
   void flush() throws IOException;
 
   /** How far writing is; whoever begins to write notes it for {@link #closing}. */
@@ -107,8 +123,15 @@ public interface FileContent {
    */
   Attributes withUncommitted(AttributeSource committed) throws RefusedException;
 
-  /** How often writing this file has failed. */
+  /** How often dirty data of this file was dropped. */
   long failures();
+
+  /** The error for a writer whose file has had dirty data dropped. */
+  static RefusedException dataDropped(InodeId inode) {
+    return new RefusedException(
+        Refusal.EIO,
+        "data written to inode " + inode + " was dropped (the log has the cause): open it again");
+  }
 
   /** Where attributes come from. */
   @FunctionalInterface

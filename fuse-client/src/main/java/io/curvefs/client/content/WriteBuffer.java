@@ -45,6 +45,18 @@ public final class WriteBuffer {
   @GuardedBy("this")
   private int pagesSending;
 
+  /** Of those on their way, the ones whose upload has failed at least once. */
+  @GuardedBy("this")
+  private int pagesFailing;
+
+  /** How often pages have arrived. */
+  @GuardedBy("this")
+  private long arrivals;
+
+  /** How often an attempt has failed while no other could still free pages. */
+  @GuardedBy("this")
+  private long stalls;
+
   /** Writers with something to send, longest ago first. */
   @GuardedBy("this")
   private final Set<Writer> writers = new LinkedHashSet<>();
@@ -101,7 +113,7 @@ public final class WriteBuffer {
   /**
    * Pages for a write, waiting for some to become free.
    *
-   * @throws IOException EIO when none does within the bound
+   * @throws IOException EIO when none does within the bound, or all that could has {@link #failed}
    */
   public Deque<Page> acquire(int count) throws IOException {
     reserve(count);
@@ -119,24 +131,42 @@ public final class WriteBuffer {
 
   private void reserve(int count) throws RefusedException {
     long deadline = nanoTime.getAsLong() + patience.toNanos();
-    if (isCrowded()) {
-      sendOldest(deadline);
-    }
+    long stallsBefore;
     synchronized (this) {
-      while (pagesUsed + count > pagesMax) {
-        long left = deadline - nanoTime.getAsLong();
-        if (left <= 0) {
-          throw new RefusedException(
-              Refusal.EIO, "the write buffer is full and the object store takes nothing");
+      stallsBefore = stalls;
+    }
+    while (true) {
+      long arrivalsBefore;
+      synchronized (this) {
+        arrivalsBefore = arrivals;
+      }
+      if (isCrowded()) { // again after each arrival: pages written to a volume wait for a commit
+        sendOldest(deadline);
+      }
+      synchronized (this) {
+        while (pagesUsed + count > pagesMax && arrivals == arrivalsBefore) {
+          awaitChange(deadline, stallsBefore);
         }
-        try {
-          TimeUnit.NANOSECONDS.timedWait(this, left);
-        } catch (InterruptedException e) {
-          Thread.currentThread().interrupt();
-          throw new RefusedException(Refusal.EINTR);
+        if (pagesUsed + count <= pagesMax) {
+          pagesUsed += count;
+          return;
         }
       }
-      pagesUsed += count;
+    }
+  }
+
+  @GuardedBy("this")
+  private void awaitChange(long deadline, long stallsBefore) throws RefusedException {
+    long left = deadline - nanoTime.getAsLong();
+    if (left <= 0 || stalls != stallsBefore) {
+      throw new RefusedException(
+          Refusal.EIO, "the write buffer is full and cannot be flushed: the log has the cause");
+    }
+    try {
+      TimeUnit.NANOSECONDS.timedWait(this, left);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new RefusedException(Refusal.EINTR);
     }
   }
 
@@ -163,6 +193,7 @@ public final class WriteBuffer {
       }
     } catch (RefusedException e) {
       log.warn("what was written cannot be sent yet: {}", e.getMessage());
+      failed(0);
     }
   }
 
@@ -175,6 +206,27 @@ public final class WriteBuffer {
   public synchronized void arrived(int count) {
     arrivedAt = nanoTime.getAsLong();
     pagesSending -= count;
+    arrivals++;
+    notifyAll();
+  }
+
+  /**
+   * An attempt to flush has timed out or was rejected. Writers that wait for room fail if nothing
+   * else is in flight.
+   *
+   * @param count pages on their way that have failed for the first time; {@link #retried} follows
+   */
+  public synchronized void failed(int count) {
+    pagesFailing += count;
+    if (pagesFailing == pagesSending) {
+      stalls++;
+      notifyAll();
+    }
+  }
+
+  /** Pages that had {@link #failed} are uploaded or dropped; {@link #arrived} follows. */
+  public synchronized void retried(int count) {
+    pagesFailing -= count;
   }
 
   /** Gives pages back that were not needed after all, or are not any more. */

@@ -22,7 +22,8 @@ interface BlockPlace {
    * Returns once everything taken before is durable; for what is taken meanwhile nobody waits.
    * Repeatable.
    *
-   * @throws IOException it may not be; what is lost also counts in {@link WriteState#failures}
+   * @throws IOException it is not: it stays dirty, or was dropped and counts in {@link
+   *     WriteState#failures}
    */
   void awaitDurable() throws IOException;
 

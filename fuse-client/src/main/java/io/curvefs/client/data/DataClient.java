@@ -156,6 +156,7 @@ public final class DataClient implements Contents {
   @Override
   public void close() {
     siblings.close();
+    files.all().forEach(FileData::abandon);
     places.close();
     timer.shutdownNow();
     background.shutdownNow();

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.Page;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.WriteRetry;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
@@ -12,7 +13,9 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.Layout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -21,9 +24,10 @@ import org.slf4j.LoggerFactory;
 /**
  * The bucket as the place of one file's blocks. They are sent as objects, in any order, and brought
  * to the metaserver once they are uploaded: in the order of freezing, because newer extents hide
- * older ones, and one request at a time. What is committed is durable. What stands in front of the
- * bucket extends this, and decides anew what is committed when. Thread-safe; the file's lock is
- * never held over a request.
+ * older ones, and one request at a time. What is committed is durable. A block whose upload or
+ * commit fails stays dirty and is retried by the next flush. What stands in front of the bucket
+ * extends this, and decides anew what is committed when. Thread-safe; the file's lock is never held
+ * over a request.
  */
 public class FileCommits implements BlockPlace {
   private static final Logger log = LoggerFactory.getLogger(FileCommits.class);
@@ -35,6 +39,12 @@ public class FileCommits implements BlockPlace {
   public final InodeId inode;
   protected final ChunkMap chunks;
   public final WriteState state;
+
+  /** The commit that got no answer; it is repeated before any other. Null: there is none. */
+  @GuardedBy("state")
+  private @Nullable Commit unanswered;
+
+  private record Commit(List<PendingBlock> blocks, CommitExtents.Builder request) {}
 
   protected FileCommits(FileStore store, InodeId inode, ChunkMap chunks, WriteState state) {
     this.store = store;
@@ -61,39 +71,64 @@ public class FileCommits implements BlockPlace {
       content = window.content();
       store.buffer().sending(window.pages().size());
     }
+    upload(block, content);
+  }
+
+  private void upload(PendingBlock block, List<ByteBuffer> content) {
     store
         .objects()
         .put(store.key(block.id), content)
         .whenComplete((done, failure) -> uploaded(block, failure));
   }
 
+  /** Starts the uploads that have failed again, with the same keys and bytes. */
+  private void retryUploads() {
+    Map<PendingBlock, List<ByteBuffer>> contents = new LinkedHashMap<>();
+    synchronized (state) {
+      for (PendingBlock block : state.pending.awaitingRetry()) {
+        block.awaitsRetry = false;
+        contents.put(block, block.requireWindow().content());
+      }
+    }
+    contents.forEach(this::upload);
+  }
+
   /** On a thread of the object store: must not block. */
   private void uploaded(PendingBlock block, @Nullable Throwable failure) {
+
     Window window;
     boolean commitDue;
     synchronized (state) {
-      window = block.window;
       if (failure != null && state.pending.contains(block)) {
-        log.error(
-            "inode {}: an upload failed and what was not committed yet is lost: {}",
-            inode,
-            String.valueOf(failure.getMessage()));
-        state.fail();
-      } else if (failure == null) {
-        block.uploaded = true;
+        keepForRetry(block, failure);
+        return;
       }
-      block.window = null;
+      block.uploaded = failure == null;
+      block.failedAttempt = 0;
+      window = state.endUpload(block);
       commitDue = isCommitDue();
       state.generation++;
       state.notifyAll();
     }
-    if (window != null) {
-      store.buffer().arrived(window.pages().size());
-      keepOrRelease(block, window, failure == null);
-    }
+    keepOrRelease(block, window, failure == null);
     if (commitDue) {
       begin();
     }
+  }
+
+  @GuardedBy("state")
+  private void keepForRetry(PendingBlock block, Throwable failure) {
+    if (!block.retried && !state.retry.isPaused()) {
+      log.warn(
+          "inode {}: an upload failed and is retried while the file is open: {}",
+          inode,
+          String.valueOf(failure.getMessage()));
+    }
+    store.buffer().failed(block.retried ? 0 : block.requireWindow().pages().size());
+    block.retried = true;
+    block.awaitsRetry = true;
+    state.retry.failed();
+    state.attemptFailed(block, failure);
   }
 
   /** A block that fills its pages goes on in the cache; the pages of others are free now. */
@@ -136,7 +171,7 @@ public class FileCommits implements BlockPlace {
   /** Commits soon, on another thread. */
   protected final void begin() {
     synchronized (state) {
-      if (state.commitQueued) {
+      if (state.commitQueued || state.retry.isPaused()) {
         return; // all threads may be waiting for a metaserver
       }
       state.commitQueued = true;
@@ -191,17 +226,20 @@ public class FileCommits implements BlockPlace {
 
   private void commitAll() throws RefusedException {
     long failuresBefore = state.failures();
+    long attemptsBefore = state.attemptsFailed();
     long stuckAt = state.stuckAt();
     long last;
     synchronized (state) {
       last = state.pending.lastTurn();
     }
+    retryUploads();
     while (true) {
       synchronized (state) {
         state.requireNoFailureSince(failuresBefore);
         if (!state.pending.hasUpTo(last)) {
           return;
         }
+        state.requireNoFailedAttemptSince(attemptsBefore, last);
         if (!mayCommit() || state.pending.uploadedPrefix() == 0) {
           stuckAt = stuckAt(stuckAt);
           state.awaitChange(stuckAt);
@@ -241,20 +279,21 @@ public class FileCommits implements BlockPlace {
    * @return whether there were any, and they are committed
    */
   private boolean commitUploaded() throws RefusedException {
+    awaitSession();
     List<PendingBlock> blocks;
     CommitExtents.Builder commit;
     SetAttributes attributes;
     synchronized (state) {
-      blocks = mayCommit() ? committable() : List.of();
-      if (blocks.isEmpty()) {
+      Commit next = mayCommit() ? nextCommit() : null;
+      if (next == null) {
         return false;
       }
       state.committing = true;
-      blocks.forEach(block -> block.sent = true);
-      commit = commitOf(blocks);
+      blocks = next.blocks;
+      commit = next.request;
       attributes = state.attributes.get();
-      chunks.tellBorn(commit::setBorn);
     }
+
     Attributes after = null;
     RefusedException refused = null;
     try {
@@ -267,11 +306,16 @@ public class FileCommits implements BlockPlace {
         if (after != null) {
           state.attributes.committed(attributes);
           chunks.committed(after, commit.getChunksList());
+          if (commit.getRepeated()) {
+            chunks.forget(); // newer extents may lie over those of the first attempt
+          }
           state.pending.removeAll(blocks);
           committedUpTo(blocks.get(blocks.size() - 1));
           state.gone();
+        } else if (blocks.get(0).goesThrough()) {
+          commitFailed(new Commit(blocks, commit), refused);
         } else {
-          notCommitted(blocks, refused);
+          notCommitted(refused);
         }
         state.notifyAll();
       }
@@ -282,6 +326,64 @@ public class FileCommits implements BlockPlace {
     }
     done(blocks);
     return true;
+  }
+
+  /** A commit that is not sent for lack of a session is not in doubt afterwards. */
+  private void awaitSession() throws RefusedException {
+    synchronized (state) {
+      PendingBlock first = state.pending.queue.peekFirst();
+      if (first == null || !first.goesThrough()) {
+        return; // the metaserver can always tell whether a block of a journal is committed
+      }
+    }
+    try {
+      store.namespace().meta().session();
+    } catch (RefusedException e) {
+      synchronized (state) {
+        state.retry.failed();
+      }
+      throw e;
+    }
+  }
+
+  /** Null: there is nothing to commit. */
+  @GuardedBy("state")
+  private @Nullable Commit nextCommit() {
+    Commit again = unanswered;
+    unanswered = null;
+    if (again != null && state.pending.contains(again.blocks.get(0))) {
+      again.request.setRepeated(true); // applied at most once, and never over newer data
+      return again;
+    }
+    List<PendingBlock> blocks = committable();
+    if (blocks.isEmpty()) {
+      return null;
+    }
+    blocks.forEach(block -> block.sent = true);
+    CommitExtents.Builder request = commitOf(blocks);
+    chunks.tellBorn(request::setBorn);
+    return new Commit(blocks, request);
+  }
+
+  /**
+   * @param refused null: it failed by a defect
+   */
+  @GuardedBy("state")
+  private void commitFailed(Commit commit, @Nullable RefusedException refused) {
+    if (!state.pending.contains(commit.blocks.get(0))) {
+      return; // dropped meanwhile
+    }
+    if (refused == null || WriteRetry.isPermanent(refused)) {
+      log.error(
+          "inode {}: a commit failed, and what was not committed is lost: {}",
+          inode,
+          refused == null ? "internal error" : refused.getMessage());
+      state.fail();
+    } else {
+      unanswered = commit;
+      state.retry.failed();
+      state.attemptFailed(commit.blocks.get(0), refused);
+    }
   }
 
   /** What the next commit may take. */
@@ -302,14 +404,12 @@ public class FileCommits implements BlockPlace {
   protected void committedUpTo(PendingBlock last) {}
 
   /**
-   * The commit of these was refused, or has failed otherwise.
+   * A commit of blocks that are held in front of the bucket was refused, or has failed otherwise.
    *
    * @param refused null: otherwise
    */
   @GuardedBy("state")
-  protected void notCommitted(List<PendingBlock> blocks, @Nullable RefusedException refused) {
-    state.fail();
-  }
+  protected void notCommitted(@Nullable RefusedException refused) {}
 
   /** What follows from a refusal, without the file's lock. */
   protected void refused(List<PendingBlock> blocks, RefusedException refused)

@@ -111,8 +111,8 @@ public final class FileData implements FileContent {
   }
 
   @Override
-  public void write(long offset, ByteBuffer src) throws IOException {
-    writer.write(offset, src);
+  public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    writer.write(offset, src, failuresSeen);
   }
 
   @Override

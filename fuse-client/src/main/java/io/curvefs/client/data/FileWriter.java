@@ -1,5 +1,6 @@
 package io.curvefs.client.data;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.page.Page;
@@ -16,7 +17,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -43,51 +43,77 @@ final class FileWriter implements WriteBuffer.Writer {
   /**
    * Takes bytes in; waits while the write buffer is full.
    *
-   * @param src is read to its end
+   * <p>A write of up to a window's size is accepted whole or not at all.
+   *
+   * @param failuresSeen see {@link io.curvefs.client.content.FileContent#write}
    */
-  void write(long offset, ByteBuffer src) throws IOException {
+  void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
     long at = offset;
     while (src.hasRemaining()) {
       int within = (int) (at % Window.BYTES);
-      int length = Math.min(src.remaining(), Window.BYTES - within);
+      int length = src.remaining() <= Window.BYTES ? src.remaining() : Window.BYTES - within;
       Deque<Page> pages = store.buffer().acquire(Window.pagesTouched(within, length));
+      List<Long> due;
       try {
-        put(at, within, src, length, pages);
+        due = put(at, src, length, pages, failuresSeen);
       } finally {
         store.buffer().release(pages);
       }
+      sendWindows(due);
       at += length;
     }
   }
 
-  private void put(long at, int within, ByteBuffer src, int length, Deque<Page> pages)
+  /** Returns the numbers of the windows to send now, in order. */
+  private List<Long> put(
+      long offset, ByteBuffer src, int length, Deque<Page> pages, long failuresSeen)
       throws RefusedException {
-    long number = at / Window.BYTES;
     synchronized (state) {
+      state.requireNoFailureSince(failuresSeen);
       if (!state.hasUndurable()) {
         state.firstWriteNanos = System.nanoTime(); // what is durable is not waiting
       }
-      Window window = state.active.at(number);
-      window.put(within, src, length, pages);
+      List<Long> due = new ArrayList<>();
+      long end = offset + length;
+      for (long at = offset; at < end; ) {
+        long number = at / Window.BYTES;
+        int within = (int) (at % Window.BYTES);
+        int count = (int) Math.min(end - at, Window.BYTES - within);
+        Window window = state.active.at(number);
+        window.put(within, src, count, pages);
+        if (window.isReady()) {
+          due.addAll(state.active.leadingUpTo(number));
+        }
+        at += count;
+      }
       state.writtenSinceFlush = true;
-      state.writtenEnd = Math.max(state.writtenEnd, at + length);
+      state.writtenEnd = Math.max(state.writtenEnd, end);
       state.changed = store.clock().now();
       state.mtime = state.changed;
       store.buffer().written(this);
-      if (!window.isReady()) {
-        return;
-      }
+      return due;
     }
-    sendWindow(number, Window::isReady);
   }
 
-  /** Freezes and sends a window, if it is still there and due; returns the bytes sent. */
-  private int sendWindow(long number, Predicate<Window> isDue) throws RefusedException {
+  /** The write has been accepted: what cannot be sent now stays dirty. */
+  private void sendWindows(List<Long> numbers) {
+    try {
+      for (long number : numbers) {
+        sendWindow(number);
+      }
+    } catch (RefusedException e) {
+      log.warn("inode {}: what was written cannot be sent yet: {}", inode, e.getMessage());
+    }
+  }
+
+  /** Freezes and sends a window, if it is still there; returns the bytes sent. */
+  @CanIgnoreReturnValue
+  private int sendWindow(long number) throws RefusedException {
     SliceId fresh = store.sliceIds().next();
     PendingBlock block;
     synchronized (state) {
       Window window = state.active.find(number);
-      if (window == null || !isDue.test(window)) {
+      if (window == null) {
         return 0;
       }
       block = freeze(number, window, fresh);
@@ -104,7 +130,7 @@ final class FileWriter implements WriteBuffer.Writer {
     }
     long sent = 0;
     for (long number : gathered) {
-      sent += sendWindow(number, window -> true);
+      sent += sendWindow(number);
     }
     synchronized (state) {
       if (state.active.isEmpty()) {
@@ -171,12 +197,13 @@ final class FileWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Sends and commits what has been waiting for too long. */
+  /** Sends and commits what has been waiting for too long, or is due for a retry. */
   void flushOlderThan(Duration age) {
     synchronized (state) {
       boolean young =
           state.writtenEnd == 0 || System.nanoTime() - state.firstWriteNanos < age.toNanos();
-      if (!state.hasUndurable() || young || state.flushingOld) {
+      boolean due = state.retry.isDue() || (!young && !state.retry.isPaused());
+      if (!state.hasUndurable() || !due || state.flushingOld) {
         return;
       }
       state.flushingOld = true;

@@ -39,6 +39,22 @@ public final class Gathering {
     return List.copyOf(windows.keySet());
   }
 
+  /**
+   * A window's number, after those of the windows that a sequential writer left on its way there.
+   * Committed without them, the window would leave a hole in the file.
+   */
+  List<Long> leadingUpTo(long number) {
+    long first = number;
+    while (isWrittenToItsEnd(windows.get(first - 1))) {
+      first--;
+    }
+    return List.copyOf(windows.subMap(first, true, number, true).keySet());
+  }
+
+  private static boolean isWrittenToItsEnd(@Nullable Window window) {
+    return window != null && !window.written(Window.BYTES - 1, Window.BYTES).isEmpty();
+  }
+
   void remove(long number) {
     windows.remove(number);
   }

@@ -38,6 +38,15 @@ public final class PendingBlock {
 
   public boolean uploaded;
 
+  /** {@link WriteState#attemptsFailed} after its last failure; 0: none, or it succeeded since. */
+  public long failedAttempt;
+
+  /** An upload from memory has failed at least once. */
+  boolean retried;
+
+  /** No upload is in flight: the next flush starts one. */
+  boolean awaitsRetry;
+
   /** Was part of a commit that was sent, perhaps by an earlier mount. */
   public boolean sent;
 

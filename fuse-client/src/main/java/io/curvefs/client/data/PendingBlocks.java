@@ -76,6 +76,11 @@ public final class PendingBlocks {
     return queue.stream().anyMatch(block -> block.goesThrough() && block.turn <= turn);
   }
 
+  /** Those whose upload from memory is to be started again. */
+  List<PendingBlock> awaitingRetry() {
+    return queue.stream().filter(block -> block.awaitsRetry).toList();
+  }
+
   /** Drops the end of the queue that goes through. */
   void dropGoingThrough() {
     List<PendingBlock> kept = queue.stream().takeWhile(block -> !block.goesThrough()).toList();

@@ -2,6 +2,8 @@ package io.curvefs.client.data;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.content.AttributesToCommit;
+import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.WriteRetry;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
@@ -65,7 +67,18 @@ public final class WriteState {
   @GuardedBy("this")
   public boolean commitQueued;
 
-  /** How often writing has failed; each handle reports a failure once. */
+  @GuardedBy("this")
+  final WriteRetry retry = new WriteRetry(System::nanoTime);
+
+  /** Uploads and commits that have failed and are retried. */
+  @GuardedBy("this")
+  private long attemptsFailed;
+
+  /** Why the last of them failed. */
+  @GuardedBy("this")
+  private String attemptFailure = "";
+
+  /** How often dirty data was dropped. */
   @GuardedBy("this")
   private long failures;
 
@@ -93,16 +106,57 @@ public final class WriteState {
     this.chunks = chunks;
   }
 
-  /** Everything that is not durable is lost; every handle hears of it once. */
+  /** Drops everything that is not durable; the handles that are open now fail from here on. */
   @GuardedBy("this")
   public void fail() {
     failures++;
+    pending.awaitingRetry().forEach(block -> store.buffer().release(endUpload(block).pages()));
     pending.dropGoingThrough();
+    retry.reset();
     openSlice = null;
     writtenEnd = pending.end();
     active.release(store.buffer());
     attributes.clear();
     chunks.lost();
+    generation++;
+    notifyAll();
+  }
+
+  /** The block is uploaded from memory, or dropped. Its pages become the caller's. */
+  @GuardedBy("this")
+  Window endUpload(PendingBlock block) {
+    Window window = block.requireWindow();
+    block.window = null;
+    block.awaitsRetry = false;
+    store.buffer().retried(block.retried ? window.pages().size() : 0);
+    store.buffer().arrived(window.pages().size());
+    return window;
+  }
+
+  /** The upload or commit of a block has failed. It stays dirty; those who wait for it fail. */
+  @GuardedBy("this")
+  public void attemptFailed(PendingBlock block, Throwable cause) {
+    block.failedAttempt = ++attemptsFailed;
+    attemptFailure = String.valueOf(cause.getMessage());
+    notifyAll();
+  }
+
+  public synchronized long attemptsFailed() {
+    return attemptsFailed;
+  }
+
+  /**
+   * @param before {@link #attemptsFailed} when the caller began to wait
+   * @param turn of the last block that it waits for
+   */
+  @GuardedBy("this")
+  public void requireNoFailedAttemptSince(long before, long turn) throws RefusedException {
+    if (attemptsFailed > before
+        && pending.queue.stream()
+            .anyMatch(block -> block.turn <= turn && block.failedAttempt > before)) {
+      throw new RefusedException(
+          Refusal.EIO, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
+    }
   }
 
   /** Whether something is gathered, or goes through: a failure would lose it. */
@@ -119,6 +173,9 @@ public final class WriteState {
     } else {
       firstWriteNanos = System.nanoTime();
     }
+    if (pending.awaitingRetry().isEmpty()) {
+      retry.reset();
+    }
     generation++;
     notifyAll();
   }
@@ -126,17 +183,14 @@ public final class WriteState {
   @GuardedBy("this")
   public void requireNoFailureSince(long failuresBefore) throws RefusedException {
     if (failures > failuresBefore) {
-      throw new RefusedException(
-          Refusal.EIO, "writing inode " + inode + " failed: the log has the cause");
+      throw FileContent.dataDropped(inode);
     }
   }
 
   @GuardedBy("this")
   public void awaitChange(long stuckAt) throws RefusedException {
     if (!changesBefore(stuckAt)) {
-      if (pending.hasGoingThrough()) {
-        fail();
-      }
+
       throw new RefusedException(
           Refusal.EIO,
           "writing inode " + inode + " has been stuck for " + store.buffer().patience());
@@ -186,7 +240,7 @@ public final class WriteState {
     return pending.lastTurn() + 1;
   }
 
-  /** How often writing has failed. */
+  /** How often dirty data was dropped. */
   public synchronized long failures() {
     return failures;
   }

@@ -378,8 +378,10 @@ public final class NamespaceClient {
    */
   public Attributes commit(CommitExtents.Builder commit, SetAttributes attributes)
       throws RefusedException {
-    Attributes last = cache.lastAttributes(new InodeId(commit.getInode()));
-    commit.setKnownVersion(last == null ? 0 : last.dataVersion());
+    if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
+      Attributes last = cache.lastAttributes(new InodeId(commit.getInode()));
+      commit.setKnownVersion(last == null ? 0 : last.dataVersion());
+    }
     return cache.made(
         changes.change(
             new InodeId(commit.getInode()),

@@ -22,6 +22,8 @@ import java.util.random.RandomGenerator;
 import java.util.stream.LongStream;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Written bytes on a local disk until they are committed, in segments. What comes is appended by
@@ -30,6 +32,8 @@ import org.jspecify.annotations.Nullable;
  * says it is done. Bounded in bytes and blocks; what does not fit is not taken. Thread-safe.
  */
 public final class Journal implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(Journal.class);
+
   private static final long SEGMENT_BYTES_MAX = 64 << 20;
   private static final int SEGMENTS_MIN = 8;
   private static final int COPY_BYTES = 64 << 10;
@@ -219,6 +223,43 @@ public final class Journal implements AutoCloseable {
       appender.add(new JournalAppender.Entry(sequence, record, staged, content, completion));
       return OptionalLong.of(sequence);
     }
+  }
+
+  /**
+   * Whether the next mount would find the inode's blocks after a crash. If their segments were
+   * deleted, the journal takes no more blocks; those that it has can still be read and uploaded.
+   */
+  public boolean protects(InodeId inode) {
+    List<Long> holding;
+    synchronized (state) {
+      holding = state.segmentsOf(inode);
+    }
+    if (!isDeleted() && !appender.isHanging() && holding.stream().anyMatch(this::isMissing)) {
+      if (segments.markDeleted()) {
+        log.error(
+            "write-back journal {} was deleted while in use. The {} bytes staged in it are uploaded"
+                + " now, and writes go through to the object store until the next mount. To keep it"
+                + " apart from the cache, use -o writeback_dir=DIR",
+            store.name(),
+            usage().bytes());
+      }
+    }
+    return holding.isEmpty() || !isDeleted();
+  }
+
+  private boolean isMissing(long segment) {
+    boolean exists;
+    try {
+      exists = store.exists(segment);
+    } catch (IOException e) {
+      exists = false; // its directory is gone, or is another one
+    }
+    return !exists && isNeeded(segment); // else the journal has removed it itself
+  }
+
+  /** Whether {@link #protects} has found segments deleted. */
+  public boolean isDeleted() {
+    return segments.isDeleted();
   }
 
   /** Whether half of any of its bounds is used up. */

@@ -163,10 +163,18 @@ final class JournalAppender {
       }
       return !closed
           && !refusing
+          && !segments.isDeleted()
           && !failed
           && !paused
           && !hanging
           && segments.storedBytes() + queuedBytes + contentBytes + RECORD_BYTES <= bytesMax;
+    }
+  }
+
+  /** Whether the disk does not answer. */
+  boolean isHanging() {
+    synchronized (state) {
+      return hanging;
     }
   }
 

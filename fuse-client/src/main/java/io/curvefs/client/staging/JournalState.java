@@ -98,6 +98,14 @@ final class JournalState {
     return live.isEmpty() ? null : live.firstEntry().getValue().block();
   }
 
+  /** The segments that hold blocks of the inode. */
+  List<Long> segmentsOf(InodeId inode) {
+    NavigableMap<Long, Stored> blocks = byInode.get(inode);
+    return blocks == null
+        ? List.of()
+        : blocks.values().stream().map(Stored::segment).distinct().toList();
+  }
+
   int liveIn(long segment) {
     return liveBySegment.getOrDefault(segment, 0);
   }

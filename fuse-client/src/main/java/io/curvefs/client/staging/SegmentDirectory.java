@@ -61,11 +61,15 @@ public final class SegmentDirectory implements SegmentStore {
   /** Device and inode number of the directory: another disk may be mounted over it later. */
   private final @Nullable Object identity;
 
+  /** The same of the lock file: once it is deleted, another mount can take the directory. */
+  private final @Nullable Object lockIdentity;
+
   private SegmentDirectory(Path directory, FileChannel lock) throws IOException {
     this.directory = directory;
     this.damaged = directory.resolve("damaged");
     this.lock = lock;
     this.identity = identity(directory);
+    this.lockIdentity = identity(directory.resolve("lock"));
   }
 
   private static @Nullable Object identity(Path directory) throws IOException {
@@ -289,7 +293,16 @@ public final class SegmentDirectory implements SegmentStore {
               + directory
               + ": have the file system mounted after it (x-systemd.requires-mounts-for=)");
     }
+    Path lockFile = directory.resolve("lock");
+    if (Files.exists(lockFile) && !Objects.equals(lockIdentity, identity(lockFile))) {
+      throw new IOException(directory + " was emptied, and another mount uses it now");
+    }
     return directory.resolve(fileName(number));
+  }
+
+  @Override
+  public boolean exists(long number) throws IOException {
+    return Files.exists(file(number));
   }
 
   @Override

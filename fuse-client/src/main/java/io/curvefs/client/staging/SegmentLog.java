@@ -11,6 +11,7 @@ import java.util.NavigableMap;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
@@ -19,8 +20,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The segments of a journal, the newest of which is appended to. What is appended is there once it
- * is forced. The journal's thread alone uses it, but for {@link #find} and {@link #storedBytes};
- * after that thread's end who closes the journal does.
+ * is forced. The journal's thread alone uses it, but for {@link #find}, {@link #storedBytes} and
+ * the mark of deletion; after that thread's end who closes the journal does.
  */
 final class SegmentLog {
   private static final Logger log = LoggerFactory.getLogger(SegmentLog.class);
@@ -53,6 +54,9 @@ final class SegmentLog {
   private long end;
 
   private boolean dead;
+
+  /** Somebody else has deleted segments. The open ones can still be read. */
+  private final AtomicBoolean deleted = new AtomicBoolean();
 
   /**
    * @param segmentBytes most bytes of one segment
@@ -94,7 +98,16 @@ final class SegmentLog {
 
   /** Nothing can be written any more. */
   boolean isDead() {
-    return dead;
+    return dead || isDeleted();
+  }
+
+  /** Returns whether that was not known yet. */
+  boolean markDeleted() {
+    return !deleted.getAndSet(true);
+  }
+
+  boolean isDeleted() {
+    return deleted.get();
   }
 
   /** Whether so many bytes may be appended without a new segment. */
@@ -166,7 +179,7 @@ final class SegmentLog {
    * one was never whole.
    */
   void rotate() throws IOException {
-    if (dead) {
+    if (isDead()) {
       throw new IOException("write-back journal " + store.name() + " is out of service");
     }
     if (active != null && end > forcedBytes) {
@@ -194,7 +207,7 @@ final class SegmentLog {
    */
   @CanIgnoreReturnValue
   boolean repair() {
-    if (dead) {
+    if (isDead()) {
       return false;
     }
     SegmentStore.Segment broken = active;
@@ -249,7 +262,13 @@ final class SegmentLog {
   /** First the file goes, then nobody finds it, then it is closed: a reader may have it. */
   void drop(long which) throws IOException {
     SegmentStore.Segment segment = segments.get(which);
-    store.delete(which);
+    try {
+      store.delete(which);
+    } catch (IOException e) {
+      if (!isDeleted()) { // else its directory is gone, and closing it frees the space
+        throw e;
+      }
+    }
     segments.remove(which);
     if (which == number) {
       active = null;

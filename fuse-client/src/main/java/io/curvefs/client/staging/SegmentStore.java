@@ -60,6 +60,14 @@ public interface SegmentStore extends Closeable {
     LockSupport.parkNanos(PAUSE_NANOS);
   }
 
+  /**
+   * Whether the next mount would find a segment: an open one can still be written and forced after
+   * somebody has deleted it. Concurrent with everything.
+   */
+  default boolean exists(long number) throws IOException {
+    return list().contains(number);
+  }
+
   /** Where the segments are, for people. */
   String name();
 

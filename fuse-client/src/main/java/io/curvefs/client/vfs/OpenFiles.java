@@ -14,6 +14,8 @@ import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReadWriteLock;
@@ -35,6 +37,9 @@ final class OpenFiles {
   private static final class Shared {
     final FileContent data;
     int handles;
+
+    /** Those that have written. */
+    final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
 
     /** Of the last file that was opened with this id, see {@link Attributes#born}. */
     volatile int born;
@@ -72,7 +77,11 @@ final class OpenFiles {
     /** Since it was last closed; processes may have copies. */
     private final AtomicBoolean written = new AtomicBoolean();
 
-    private long failuresReported;
+    /** The file's {@link FileContent#failures} at the open. */
+    private final long failuresAtOpen;
+
+    /** The last close(2) has failed, so its caller knows that the data is not durable. */
+    private volatile boolean closeFailed;
 
     private FileHandle(Shared file, ReadStream stream, Attributes opened) {
       this.file = file;
@@ -80,7 +89,7 @@ final class OpenFiles {
       this.stream = stream;
       this.version = opened.dataVersion();
       this.born = opened.born();
-      this.failuresReported = data.failures();
+      this.failuresAtOpen = data.failures();
     }
 
     /** True once: for the first read. */
@@ -89,19 +98,16 @@ final class OpenFiles {
     }
 
     /**
-     * A failure of writing is reported once to each handle that was open then, as errseq_t of Linux
-     * does.
+     * Fails if dirty data of the file was dropped since the open. The error is sticky: processes
+     * share a handle, and a child's close must not consume it.
      */
-    synchronized void reportFailure() throws RefusedException {
-      long failures = data.failures();
-      if (failures > failuresReported) {
-        failuresReported = failures;
-        throw new RefusedException(
-            Refusal.EIO, "writing inode " + data.inode() + " has failed: the log has the cause");
+    void reportFailure() throws RefusedException {
+      if (data.failures() > failuresAtOpen) {
+        throw FileContent.dataDropped(data.inode());
       }
     }
 
-    /** Returns once everything is safe; a failure on the way counts as reported. */
+    /** Returns once everything is durable. */
     void flush() throws IOException {
       flush(data::flush);
     }
@@ -109,13 +115,15 @@ final class OpenFiles {
     void write(long offset, ByteBuffer src) throws IOException {
       if (writesSince.get() < 0) {
         writesSince.compareAndSet(-1, data.turn());
+        file.writers.add(this);
       }
       file.writing.readLock().lock();
       try {
-        data.write(offset, src);
+        data.write(offset, src, failuresAtOpen);
       } finally {
         file.writing.readLock().unlock();
       }
+      closeFailed = false;
       written.set(true); // now: a copy may have been closed meanwhile
     }
 
@@ -131,22 +139,20 @@ final class OpenFiles {
 
     /** The same for close(2), also of a copy that another process has. */
     void closing() throws IOException {
-      if (written.getAndSet(false)) {
-        flush(() -> data.closing(writesSince.get()));
-      } else {
-        flush();
+      boolean wrote = written.getAndSet(false);
+      try {
+        flush(wrote ? () -> data.closing(writesSince.get()) : data::flush);
+        closeFailed = false;
+      } catch (IOException e) {
+        closeFailed = true;
+        written.compareAndSet(false, wrote);
+        throw e;
       }
     }
 
     private void flush(Work flush) throws IOException {
-      try {
-        flush.run();
-      } catch (IOException e) {
-        synchronized (this) {
-          failuresReported = data.failures();
-        }
-        throw e;
-      }
+      reportFailure();
+      flush.run();
       reportFailure();
     }
   }
@@ -177,7 +183,8 @@ final class OpenFiles {
     if (told != null) {
       told.opened(file.inode());
     }
-    return handles.add(new FileHandle(shared, file.stream(readAheadBytesMax), opened.attributes()));
+    FileHandle handle = new FileHandle(shared, file.stream(readAheadBytesMax), opened.attributes());
+    return handles.add(handle);
   }
 
   /**
@@ -218,6 +225,22 @@ final class OpenFiles {
     }
   }
 
+  /**
+   * As {@link #drain}, before a file gets a new name. Also fails while a writer whose data was
+   * dropped has the file open.
+   */
+  void publish(InodeId inode) throws IOException {
+    Shared shared;
+    synchronized (this) {
+      shared = files.get(inode);
+    }
+    List<FileHandle> writers = shared == null ? List.of() : List.copyOf(shared.writers);
+    drain(inode);
+    for (FileHandle writer : writers) {
+      writer.reportFailure();
+    }
+  }
+
   /** See {@link Contents#awaitSeen}. */
   void awaitSeen() throws IOException {
     data.awaitSeen();
@@ -241,7 +264,12 @@ final class OpenFiles {
 
   /** Whether files may have bytes that are not committed: open ones, or closed ones. */
   boolean mayHaveUncommitted() {
-    return count() > 0 || data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
+    synchronized (this) {
+      if (!files.isEmpty()) {
+        return true;
+      }
+    }
+    return data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
   }
 
   /** Files with bytes that nobody else can see yet. */
@@ -253,15 +281,19 @@ final class OpenFiles {
     return (int) open.stream().filter(shared -> shared.data.isDirty()).count();
   }
 
-  /** Ends a handle. What the last one leaves unflushed is flushed. */
+  /**
+   * Ends a handle, and flushes unless its close has just failed to. What is still dirty after the
+   * last handle is dropped.
+   */
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);
     InodeId inode = released.data.inode();
     try {
-      if (released.data.isDirty()) {
-        released.flush();
+      if (!released.closeFailed && released.data.isDirty()) {
+        released.data.flush();
       }
     } finally {
+      released.file.writers.remove(released);
       boolean last = false;
       synchronized (this) {
         Shared shared = files.get(inode);

@@ -47,14 +47,14 @@ public final class Renames {
 
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws IOException {
     options.requireWritable();
-    files.drain(inode);
+    files.publish(inode);
     return namespace.names().link(inode, parent, name);
   }
 
   private void prepare(InodeId parent, ByteString name, InodeId newParent) throws IOException {
     options.requireWritable();
     if (files.mayHaveUncommitted()) {
-      files.drain(namespace.child(parent, name));
+      files.publish(namespace.child(parent, name));
     }
     if (!parent.equals(newParent)) {
       quotas.move(parent, name, newParent);

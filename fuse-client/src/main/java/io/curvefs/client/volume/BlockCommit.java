@@ -53,6 +53,9 @@ final class BlockCommit {
   /** Some of what was written was missing in the file for a while. */
   private boolean restored;
 
+  /** The version that a commit without an answer was based on; null: there is none. */
+  private KnownBlocks.@Nullable Version unanswered;
+
   /** Where these come from; null: there are none. */
   private @Nullable SpacePool takenFrom;
 
@@ -172,6 +175,12 @@ final class BlockCommit {
     overwritten.clear();
     ends.clear();
     restored = false;
+    unanswered = null;
+  }
+
+  /** After {@link #run} has failed: what its request was based on; null: it was not applied. */
+  KnownBlocks.@Nullable Version unanswered() {
+    return unanswered;
   }
 
   /** What was written in place, and may not be in the file as it is now. Any thread. */
@@ -424,7 +433,9 @@ final class BlockCommit {
   private Attributes runOn(KnownBlocks.Version base, Written written, List<Run> added)
       throws IOException {
     flushDevices();
-    SessionId session = session();
+    if (session() != null) {
+      requireOurs();
+    }
     Attributes after = null;
     List<Run> runs = inChunks(added);
     int from = 0;
@@ -441,13 +452,28 @@ final class BlockCommit {
       }
       byChunk(runs.subList(from, to)).forEach(commit::addChunks);
       boolean isLast = to == runs.size();
-      after =
-          store
-              .meta()
-              .commit(commit, isLast ? written.attributes() : AttributesToCommit.NONE, session);
+      after = send(base, commit, isLast ? written.attributes() : AttributesToCommit.NONE);
       from = to;
     } while (from < runs.size());
     return after;
+  }
+
+  private Attributes send(
+      KnownBlocks.Version base, CommitBlocks.Builder commit, SetAttributes attributes)
+      throws RefusedException {
+    SessionId session = session();
+    unanswered = base;
+    try {
+      return store.meta().commit(commit, attributes, session);
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.CHANGED) {
+        unanswered = null;
+      }
+      boolean expired = e.refusal() == Refusal.EIO || e.refusal() == Refusal.NOT_RESERVED;
+      throw expired && session != null && store.meta().isOver(session)
+          ? VolumeMeta.sessionLost()
+          : e;
+    }
   }
 
   /** Runs that end with their chunk. */

@@ -26,11 +26,11 @@ final class Contention {
   /**
    * Another mount was faster: pauses before the next try.
    *
-   * @throws RefusedException EIO: it was too often; EINTR
+   * @throws RefusedException BUSY: it was too often; EINTR
    */
   void lost() throws RefusedException {
     if (++lost == TRIES_MAX) {
-      throw new RefusedException(Refusal.EIO, "inode " + inode + " changes all the time");
+      throw new RefusedException(Refusal.BUSY, "inode " + inode + " changes all the time");
     }
     try {
       Thread.sleep(ThreadLocalRandom.current().nextInt(Math.min(lost, PAUSE_MILLIS_MAX)));

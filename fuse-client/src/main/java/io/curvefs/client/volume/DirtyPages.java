@@ -13,7 +13,7 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.TreeMap;
 
-/** Bytes of one file that are written and not yet on a device. Not thread-safe. */
+/** Bytes of one file that are written and not yet committed. Not thread-safe. */
 final class DirtyPages {
   static final int PAGE_BYTES = PagePool.PAGE_BYTES;
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
@@ -79,6 +79,33 @@ final class DirtyPages {
       dirty.written.add(start, start + count);
       done += count;
     }
+  }
+
+  /**
+   * Takes over newer bytes, which hide those that are here.
+   *
+   * @param newer must not be used afterwards
+   * @return pages that are not needed any more
+   */
+  List<Page> absorb(DirtyPages newer) {
+    List<Page> spare = new ArrayList<>();
+    newer.pages.forEach(
+        (number, page) -> {
+          DirtyPage older = pages.putIfAbsent(number, page);
+          if (older != null) {
+            for (DirtyRanges.Range range : page.written.all()) {
+              older.bytes.put(range.from(), page.bytes, range.from(), range.length());
+              older.written.add(range.from(), range.to());
+            }
+            spare.add(page.page);
+          }
+        });
+    return spare;
+  }
+
+  /** Where in the file each page begins. */
+  List<Long> offsets() {
+    return pages.keySet().stream().map(number -> number * PAGE_BYTES).toList();
   }
 
   /** Whether something of a block of the file is written. */

@@ -54,7 +54,7 @@ public final class FileMover {
     this.mover = mover;
     this.inode = inode;
     this.committed = new KnownBlocks(mover.meta, inode, mover.freshness, mover.nanoTime);
-    this.reader = new VolumeReader(mover.meta, mover.devices, mover.freshness, committed);
+    this.reader = new VolumeReader(mover.devices, mover.freshness, committed);
   }
 
   /**

@@ -349,6 +349,10 @@ final class SpacePool {
     try {
       add(meta.reserve(inode, poolSet, wanted, needed, behind));
     } catch (RefusedException e) {
+      if (e.refusal() == Refusal.SESSION_EXPIRED) {
+        patience.pause();
+        return; // asked again in the next session
+      }
       patience.refused = true;
       if (isOutage(e.refusal())) {
         conclude(e.refusal(), begun);
@@ -456,15 +460,14 @@ final class SpacePool {
    * Takes promised blocks.
    *
    * @param behind address of the block behind which they are best; 0: anywhere
-   * @throws RefusedException EIO when the session is lost, and the blocks with it
+   * @throws RefusedException SESSION_EXPIRED when the session is lost, and the blocks with it
    */
   synchronized Taken take(int count, long behind) throws RefusedException {
     promised -= count;
     dropOfLostSession();
     SessionId owner = session;
     if (owner == null || isUnsure() || blocks < count) {
-      throw new RefusedException(
-          Refusal.EIO, "the session with the metaservers was lost, and reserved blocks with it");
+      throw VolumeMeta.sessionLost();
     }
     List<BlockRange> taken = new ArrayList<>();
     int left = count;

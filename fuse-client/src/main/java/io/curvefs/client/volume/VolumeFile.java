@@ -13,7 +13,9 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Deque;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -22,6 +24,9 @@ import java.util.Optional;
  */
 final class VolumeFile implements FileContent {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
+
+  /** The kernel's largest write: it gets all its pages at once, or is not accepted at all. */
+  private static final int WRITE_BYTES_MAX = 1 << 20;
 
   private final VolumeStore store;
   private final InodeId inode;
@@ -33,8 +38,8 @@ final class VolumeFile implements FileContent {
     this.store = store;
     this.inode = inode;
     this.committed = new KnownBlocks(store.meta(), inode, store.freshness(), store.nanoTime());
-    this.reader = new VolumeReader(store.meta(), store.devices(), store.freshness(), committed);
-    this.writer = new VolumeWriter(store, inode, committed);
+    this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
+    this.writer = new VolumeWriter(store, inode, committed, reader);
   }
 
   @Override
@@ -61,7 +66,7 @@ final class VolumeFile implements FileContent {
       return 0;
     }
     ReadStreams.Advice advice = stream.onRead(offset, length, attributes.length());
-    VolumeReader.Overlay over = new VolumeReader.Overlay();
+    List<DirtyPages.Copied> over = new ArrayList<>();
     long stamp = writer.overlay(offset, length, over);
     int done = 0;
     if (stamp >= 0) {
@@ -78,33 +83,38 @@ final class VolumeFile implements FileContent {
   }
 
   @Override
-  public void write(long offset, ByteBuffer src) throws IOException {
+  public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
     long at = offset;
     while (src.hasRemaining()) {
-      int within = (int) (at % DirtyPages.PAGE_BYTES);
-      int length = Math.min(src.remaining(), DirtyPages.PAGE_BYTES - within);
-      int needed = blocksToPromise(at, length);
-      int restBytes = src.remaining() - length;
-      int soon = needed + (restBytes + BLOCK - 1) / BLOCK;
-      int blocks = needed == 0 ? 0 : promise(needed, soon, addressBefore(at / BLOCK));
-      boolean taken = false;
+      int length = Math.min(src.remaining(), WRITE_BYTES_MAX);
+      Deque<Page> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
       try {
-        if (blocks < needed) {
-          length = lengthFor(blocks, at, length);
-        }
-        Deque<Page> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
-        try {
-          writer.put(at, src, length, spare, blocks);
-          taken = true;
-        } finally {
-          store.buffer().release(spare);
+        for (long end = at + length; at < end; ) {
+          int inPage = (int) Math.min(end - at, DirtyPages.PAGE_BYTES - at % DirtyPages.PAGE_BYTES);
+          at += writePage(at, src, inPage, spare, failuresSeen);
         }
       } finally {
-        if (!taken && blocks > 0) {
-          writer.pool().unpromise(blocks);
-        }
+        store.buffer().release(spare);
       }
-      at += length;
+    }
+  }
+
+  /** Returns how many bytes were accepted: fewer when the volumes are nearly full. */
+  private int writePage(long at, ByteBuffer src, int wanted, Deque<Page> spare, long failuresSeen)
+      throws IOException {
+    int needed = blocksToPromise(at, wanted);
+    int soon = needed + (src.remaining() - wanted + BLOCK - 1) / BLOCK;
+    int blocks = needed == 0 ? 0 : promise(needed, soon, addressBefore(at / BLOCK));
+    boolean taken = false;
+    try {
+      int length = blocks < needed ? lengthFor(blocks, at, wanted) : wanted;
+      writer.put(at, src, length, spare, blocks, failuresSeen);
+      taken = true;
+      return length;
+    } finally {
+      if (!taken && blocks > 0) {
+        writer.pool().unpromise(blocks);
+      }
     }
   }
 
@@ -189,14 +199,20 @@ final class VolumeFile implements FileContent {
       throws IOException {
     Contention others = new Contention(inode);
     while (true) {
+      boolean zeroed = false;
       try {
         long version = zeroBehindEnd(set.getLength());
         if (set.getLength() > 0) { // else nothing is lengthened, whoever has changed the file
           set.setBasedOn(version);
         }
+        zeroed = true;
         return action.get();
       } catch (RefusedException e) {
-        others.lost(e);
+        if (!zeroed && e.refusal() == Refusal.SESSION_EXPIRED) {
+          others.lost(); // with the block for the zeros; the next session reserves another
+        } else {
+          others.lost(e);
+        }
       }
     }
   }

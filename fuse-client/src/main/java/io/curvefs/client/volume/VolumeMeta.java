@@ -169,7 +169,7 @@ interface VolumeMeta {
 
   static RefusedException sessionLost() {
     return new RefusedException(
-        Refusal.EIO,
+        Refusal.SESSION_EXPIRED,
         "the session with the metaservers was lost: reserved blocks are not ours any more");
   }
 }

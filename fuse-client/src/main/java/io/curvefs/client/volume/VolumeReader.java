@@ -2,13 +2,11 @@ package io.curvefs.client.volume;
 
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
-import io.curvefs.id.SessionId;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /** Reads one file: from its blocks, under what is written and not committed. Thread-safe. */
 final class VolumeReader {
@@ -17,28 +15,15 @@ final class VolumeReader {
   /** Answers that are too old by the time their blocks are read, one after the other. */
   private static final int TRIES_MAX = 4;
 
-  private final VolumeMeta meta;
   private final VolumeDevices devices;
   private final Freshness freshness;
   private final KnownBlocks committed;
 
-  VolumeReader(VolumeMeta meta, VolumeDevices devices, Freshness freshness, KnownBlocks committed) {
-    this.meta = meta;
+  VolumeReader(VolumeDevices devices, Freshness freshness, KnownBlocks committed) {
+
     this.devices = devices;
     this.freshness = freshness;
     this.committed = committed;
-  }
-
-  /** What hides the committed bytes, as of one moment. */
-  static final class Overlay {
-    /** Blocks that are written and not committed, with holes between them. */
-    final List<Run> blocks = new ArrayList<>();
-
-    /** Whose these are; null: there are none. */
-    @Nullable SessionId owner;
-
-    /** Bytes that are not on a device yet, older ones first. */
-    final List<DirtyPages.Copied> bytes = new ArrayList<>();
   }
 
   /** Takes bytes to a place, counted from where the reading began. */
@@ -67,32 +52,33 @@ final class VolumeReader {
    * Reads.
    *
    * @param dst gets {@code length} bytes at its position, which moves behind them
+   * @param over bytes that are not committed, older ones first
    */
-  void read(long offset, ByteBuffer dst, int length, Overlay over) throws IOException {
-    Target target = new BufferTarget(dst);
-    readCommitted(offset, length, target);
-    boolean pending = false;
-    for (Run run : over.blocks) {
-      if (!run.isHole()) {
-        readRun(run, offset, length, Long.MAX_VALUE, target);
-        pending = true;
-      }
-    }
-    if (pending && (over.owner == null || !isStillOurs(over.owner))) {
-      throw new RefusedException(
-          Refusal.EIO, "the session with the metaservers was lost, and reserved blocks with it");
-    }
-    for (DirtyPages.Copied copied : over.bytes) {
+  void read(long offset, ByteBuffer dst, int length, List<DirtyPages.Copied> over)
+      throws IOException {
+    readCommitted(offset, length, new BufferTarget(dst));
+    for (DirtyPages.Copied copied : over) {
       dst.put(dst.position() + (int) (copied.offset() - offset), copied.bytes());
     }
     dst.position(dst.position() + length);
   }
 
-  private boolean isStillOurs(SessionId owner) throws RefusedException {
-    if (!meta.isCurrent(owner)) {
-      meta.awaitSession();
+  /** Whether the committed file has all these bytes. They must not change meanwhile. */
+  boolean holds(DirtyPages pages) throws IOException {
+    for (long offset : pages.offsets()) {
+      List<DirtyPages.Copied> written = new ArrayList<>();
+      pages.copy(offset, DirtyPages.PAGE_BYTES, written);
+      for (DirtyPages.Copied range : written) {
+        ByteBuffer found = ByteBuffer.allocate(range.bytes().length);
+        KnownBlocks.Version of =
+            readCommitted(range.offset(), found.capacity(), new BufferTarget(found));
+        if (of.length() < range.offset() + found.capacity()
+            || !found.equals(ByteBuffer.wrap(range.bytes()))) {
+          return false;
+        }
+      }
     }
-    return meta.isCurrent(owner);
+    return true;
   }
 
   /**

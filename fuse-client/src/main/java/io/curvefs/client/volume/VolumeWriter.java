@@ -5,7 +5,9 @@ import io.curvefs.cache.page.Page;
 import io.curvefs.client.content.AttributesToCommit;
 import io.curvefs.client.content.FileContent;
 import io.curvefs.client.content.WriteBuffer;
+import io.curvefs.client.content.WriteRetry;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -15,7 +17,6 @@ import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
-import java.util.Collection;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
@@ -26,7 +27,9 @@ import org.slf4j.LoggerFactory;
 
 /**
  * What was written to one file on volumes and is not committed: gathered in memory, brought to its
- * blocks in the background, and committed by a flush. Thread-safe.
+ * blocks in the background, and committed by a flush. The bytes stay in memory until the commit,
+ * because reserved blocks end with their session: after that, or a device error, they are written
+ * again. Thread-safe.
  *
  * <p>Lock order: {@link #order}, which is held over requests and transfers, before the monitor,
  * which is not.
@@ -41,10 +44,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
   /** How old the length may be that something is appended to: another mount may have done so. */
   private static final Duration APPENDS_OF_OTHERS = Duration.ofSeconds(1);
 
+  /** Sessions that one flush may lose before it fails. */
+  private static final int SESSIONS_MAX = 4;
+
   private final VolumeStore store;
   private final InodeId inode;
   private final KnownBlocks committed;
   private final BlockCommit commit;
+  private final VolumeReader reader;
 
   /**
    * Of write-outs, commits and changes of the length: one at a time, and in turn, so that who
@@ -66,8 +73,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
   /** Written blocks that are not committed; changed with both locks, read with either. */
   private final Runs pending = new Runs();
 
-  /** The session that has reserved them; null: there are none. As {@link #pending}. */
-  private @Nullable SessionId pendingOwner;
+  /** The bytes that are on their blocks and not committed. As {@link #pending}. */
+  private DirtyPages sent = new DirtyPages();
+
+  /** What the commit of {@link #sent} was based on, if it got no answer. As {@link #pending}. */
+  private KnownBlocks.@Nullable Version unanswered;
+
+  @GuardedBy("this")
+  private final WriteRetry retry;
 
   /** End of everything written since the last commit; 0: nothing. */
   @GuardedBy("this")
@@ -105,18 +118,16 @@ final class VolumeWriter implements WriteBuffer.Writer {
   @GuardedBy("this")
   private boolean sendingInBackground;
 
-  /** What is gathered is wanted on its blocks, after what is being sent. */
-  @GuardedBy("this")
-  private boolean sendAgain;
-
-  /** What was written has waited for so long that it is to be committed. */
+  /** What was written is to be committed: it is old, or its memory is needed. */
   @GuardedBy("this")
   private boolean commitDue;
 
   @GuardedBy("this")
   private long failures;
 
-  VolumeWriter(VolumeStore store, InodeId inode, KnownBlocks committed) {
+  VolumeWriter(VolumeStore store, InodeId inode, KnownBlocks committed, VolumeReader reader) {
+    this.reader = reader;
+    this.retry = new WriteRetry(store.nanoTime());
     this.store = store;
     this.inode = inode;
     this.committed = committed;
@@ -128,17 +139,17 @@ final class VolumeWriter implements WriteBuffer.Writer {
    *
    * @return the stamp of the committed bytes when nothing is written; else below 0
    */
-  synchronized long overlay(long offset, int length, VolumeReader.Overlay over) {
+  synchronized long overlay(long offset, int length, List<DirtyPages.Copied> over) {
     if (writtenEnd == 0) {
       return stamp;
     }
-    over.owner = pendingOwner;
-    over.blocks.addAll(pending.within(offset / BLOCK, (offset + length - 1) / BLOCK + 1));
-    commit.copyEnds(offset, length, over.bytes);
+    commit.copyEnds(offset, length, over);
+    sent.copy(offset, length, over);
+
     if (sending != null) {
-      sending.copy(offset, length, over.bytes);
+      sending.copy(offset, length, over);
     }
-    gathered.copy(offset, length, over.bytes);
+    gathered.copy(offset, length, over);
     return -1;
   }
 
@@ -197,7 +208,12 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /** Takes bytes in, and with them the blocks that were promised for them. */
-  synchronized void put(long at, ByteBuffer src, int length, Deque<Page> spare, int blocks) {
+  synchronized void put(
+      long at, ByteBuffer src, int length, Deque<Page> spare, int blocks, long failuresSeen)
+      throws RefusedException {
+    if (failures > failuresSeen) {
+      throw FileContent.dataDropped(inode);
+    }
     if (writtenEnd == 0) {
       firstWriteNanos = store.nanoTime().getAsLong();
     }
@@ -215,7 +231,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
 
   @GuardedBy("this")
   private void sendInBackground() {
-    if (!sendingInBackground) {
+    if (!sendingInBackground && !retry.isPaused()) {
       sendingInBackground = true;
       store.background().execute(this::sendGathered);
     }
@@ -235,9 +251,17 @@ final class VolumeWriter implements WriteBuffer.Writer {
         done = true;
       } catch (IOException e) {
         log.error("inode {}: {}", inode, e.getMessage());
+        backOff();
+        store.buffer().failed(0);
       } finally {
         more = sendsAgain(done);
       }
+    }
+  }
+
+  private synchronized void backOff() {
+    if (writtenEnd != 0) {
+      retry.failed();
     }
   }
 
@@ -248,23 +272,21 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * @param may after a failure the next write tries again, or {@link #flushOlderThan}
+   * @param may false after a failure, which {@link #flushOlderThan} retries
    */
   private synchronized boolean sendsAgain(boolean may) {
-    boolean wanted = (sendAgain || gathered.count() >= SEND_PAGES) && !gathered.isEmpty();
-    sendingInBackground = may && (commitDue || wanted);
-    sendAgain = false;
+    sendingInBackground = may && (commitDue || gathered.count() >= SEND_PAGES);
     return sendingInBackground;
   }
 
   @Override
   public synchronized long send() {
     store.buffer().sent(this);
-    if (!gathered.isEmpty()) {
-      sendAgain |= sendingInBackground;
+    if (writtenEnd != 0) {
+      commitDue = true; // only a commit frees pages
       sendInBackground();
     }
-    return (long) gathered.count() * DirtyPages.PAGE_BYTES;
+    return (long) (gathered.count() + sent.count()) * DirtyPages.PAGE_BYTES;
   }
 
   /**
@@ -296,99 +318,194 @@ final class VolumeWriter implements WriteBuffer.Writer {
    * Brings what is gathered to its blocks.
    *
    * @param all also a short end of it that goes to the device at a better time
-   * @throws IOException what is not committed is lost; but BUSY: nothing has changed
    */
   void writeOut(boolean all) throws IOException {
-    lockInSession();
-    try {
-      synchronized (this) {
-        if (gathered.isEmpty()) {
-          return;
-        }
-      }
-      committed.requireSeen();
-      SpacePool from = pool();
-      KnownBlocks.Version before = committed.version();
-      if (appendsToLastBlock(before.length())) {
-        before = committed.versionWithin(APPENDS_OF_OTHERS);
-      }
-      DirtyPages pages;
-      int expected;
-      long end;
-      synchronized (this) {
-        store.buffer().sent(this);
-        pages = gathered;
-        expected = promised;
-        end = writtenEnd;
-        gathered = all ? new DirtyPages() : pages.takeShortTail(WriteOut.PAGES_PER_WRITE);
-        if (!gathered.isEmpty()) {
-          store.buffer().written(this);
-        }
-        promised = 0;
-        sending = pages;
-      }
-      Collection<Page> memory = pages.memory();
-      store.buffer().sending(memory.size());
-      WriteOut out = commit.writeOut(pages, from);
-      boolean written = false;
+    inAnySession(() -> writeGathered(all));
+  }
+
+  void flush() throws IOException {
+    inAnySession(
+        () -> {
+          writeGathered(true);
+          commitWritten();
+        });
+  }
+
+  /** Runs under {@link #order}. */
+  @FunctionalInterface
+  private interface Step {
+    void run() throws IOException;
+  }
+
+  /** Starts over when the session expires. After any other failure the caller may retry. */
+  private void inAnySession(Step step) throws IOException {
+    for (int sessions = 1; ; sessions++) {
+      lockInSession();
       try {
-        store.meta().requireLocks(inode); // what is overwritten in place passes no metaserver
-        out.run(expected);
-        written = true;
-      } finally {
-        commit.wrote(out, before);
-        synchronized (this) {
-          sending = null;
-          promised += out.promised(); // for what was held back
-          if (gathered.isEmpty()) {
-            unpromise();
-          }
-          if (written) {
-            out.added().forEach(pending::put);
-            pendingOwner = commit.session();
-            sentEnd = Math.max(sentEnd, end);
-          } else {
-            fail();
-          }
+        recover();
+        step.run();
+        return;
+      } catch (IOException e) {
+        boolean expired =
+            e instanceof RefusedException refused && refused.refusal() == Refusal.SESSION_EXPIRED;
+        if (!expired || sessions == SESSIONS_MAX) {
+          backOff();
+          throw e;
         }
-        store.buffer().arrived(memory.size());
-        store.buffer().release(memory);
+      } finally {
+        order.unlock();
       }
-    } finally {
-      order.unlock();
     }
   }
 
-  /** Everything that is not committed is lost; every handle hears of it once. Holds both locks. */
-  @GuardedBy("this")
-  private void fail() {
-    failures++;
+  /**
+   * Deals with what was sent before a commit without an answer, or in an expired session. Once the
+   * commit may have been applied, nothing is written again: others may have overwritten it since.
+   */
+  private void recover() throws IOException {
+    KnownBlocks.Version base = unanswered;
+    if (base == null) {
+      SessionId owner = commit.session();
+      if (owner != null && store.meta().isOver(owner)) {
+        releaseBlocks();
+        gatherAgain();
+      }
+      return;
+    }
+    committed.forget();
+    if (committed.version().equals(base)) {
+      gatherAgain(); // based on the same version, only one of the two commits can be applied
+    } else if (reader.holds(sent)) {
+      releaseSent(); // the next commit brings only times and attributes
+    } else {
+      RefusedException unknown =
+          new RefusedException(
+              Refusal.EIO, "a commit got no answer, and another mount has changed the file since");
+      failed(unknown);
+      throw unknown;
+    }
+  }
+
+  private void writeGathered(boolean all) throws IOException {
+    synchronized (this) {
+      if (gathered.isEmpty()) {
+        return;
+      }
+    }
+    committed.requireSeen();
+    SpacePool from = pool();
+    KnownBlocks.Version before = committed.version();
+    if (appendsToLastBlock(before.length())) {
+      before = committed.versionWithin(APPENDS_OF_OTHERS);
+    }
+    DirtyPages pages;
+    int expected;
+    long end;
+    synchronized (this) {
+      store.buffer().sent(this);
+      pages = gathered;
+      expected = promised;
+      end = writtenEnd;
+      gathered = all ? new DirtyPages() : pages.takeShortTail(WriteOut.PAGES_PER_WRITE);
+      promised = 0;
+      sending = pages;
+    }
+    int count = pages.count();
+    store.buffer().sending(count);
+    WriteOut out = commit.writeOut(pages, from);
+    IOException failure = null;
+    boolean written = false;
+    try {
+      store.meta().requireLocks(inode); // what is overwritten in place passes no metaserver
+      out.run(expected);
+      written = true;
+    } catch (IOException e) {
+      failure = e;
+      throw e;
+    } finally {
+      commit.wrote(out, before);
+      synchronized (this) {
+        sending = null;
+        store.buffer().release(sent.absorb(pages));
+        store.buffer().written(this);
+        promised += out.promised(); // for what was held back
+        if (gathered.isEmpty()) {
+          unpromise();
+        }
+        if (written) {
+          out.added().forEach(pending::put);
+          sentEnd = Math.max(sentEnd, end);
+        } else {
+          failed(failure);
+        }
+      }
+      store.buffer().arrived(count);
+    }
+  }
+
+  /**
+   * A write-out or commit has failed: the bytes stay dirty if a retry may succeed. Holds {@link
+   * #order}.
+   *
+   * @param cause null: a defect
+   */
+  private synchronized void failed(@Nullable IOException cause) {
+    if (cause == null || WriteRetry.isPermanent(cause)) {
+      log.error(
+          "inode {}: what was not committed is lost: {}",
+          inode,
+          cause == null ? "internal error" : cause.getMessage());
+      drop();
+      return;
+    }
+    unanswered = commit.unanswered();
+    releaseBlocks();
+    if (unanswered == null) {
+      gatherAgain();
+    }
+  }
+
+  /** Gives up the blocks that were written and not committed. Holds {@link #order}. */
+  private synchronized void releaseBlocks() {
     stamp++;
+    pending.clear();
+    commit.abandon();
+    committed.lost();
+  }
+
+  /** What was sent is to be written again. Holds {@link #order}. */
+  private synchronized void gatherAgain() {
+    store.buffer().release(sent.absorb(gathered));
+    gathered = sent;
+    sent = new DirtyPages();
+    sentEnd = 0;
+    unanswered = null;
+  }
+
+  /** What was sent is committed, or dropped. Holds {@link #order}. */
+  private synchronized void releaseSent() {
+    store.buffer().release(sent.memory());
+    sent = new DirtyPages();
+    unanswered = null;
+  }
+
+  /** Drops everything that is not committed; open handles fail from here on. Holds both locks. */
+  @GuardedBy("this")
+  private void drop() {
+    failures++;
     writtenEnd = 0;
     sentEnd = 0;
     attributes.clear();
-    pending.clear();
-    pendingOwner = null;
-    commit.abandon();
+    retry.reset();
+    releaseBlocks();
+    releaseSent();
     unpromise();
     store.buffer().sent(this);
     store.buffer().release(gathered.memory());
     gathered = new DirtyPages();
-    committed.lost();
     store.listener().lostHere(inode);
   }
 
-  void flush() throws IOException {
-    lockInSession();
-    try {
-      writeOut(true);
-      commitWritten();
-    } finally {
-      order.unlock();
-    }
-  }
-
-  @GuardedBy("order")
   private void commitWritten() throws IOException {
     synchronized (this) {
       if (sentEnd == 0) {
@@ -409,6 +526,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
               attributes.get());
     }
     BlockCommit.@Nullable Committed done = null;
+    IOException failure = null;
     try {
       done = commit.run(written, pool());
       Attributes after = done.after();
@@ -417,7 +535,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
         attributes.committed(written.attributes());
         stamp++;
         pending.clear();
-        pendingOwner = null;
+        releaseSent();
+        retry.reset();
+        if (gathered.isEmpty()) {
+          store.buffer().sent(this);
+        } else {
+          store.buffer().written(this);
+        }
+        store.buffer().arrived(0); // writers that still wait for room ask for the next commit
         sentEnd = 0;
         firstWriteNanos = store.nanoTime().getAsLong();
         commitDue = false;
@@ -427,11 +552,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
           store.listener().lostHere(inode); // its pages may be of before
         }
       }
+    } catch (IOException e) {
+      failure = e;
+      throw e;
     } finally {
       synchronized (this) {
         committing = false;
         if (done == null) {
-          fail();
+          failed(failure);
         }
       }
     }
@@ -513,7 +641,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     try {
       synchronized (this) {
         if (writtenEnd != 0) {
-          fail();
+          drop();
         }
       }
     } finally {
@@ -521,9 +649,10 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Commits what has been waiting for too long, in the background. */
+  /** Commits in the background what has been waiting for too long, or is due for a retry. */
   synchronized void flushOlderThan(Duration age) {
-    if (writtenEnd != 0 && store.nanoTime().getAsLong() - firstWriteNanos >= age.toNanos()) {
+    boolean old = store.nanoTime().getAsLong() - firstWriteNanos >= age.toNanos();
+    if (writtenEnd != 0 && (old || retry.isDue())) {
       commitDue = true;
       sendInBackground();
     }

@@ -170,7 +170,7 @@ final class WriteOut {
     Writable now = known;
     for (int tries = 0; !now.ownership.isFresh(store); tries++) {
       if (tries == RENEWALS_MAX) {
-        throw new RefusedException(Refusal.EIO, "the volume is too slow to be written to");
+        throw new RefusedException(Refusal.BUSY, "the volume is too slow to be written to");
       }
       KnownBlocks.Located located = committed.locateToWrite(run.fileBlock(), run.end());
       List<Run> same =

@@ -186,17 +186,18 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     changes.sendAttributes(); // while the journal takes the bytes
     long failuresBefore = state.failures();
     long stuckAt = state.stuckAt();
+    boolean goesThrough;
     synchronized (state) {
       long last = state.pending.lastTurn();
       while (staged.hasUnsafe(last)) {
         state.awaitChange(stuckAt);
       }
       state.requireNoFailureSince(failuresBefore);
-      if (!state.pending.hasGoingThrough(last)) {
-        return;
-      }
+      goesThrough = state.pending.hasGoingThrough(last);
     }
-    awaitCommitted();
+    if (goesThrough || !journal.protects(inode)) {
+      awaitCommitted();
+    }
   }
 
   // ---- from the journal to the bucket ----
@@ -215,6 +216,9 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     synchronized (state) {
       boolean wanted = state.pending.contains(block);
       block.uploaded |= good;
+      if (good) {
+        block.failedAttempt = 0;
+      }
       unwanted = good && !wanted && BlockInJournal.of(block).unwanted;
       // What is behind a block that fails is waiting for it; what is before is not.
       BlockInJournal.of(block).uploadFailed = !good;
@@ -226,6 +230,13 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     }
     if (commitDue) {
       begin();
+    }
+  }
+
+  @Override
+  public void uploadFailed(PendingBlock block, Throwable cause) {
+    synchronized (state) {
+      state.attemptFailed(block, cause);
     }
   }
 
@@ -290,6 +301,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
         || (!staged.hasClosed()
             && (state.pending.uploadedPrefix() >= OPEN_BLOCKS
                 || journal.isHalfFull()
+                || journal.isDeleted()
                 || uploads.isLate(staged.oldest())));
   }
 
@@ -355,7 +367,11 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   @GuardedBy("state")
   void awaitNotCommitting() throws RefusedException {
     long stuckAt = state.stuckAt();
+    long attemptsBefore = state.attemptsFailed();
     while (!mayCommit()) {
+      if (unsure) {
+        state.requireNoFailedAttemptSince(attemptsBefore, Long.MAX_VALUE);
+      }
       state.awaitChange(stuckAt);
     }
   }
@@ -430,7 +446,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     synchronized (state) {
       dropped = state.pending.all();
       dropped.forEach(block -> BlockInJournal.of(block).unwanted = true);
-      state.pending.removeAll(dropped);
+      state.pending.removeAll(dropped.stream().filter(block -> !block.goesThrough()).toList());
       unsure = false;
       recovering = false;
       super.vanished();
@@ -485,11 +501,9 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  protected void notCommitted(List<PendingBlock> blocks, @Nullable RefusedException refused) {
-    unsure = !blocks.get(0).goesThrough();
-    if (!unsure) {
-      state.fail();
-    } else if (refused == null) {
+  protected void notCommitted(@Nullable RefusedException refused) {
+    unsure = true;
+    if (refused == null) {
       uploads.settleLater(this::settle); // a defect; not for ever, though
     }
   }
@@ -511,6 +525,12 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     }
     if (refused.refusal() != Refusal.CHANGED) { // or they are committed, as settling finds out
       uploads.commitFailed(inode, refused);
+      synchronized (state) {
+        PendingBlock first = state.pending.queue.peekFirst();
+        if (first != null && refused.refusal() != Refusal.SESSION_EXPIRED) {
+          state.attemptFailed(first, refused);
+        }
+      }
     }
     uploads.settleLater(this::settle);
   }

@@ -158,6 +158,9 @@ final class StagedUploads implements AutoCloseable {
      */
     void uploadedFromJournal(PendingBlock block, boolean good);
 
+    /** The object store has timed out or rejected the block, which is retried. Must not block. */
+    default void uploadFailed(PendingBlock block, Throwable cause) {}
+
     /**
      * A block cannot be read from the journal. Perhaps nobody needs it any more, which would else
      * come out with the commit.
@@ -371,6 +374,7 @@ final class StagedUploads implements AutoCloseable {
       succeeded();
     } else {
       failed(null, "uploading block " + item.block.id + ": " + cause(problem).getMessage());
+      item.owner.uploadFailed(item.block, cause(problem));
       again(item, 0);
     }
     item.owner.uploadedFromJournal(item.block, problem == null);

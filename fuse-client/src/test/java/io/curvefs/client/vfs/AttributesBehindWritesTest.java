@@ -202,6 +202,8 @@ class AttributesBehindWritesTest {
     setAll();
     objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.REJECTED);
     assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(IOException.class);
+    mount.vfs.release(handle);
+    handle = mount.vfs.open(file, Vfs.Access.READ).handle();
     assertThat(mount.vfs.attributes(file).mode()).isEqualTo(0600);
     assertThat(elsewhere().mode()).isEqualTo(0600);
   }

@@ -84,7 +84,7 @@ class SharedFileTest {
   }
 
   @Test
-  void a_write_that_failed_has_not_cleaned_the_tail() throws IOException {
+  void the_retry_of_a_write_that_failed_cleans_the_tail() throws IOException {
     on.write(0, filled(4_000, 5));
     on.file.flush();
     on.meta.truncate(INODE, 100);
@@ -96,6 +96,7 @@ class SharedFileTest {
     later.flush();
     byte[] expected = new byte[5_010];
     Arrays.fill(expected, 0, 100, (byte) 5);
+    Arrays.fill(expected, 200, 210, (byte) 6);
     Arrays.fill(expected, 5_000, 5_010, (byte) 7);
     assertThat(on.read(on.open(), 0, 6_000)).isEqualTo(expected);
   }

@@ -30,6 +30,8 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** What lost sessions and failing devices may not do to a file on a volume. */
 @Timeout(120)
@@ -169,22 +171,78 @@ class VolumeFailuresTest {
   }
 
   @Test
-  void reserved_blocks_of_a_lost_session_are_not_written_again() throws Exception {
-    on.write(0, filled(8 << 20, 1)); // is sent without a flush
+  void bytes_on_reserved_blocks_of_a_lost_session_are_written_again_elsewhere() throws Exception {
+    byte[] expected = filled(8 << 20, 1);
+    on.write(0, expected); // is sent without a flush
     on.await(() -> !on.file.writer.uncommitted().isEmpty());
+    BlockRange lost = on.file.writer.uncommitted().get(0).range();
     on.meta.loseSession();
+    on.advance(Duration.ofMinutes(5));
+    on.devices.write(lost.part(0, 2), ByteBuffer.allocateDirect(8192)); // by their next owner
     on.device.forget();
-    on.write(0, filled(4096, 2));
-    on.flushFails();
-    assertThat(on.device.writes()).isEmpty();
+
+    assertThat(on.read(on.file, 0, 8192)).isEqualTo(filled(8192, 1));
+    on.write(0, filled(100, 2));
+    on.file.flush();
+
+    Arrays.fill(expected, 0, 100, (byte) 2);
+    on.assertHolds(expected);
+    assertThat(on.device.writes())
+        .allMatch(written -> written.offset() >= lost.deviceOffset() + lost.bytes());
+    assertThat(on.file.failures()).isZero();
   }
 
   @Test
-  void reserved_blocks_of_a_lost_session_are_not_read() throws Exception {
-    on.write(0, filled(8 << 20, 1));
-    on.await(() -> !on.file.writer.uncommitted().isEmpty());
-    on.meta.loseSession();
-    assertThatThrownBy(() -> on.read(on.file, 0, 4096)).isInstanceOf(RefusedException.class);
+  void bytes_outlast_a_session_that_expires_during_their_commit() throws IOException {
+    on.write(0, filled(100_000, 1));
+    on.meta.beforeChange =
+        () -> {
+          on.meta.beforeChange = () -> {};
+          on.meta.loseSession();
+        };
+    on.file.flush();
+    on.assertHolds(filled(100_000, 1));
+  }
+
+  @Test
+  void a_file_larger_than_the_write_buffer_is_committed_to_make_room() throws IOException {
+    for (int i = 0; i < 100; i++) {
+      on.write((long) i << 20, filled(1 << 20, i));
+    }
+    on.file.flush();
+    assertThat(Collections.frequency(on.meta.takeRequests(), "COMMIT")).isBetween(3, 8);
+    assertThat(on.read(on.open(), 60 << 20, 1 << 20)).isEqualTo(filled(1 << 20, 60));
+  }
+
+  // ---- commits without an answer ----
+
+  private void commitWithoutAnswer() throws IOException {
+    on.write(0, filled(8192, 1));
+    on.meta.losesAnswers = true;
+    on.flushFails();
+    on.meta.losesAnswers = false;
+  }
+
+  @Test
+  void what_a_commit_without_an_answer_has_applied_is_not_written_again() throws IOException {
+    commitWithoutAnswer();
+    assertThat(on.file.isDirty()).isTrue();
+    on.device.forget();
+    on.file.flush();
+    assertThat(on.device.writes()).isEmpty();
+    assertThat(on.file.failures()).isZero();
+    on.assertHolds(filled(8192, 1));
+  }
+
+  @Test
+  void the_retry_of_a_commit_does_not_overwrite_newer_data() throws IOException {
+    commitWithoutAnswer();
+    VolumeFile elsewhere = on.open();
+    elsewhere.write(0, ByteBuffer.wrap(filled(8192, 2)));
+    elsewhere.flush();
+    on.flushFails();
+    assertThat(on.file.failures()).isEqualTo(1);
+    on.assertHolds(filled(8192, 2));
   }
 
   /** Of three blocks, behind which the file ends. Meanwhile others may do something. */
@@ -320,13 +378,30 @@ class VolumeFailuresTest {
     assertThat(on.meta.takeRequests()).doesNotContain("COMMIT");
   }
 
+  @ParameterizedTest
+  @EnumSource(names = {"WRITE", "FLUSH"})
+  void bytes_stay_dirty_while_a_device_fails_and_are_retried_after_a_pause(Operation failing)
+      throws IOException {
+    on.write(0, filled(100_000, 1));
+    on.faults.failAll(failing);
+    on.flushFails();
+    on.write(50_000, filled(100_000, 1));
+    on.flushFails();
+    on.faults.heal();
+    on.advance(Duration.ofSeconds(10));
+    on.file.writer.flushOlderThan(Duration.ofHours(1));
+    on.await(() -> !on.file.isDirty());
+    assertThat(on.file.failures()).isZero();
+    assertThat(on.read(on.open(), 0, 200_000)).isEqualTo(filled(150_000, 1));
+  }
+
   @Test
   void a_failed_write_gives_all_its_space_back() throws IOException {
     on.write(0, filled(100_000, 1));
     on.faults.failAll(Operation.WRITE);
     on.flushFails();
     on.faults.heal();
-    assertThat(on.file.failures()).isEqualTo(1);
+    on.file.close();
     on.advance(Duration.ofMinutes(1));
     on.pool.giveBackAbandoned();
     on.pool.giveBackSpare(true);

@@ -72,13 +72,14 @@ class VolumeFileTest {
   }
 
   @Test
-  void a_stream_of_60_MiB_is_60_writes_and_a_few_requests_for_space() throws IOException {
+  void a_stream_that_fits_the_write_buffer_is_one_write_per_MiB_and_a_few_requests_for_space()
+      throws IOException {
     byte[] piece = filled(128 << 10, 3);
-    for (int i = 0; i < 480; i++) {
+    for (int i = 0; i < 256; i++) {
       on.write((long) i * piece.length, piece);
     }
     on.file.flush();
-    assertThat(on.device.writes()).hasSize(60).allMatch(range -> range.length() == 1 << 20);
+    assertThat(on.device.writes()).hasSize(32).allMatch(range -> range.length() == 1 << 20);
     assertThat(on.device.reads()).isEmpty();
     assertThat(on.device.flushes()).isEqualTo(1);
     List<String> requests = on.meta.takeRequests();

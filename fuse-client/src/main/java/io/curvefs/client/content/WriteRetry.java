@@ -1,0 +1,62 @@
+package io.curvefs.client.content;
+
+import io.curvefs.error.RefusedException;
+import java.io.IOException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+
+/**
+ * The retry policy for one file's dirty data: which failures are retried, and the exponential
+ * backoff of background retries. The file's lock guards it.
+ */
+public final class WriteRetry {
+  private static final long PAUSE_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(500);
+  private static final long PAUSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(8);
+
+  private final LongSupplier nanoTime;
+
+  /** 0: nothing has failed since the last {@link #reset}. */
+  private long pauseNanos;
+
+  private long failedAt;
+
+  public WriteRetry(LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
+  }
+
+  /**
+   * Whether the data must be dropped: the file is gone, its lock was lost, or a retry could
+   * overwrite newer data. Errors of the object store and of devices never are permanent.
+   */
+  public static boolean isPermanent(IOException failure) {
+    return failure instanceof RefusedException refused
+        && switch (refused.refusal()) {
+          case EIO, ENOENT, ESTALE, EINVAL, EFBIG, CHANGED, BAD_REQUEST, NO_SUCH_FILE_SYSTEM ->
+              true;
+          default -> false;
+        };
+  }
+
+  /** Starts the next, longer pause. Failures during a pause count as one. */
+  public void failed() {
+    if (!isPaused()) {
+      pauseNanos = Math.max(PAUSE_NANOS_MIN, Math.min(PAUSE_NANOS_MAX, 2 * pauseNanos));
+      failedAt = nanoTime.getAsLong();
+    }
+  }
+
+  /** Nothing is left to retry. */
+  public void reset() {
+    pauseNanos = 0;
+  }
+
+  /** Whether background work has to wait. fsync and close retry at once. */
+  public boolean isPaused() {
+    return pauseNanos > 0 && nanoTime.getAsLong() - failedAt < pauseNanos;
+  }
+
+  /** Whether something has failed and its pause is over. */
+  public boolean isDue() {
+    return pauseNanos > 0 && !isPaused();
+  }
+}

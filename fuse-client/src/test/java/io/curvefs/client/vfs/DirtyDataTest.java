@@ -1,0 +1,250 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.staging.SegmentDirectory;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.error.RefusedException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.ServerId;
+import io.curvefs.id.SessionId;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.fault.FaultyObjectStore;
+import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.concurrent.FutureTask;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Data that write accepted becomes durable, or every later write, fsync and close fails. */
+class DirtyDataTest extends WritebackFixture {
+  private static final int MIB = 1 << 20;
+  private static final int BUFFER_BYTES = 16 * MIB;
+
+  private long handle;
+  private InodeId file = InodeId.ROOT;
+
+  /** The ways from memory to the bucket. */
+  enum Mode {
+    DEFAULT,
+    WRITEBACK_WITH_FAILING_JOURNAL
+  }
+
+  private void create(Mode mode, MetaOptions options) throws IOException {
+    if (mode == Mode.DEFAULT) {
+      mount.close();
+      mount = new LocalMount(cluster, fileSystem, options, BUFFER_BYTES, this::faulty);
+    } else {
+      segments.failForces(true);
+    }
+    create();
+  }
+
+  private ObjectStore faulty(ObjectStore store) {
+    objects = new FaultyObjectStore(store, 1);
+    return objects;
+  }
+
+  private void create() throws IOException {
+    handle = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("tmp"), 0644).handle();
+    file = mount.vfs.inodeOf(handle);
+  }
+
+  private void write(byte[] content, int from, int to) throws IOException {
+    mount.vfs.write(handle, from, ByteBuffer.wrap(content, from, to - from));
+  }
+
+  private void rename() throws IOException {
+    mount.vfs.renames().rename(mount.vfs.root(), name("tmp"), mount.vfs.root(), name("published"));
+  }
+
+  private void assertNothingIsAcknowledged() {
+    for (int i = 0; i < 2; i++) {
+      assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(RefusedException.class);
+      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
+      assertThatThrownBy(this::rename).isInstanceOf(RefusedException.class);
+    }
+  }
+
+  private void assertClosesWith(byte[] content) throws IOException {
+    mount.vfs.flush(handle);
+    mount.vfs.closing(handle);
+    mount.vfs.release(handle);
+    assertThat(Arrays.mismatch(read(other, file), content)).isEqualTo(-1);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void fsync_close_and_rename_fail_until_the_data_is_durable(Mode mode) throws IOException {
+    create(mode, MetaOptions.DEFAULTS);
+    byte[] content = random(1, 6 * MIB);
+    objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.ACCESS_DENIED);
+    write(content, 0, 5 * MIB);
+    assertNothingIsAcknowledged();
+    write(content, 5 * MIB, content.length);
+    ByteBuffer dirty = ByteBuffer.allocate(content.length);
+    mount.vfs.read(handle, 0, dirty);
+    assertThat(Arrays.mismatch(dirty.array(), content)).isEqualTo(-1);
+
+    objects.heal();
+    rename();
+    assertClosesWith(content);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void a_failed_upload_is_retried_in_the_background(Mode mode) throws Exception {
+    create(mode, MetaOptions.DEFAULTS);
+    byte[] content = random(2, 4 * MIB);
+    objects.failNth(Operation.PUT, 1, ObjectStoreException.Kind.UNREACHABLE);
+    write(content, 0, content.length);
+    awaitThat("the commit", () -> other.namespace.freshAttributes(file).length() > 0);
+    assertClosesWith(content);
+  }
+
+  @Test
+  void a_write_that_finds_the_buffer_full_fails_and_adds_nothing() throws IOException {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    byte[] content = random(3, BUFFER_BYTES + MIB);
+    objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.REJECTED);
+    write(content, 0, BUFFER_BYTES - 4 * MIB);
+    write(content, BUFFER_BYTES - 4 * MIB, BUFFER_BYTES - MIB / 2);
+    assertThatThrownBy(() -> write(content, BUFFER_BYTES - MIB / 2, BUFFER_BYTES + MIB / 2))
+        .hasMessageContaining("buffer is full");
+    assertThat(mount.vfs.attributes(file).length()).isEqualTo(BUFFER_BYTES - MIB / 2);
+
+    objects.heal();
+    mount.vfs.flush(handle);
+    write(content, BUFFER_BYTES - MIB / 2, content.length);
+    assertClosesWith(content);
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void the_last_close_frees_the_buffer_of_data_that_cannot_be_uploaded(Mode mode) throws Exception {
+    create(mode, MetaOptions.DEFAULTS);
+    shut();
+    write(random(4, 5 * MIB), 0, 5 * MIB);
+    assertNothingIsAcknowledged();
+    mount.vfs.release(handle);
+    awaitThat("an empty buffer", () -> mount.buffer.bytesUsed() == 0);
+    assertThat(read(mount, file)).isEmpty();
+  }
+
+  @Test
+  void a_block_is_not_committed_before_the_bytes_that_were_appended_before_it() throws Exception {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    byte[] content = random(5, 8 * MIB + 10);
+    write(content, 0, 100);
+    mount.vfs.flush(handle);
+    write(content, 100, 8 * MIB);
+    objects.hold(Operation.PUT);
+    write(content, 8 * MIB, content.length);
+    FutureTask<Void> fsync =
+        new FutureTask<>(
+            () -> {
+              mount.vfs.flush(handle);
+              return null;
+            });
+    new Thread(fsync).start();
+    awaitThat("a commit", () -> other.namespace.freshAttributes(file).length() > 100);
+    byte[] found = read(other, file);
+    objects.heal();
+    fsync.get();
+    assertThat(Arrays.mismatch(found, content)).as("a prefix").isEqualTo(found.length);
+    assertClosesWith(content);
+  }
+
+  @Test
+  void a_commit_that_timed_out_is_retried() throws Exception {
+    byte[] content = random(6, 1000);
+    create(Mode.DEFAULT, SHORT_META);
+    write(content, 0, content.length);
+    ServerId server = cluster.running().get(0);
+    cluster.stop(server);
+    try {
+      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
+    } finally {
+      cluster.start(server);
+      cluster.awaitGroups();
+    }
+    awaitThat("the commit", () -> other.namespace.freshAttributes(file).length() > 0);
+    assertClosesWith(content);
+    assertThat(mount.requests("COMMIT")).isGreaterThan(1);
+  }
+
+  @Test
+  void after_data_is_dropped_every_write_fsync_close_and_rename_fails() throws IOException {
+    create(Mode.DEFAULT, MetaOptions.DEFAULTS);
+    byte[] content = random(7, 2000);
+    write(content, 0, 1000);
+    mount.namespace.locks().fence(file, new SessionId(mount.meta.session().value() + 1));
+    assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(RefusedException.class);
+    mount.namespace.locks().fence(file, null);
+
+    assertNothingIsAcknowledged();
+    assertThatThrownBy(() -> write(content, 1000, 2000)).isInstanceOf(RefusedException.class);
+    overwrite(file, 0, content); // opened afterwards
+    assertNothingIsAcknowledged();
+    mount.vfs.release(handle);
+    assertThat(read(other, file)).isEqualTo(content);
+  }
+
+  @Test
+  void a_rename_fails_when_the_journal_cannot_be_uploaded() throws Exception {
+    create();
+    byte[] content = random(8, 1000);
+    shut();
+    write(content, 0, content.length);
+    mount.vfs.flush(handle);
+    assertThatThrownBy(this::rename).hasMessageContaining("cannot be flushed yet");
+    awaitUploaded();
+    rename();
+    assertClosesWith(content);
+  }
+
+  @Test
+  void fsync_does_not_rely_on_a_deleted_journal(@TempDir Path cache) throws Exception {
+    mount.close();
+    Path journal = cache.resolve("journal");
+    mount =
+        new LocalMount(
+            cluster,
+            fileSystem,
+            MetaOptions.DEFAULTS,
+            BUFFER_BYTES,
+            this::faulty,
+            SegmentDirectory.open(journal),
+            LONG);
+    create();
+    byte[] content = random(9, 3000);
+    shut();
+    InodeId closed = write("closed", content);
+    write(content, 0, 1000);
+    mount.vfs.flush(handle);
+    try (Stream<Path> files = Files.walk(journal)) {
+      for (Path path : files.sorted(Comparator.reverseOrder()).toList()) {
+        Files.delete(path);
+      }
+    }
+    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
+    write(content, 1000, content.length);
+    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
+
+    awaitUploaded();
+    assertClosesWith(content);
+    assertThat(read(other, closed)).isEqualTo(content);
+    assertThat(read(other, write("later", content))).as("written through").isEqualTo(content);
+  }
+}
