@@ -14,6 +14,7 @@ import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.OnBuckets;
+import io.curvefs.e2e.testing.Python;
 import io.curvefs.e2e.testing.Shell;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -238,6 +239,31 @@ class CrashTest {
     assertThat(first).hasContent("first");
     Files.writeString(lost, "found", TRUNCATE_EXISTING);
     assertThat(lost).hasContent("found");
+  }
+
+  @Test
+  @OnBuckets("the object store dies")
+  void a_close_of_a_copy_of_the_descriptor_neither_consumes_the_error_nor_drops_the_data()
+      throws Exception {
+    try (Python writer = new Python("import os\n")) {
+      writer.run(
+          "f = os.open('%s', os.O_WRONLY | os.O_CREAT)".formatted(impatient.path("inherited")));
+      cluster.s3().kill();
+      try {
+        writer.run("n = os.write(f, b'first ')");
+        assertThat(writer.ask("os.close(os.dup(f))")).isEqualTo("EIO");
+      } finally {
+        cluster.startS3();
+      }
+      writer.run("n = os.write(f, b'second')");
+      Await.until(
+          "an fsync that succeeds",
+          Duration.ofSeconds(60),
+          () -> !writer.ask("os.fsync(f)").equals("EIO"));
+      writer.run("os.close(f)");
+    }
+    impatient.dropCaches();
+    assertThat(impatient.path("inherited")).hasContent("first second");
   }
 
   @Test

@@ -302,6 +302,8 @@ final class MetaChanges {
       // No replies were kept, as by earlier versions. A commit can tell whether it was applied.
       if (request.hasCommit()) {
         request.getCommitBuilder().setRepeated(true);
+      } else if (request.hasCommitBlocks() && owner != null) {
+        throw new RefusedException(Refusal.TIMED_OUT); // the writer finds out from the file
       } else if (!request.hasCommitBlocks() && !request.hasSetLock()) {
         throw new RefusedException(
             Refusal.EIO,

@@ -466,13 +466,14 @@ final class BlockCommit {
     try {
       return store.meta().commit(commit, attributes, session);
     } catch (RefusedException e) {
-      if (e.refusal() == Refusal.CHANGED) {
-        unanswered = null;
+      boolean expired =
+          (e.refusal() == Refusal.EIO || e.refusal() == Refusal.NOT_RESERVED)
+              && session != null
+              && store.meta().isOver(session);
+      if (commit.hasBasedOn() && (expired || e.refusal() == Refusal.CHANGED)) {
+        unanswered = null; // the first request was refused, so nothing was applied
       }
-      boolean expired = e.refusal() == Refusal.EIO || e.refusal() == Refusal.NOT_RESERVED;
-      throw expired && session != null && store.meta().isOver(session)
-          ? VolumeMeta.sessionLost()
-          : e;
+      throw expired ? VolumeMeta.sessionLost() : e;
     }
   }
 

@@ -9,11 +9,12 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
-import io.curvefs.id.SessionId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import io.curvefs.posix.LockList;
+import io.curvefs.proto.FileLock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -189,7 +190,14 @@ class DirtyDataTest extends WritebackFixture {
     create(Mode.DEFAULT, MetaOptions.DEFAULTS);
     byte[] content = random(7, 2000);
     write(content, 0, 1000);
-    mount.namespace.locks().fence(file, new SessionId(mount.meta.session().value() + 1));
+    FileLock lock =
+        FileLock.newBuilder()
+            .setFlock(true)
+            .setType(FileLock.Type.EXCLUSIVE)
+            .setLast(LockList.END)
+            .build();
+    // Fenced by a lock that another mount holds, as after a lost one.
+    mount.namespace.locks().fence(file, other.namespace.locks().first(file, lock).claim());
     assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(RefusedException.class);
     mount.namespace.locks().fence(file, null);
 
