@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.meta.LockClaim;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.staging.SegmentDirectory;
 import io.curvefs.client.testing.LocalMount;
@@ -196,8 +197,10 @@ class DirtyDataTest extends WritebackFixture {
             .setType(FileLock.Type.EXCLUSIVE)
             .setLast(LockList.END)
             .build();
-    // Fenced by a lock that another mount holds, as after a lost one.
-    mount.namespace.locks().fence(file, other.namespace.locks().first(file, lock).claim());
+    LockClaim lost = other.namespace.locks().first(file, lock).claim();
+    other.namespace.locks().set(lost, lock.toBuilder().setType(FileLock.Type.NONE).build());
+    mount.namespace.locks().fence(file, lost); // a lock that cannot be reclaimed
+
     assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(RefusedException.class);
     mount.namespace.locks().fence(file, null);
 
