@@ -313,6 +313,8 @@ class LockTest {
       sleepers.add(program(sleeping.get(i), "slept" + i));
       heirs.add(program(here, "slept" + i));
       sleepers.get(i).run("write(f, b'first'); fsync(f); flock(f, LOCK_EX)");
+      sleepers.get(i).run("kept = opened(name + '.kept'); flock(kept, LOCK_EX)");
+      sleepers.get(i).run("scratch = opened(name + '.tmp'); os.unlink(name + '.tmp')");
     }
     String pids = there.pid() + " " + journaled.pid();
     dying.kill();
@@ -334,6 +336,11 @@ class LockTest {
       assertThat(sleeper.ask("pread(f, 99, 0)")).isEqualTo("b'newer'");
       sleeper.run("write(f, b' again', 5); flock(f, LOCK_UN)");
       assertThat(here.path("slept" + i)).hasContent("newer again");
+
+      // The lock that nobody took, and the file without a name, have survived.
+      sleeper.run("write(kept, b'mine'); fsync(kept); write(scratch, b'mine'); fsync(scratch)");
+      assertThat(heirs.get(i).ask("flock(opened(name + '.kept'), LOCK_EX | LOCK_NB)"))
+          .isEqualTo("EAGAIN");
     }
   }
 

@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
+import java.util.List;
+import java.util.stream.Collectors;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.partition.Slots;
@@ -37,6 +39,9 @@ public final class SessionJobs extends Jobs {
   private final Coordinator coordinator;
   private final Steps steps;
 
+  /** Ended sessions whose lease this server saw run out: their mounts may come back. */
+  private final Set<Integer> timedOut = new HashSet<>();
+
   public SessionJobs(
       Coordinator coordinator, GroupPort groups, WallClock clock, ScheduledExecutorService thread) {
     super(thread);
@@ -61,7 +66,9 @@ public final class SessionJobs extends Jobs {
       Steps.attempt("session " + session, () -> close(reign, session));
     }
     Set<Integer> silent = new HashSet<>();
-    for (Session ended : tables.endedSessions()) {
+    List<Session> all = tables.endedSessions();
+    timedOut.retainAll(all.stream().map(Session::getId).collect(Collectors.toSet()));
+    for (Session ended : all) {
       Steps.attempt(
           "session " + ended.getId(), () -> tellGroups(reign, tables, ended.getId(), silent));
     }
@@ -79,6 +86,7 @@ public final class SessionJobs extends Jobs {
         reign,
         CoordinatorChange.newBuilder()
             .setCloseSession(CloseSession.newBuilder().setId(session.value())));
+    timedOut.add(session.value());
     reign.leases().end(session);
   }
 
@@ -94,6 +102,7 @@ public final class SessionJobs extends Jobs {
     Map<Integer, CompletableFuture<ParticipateReply>> asked = new LinkedHashMap<>();
     ParticipateRequest.Builder expire =
         ParticipateRequest.newBuilder()
+            .setTimedOut(timedOut.contains(session))
             .setExpireSession(
                 Slots.expiry(session, tables.haveSessionRecovery(), coordinator.now()));
     for (GroupInfo group : tables.groups()) {

@@ -30,6 +30,7 @@ final class OrphanReclaim {
    * @return whether there are more before the round ends
    */
   boolean reclaim(DataGroup group, Leadership leadership) throws RefusedException {
+    leadership.opens().releaseRetained(System.nanoTime());
     List<Row> orphans = group.rows().scan(Keys.orphans(), seen.get(group.id()), ORPHANS_PER_STEP);
     boolean more = orphans.size() == ORPHANS_PER_STEP;
     if (more) {

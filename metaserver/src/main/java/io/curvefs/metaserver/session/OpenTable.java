@@ -1,5 +1,9 @@
 package io.curvefs.metaserver.session;
 
+import java.time.Duration;
+import java.util.List;
+import java.util.ArrayList;
+import java.util.function.Predicate;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -16,12 +20,19 @@ import java.util.Set;
  * inode may be open. Thread-safe.
  */
 public final class OpenTable {
+  /** How long {@link #retain} lasts: as long as a mount waits for the metaservers by default. */
+  public static final Duration RETAINED = Duration.ofMinutes(30);
+
   /** An inode of one of the group's file systems. */
   public record File(int fileSystem, InodeId inode) {}
 
   /** Each open file, with the number of its last open by session. */
   @GuardedBy("this")
   private final Map<File, Map<SessionId, Long>> opens = new HashMap<>();
+
+  /** Files that count as open for a mount that has lost its session, and since when. */
+  @GuardedBy("this")
+  private final Map<File, Long> retained = new HashMap<>();
 
   /** Files that so many changes are being made to under the promise that nobody holds them open. */
   @GuardedBy("this")
@@ -87,6 +98,7 @@ public final class OpenTable {
   public synchronized boolean report(SessionId session, Map<File, Long> held, long upTo) {
     unreported.remove(session);
     closeAll(session, upTo);
+    held.keySet().forEach(retained::remove);
     return open(session, held);
   }
 
@@ -104,6 +116,35 @@ public final class OpenTable {
   /** The session may have opened files that nobody was told of: until it reports. */
   public synchronized void doubt(SessionId session) {
     unreported.add(session);
+  }
+
+  /**
+   * Before {@link #forget}: some files of a session stay open until another session reports them,
+   * or for {@link #RETAINED}.
+   *
+   * @param which may block; called without the monitor
+   */
+  public void retain(SessionId session, Predicate<File> which, long nowNanos) {
+    List<File> files = openBy(session).stream().filter(which).toList();
+    synchronized (this) {
+      files.forEach(file -> retained.put(file, nowNanos));
+    }
+  }
+
+  private synchronized List<File> openBy(SessionId session) {
+    List<File> files = new ArrayList<>();
+    opens.forEach(
+        (file, openers) -> {
+          if (openers.containsKey(session)) {
+            files.add(file);
+          }
+        });
+    return files;
+  }
+
+  /** Closes the files that have been retained for {@link #RETAINED}. */
+  public synchronized void releaseRetained(long nowNanos) {
+    retained.values().removeIf(since -> nowNanos - since >= RETAINED.toNanos());
   }
 
   /** The session is over; it holds nothing open. */
@@ -145,12 +186,12 @@ public final class OpenTable {
   }
 
   public synchronized boolean mayBeOpen(File file) {
-    return !unreported.isEmpty() || opens.containsKey(file);
+    return !unreported.isEmpty() || isOpen(file);
   }
 
   /** Whether some session is known to hold the file open; more may turn out to. */
   public synchronized boolean isOpen(File file) {
-    return opens.containsKey(file);
+    return opens.containsKey(file) || retained.containsKey(file);
   }
 
   /** Number of files that some session holds open. */

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.transaction;
 
+import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.error.Refusal;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -52,6 +53,9 @@ public final class Participant {
           propose(group, leadership, entry.setDropFileSystem(request.getDropFileSystem()));
       case EXPIRE_SESSION -> {
         SessionId session = new SessionId(request.getExpireSession().getSession());
+        if (request.getTimedOut()) {
+          leadership.opens().retain(session, file -> isOrphan(group, file), System.nanoTime());
+        }
         yield propose(group, leadership, entry.setExpireSession(request.getExpireSession()))
             .whenComplete((reply, failure) -> leadership.forget(session));
       }
@@ -75,6 +79,10 @@ public final class Participant {
       case KIND_NOT_SET ->
           RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
     };
+  }
+
+  private static boolean isOrphan(DataGroup group, OpenTable.File file) {
+    return group.rows().get(Keys.orphan(file.fileSystem(), file.inode().value())) != null;
   }
 
   private static Mutation.Builder mutation(MoveIntoTrees move) {

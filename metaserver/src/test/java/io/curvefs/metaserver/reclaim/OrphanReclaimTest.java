@@ -1,5 +1,10 @@
 package io.curvefs.metaserver.reclaim;
 
+import java.util.Map;
+import java.util.stream.Stream;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.ExpireSession;
+import io.curvefs.metaserver.transaction.Participant;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
@@ -83,6 +88,40 @@ class OrphanReclaimTest {
 
     assertThat(isOrphan(10 + HELD)).isFalse();
     assertThat(isOrphan(10)).isTrue();
+  }
+
+  private void expire(SessionId session, boolean timedOut) {
+    ParticipateRequest request =
+        ParticipateRequest.newBuilder()
+            .setExpireSession(ExpireSession.newBuilder().setSession(session.value()))
+            .setTimedOut(timedOut)
+            .build();
+    Participant.handle(local.group(), request, Runnable::run).join();
+  }
+
+  @Test
+  void orphans_of_a_session_that_timed_out_wait_for_its_mount_for_a_while() throws Exception {
+    OpenTable opens = local.leadership().opens();
+    SessionId unmounted = new SessionId(4);
+    SessionId next = new SessionId(5);
+    orphans(10, 3);
+    opens.open(SESSION, Map.of(file(10), 1L, file(11), 2L, file(InodeId.ROOT.value()), 3L));
+    opens.open(file(12), unmounted, 1);
+
+    expire(SESSION, true);
+    expire(unmounted, false);
+    round();
+    assertThat(Stream.of(10, 11, 12).filter(this::isOrphan)).containsExactly(10, 11);
+    assertThat(opens.mayBeOpen(file(InodeId.ROOT.value()))).as("one with a name").isFalse();
+
+    opens.report(next, Map.of(file(10), 1L), 1);
+    opens.close(file(10), next, 1);
+    round();
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(11);
+
+    opens.releaseRetained(System.nanoTime() + OpenTable.RETAINED.toNanos());
+    round();
+    assertThat(isOrphan(11)).isFalse();
   }
 
   @Test
