@@ -14,6 +14,7 @@ final class RestoredRows {
   private static final byte CLUSTER = Keys.cluster()[0];
   private static final byte SERVER = Keys.servers()[0];
   private static final byte REPLICA_MOVE = Keys.replicaMoves()[0];
+  private static final byte FILE_LOCKS = Keys.fileLocks()[0];
   private static final byte LIVE_SESSION = Keys.liveSessions()[0];
 
   private RestoredRows() {}
@@ -35,6 +36,9 @@ final class RestoredRows {
     }
     if (table == SERVER || table == REPLICA_MOVE) {
       return null; // each server says where it is when it starts, and has a replica of each group
+    }
+    if (table == FILE_LOCKS) {
+      return null; // a mount must not reclaim the locks that it held at the time of the backup
     }
     if (table == LIVE_SESSION) { // a mount that lives on has blocks which are free here
       return new Row(Keys.endedSession(Keys.numberOf(row.key())), row.value());

@@ -1,7 +1,5 @@
 package io.curvefs.metaserver.coordinator;
 
-import java.util.List;
-import java.util.stream.Collectors;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.partition.Slots;
@@ -19,10 +17,12 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -1,18 +1,18 @@
 package io.curvefs.metaserver.session;
 
-import java.time.Duration;
-import java.util.List;
-import java.util.ArrayList;
-import java.util.function.Predicate;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Iterator;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Predicate;
 
 /**
  * Which sessions hold which inodes open, as the leader of one term knows it. What was opened before

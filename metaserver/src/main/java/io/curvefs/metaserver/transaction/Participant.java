@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.transaction;
 
-import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.error.Refusal;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -9,6 +8,7 @@ import io.curvefs.metaserver.group.Leadership;
 import io.curvefs.metaserver.partition.Locks;
 import io.curvefs.metaserver.partition.Namespace;
 import io.curvefs.metaserver.partition.SharedSlices;
+import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.supply.Lending;
 import io.curvefs.proto.Dentry;

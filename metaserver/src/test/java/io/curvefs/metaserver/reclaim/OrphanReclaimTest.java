@@ -1,10 +1,5 @@
 package io.curvefs.metaserver.reclaim;
 
-import java.util.Map;
-import java.util.stream.Stream;
-import io.curvefs.proto.ParticipateRequest;
-import io.curvefs.proto.ExpireSession;
-import io.curvefs.metaserver.transaction.Participant;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
@@ -12,14 +7,19 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.OpenTable;
 import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.testing.LocalGroup;
+import io.curvefs.metaserver.transaction.Participant;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
+import io.curvefs.proto.ParticipateRequest;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
