@@ -172,13 +172,13 @@ class BadInputTest {
     assertThat(cacheClusterError("add", "c", "nonsense")).contains("'nonsense'", "HOST:PORT");
     assertThat(cacheClusterError("add", "c", "127.0.0.1:1,")).contains("HOST:PORT");
     assertThat(cacheClusterError("add", "c", "127.0.0.1:1"))
-        .contains("127.0.0.1:1", "is it running", "--force");
+        .contains("127.0.0.1:1", "check that it is running", "--force");
     assertThat(cacheClusterError("add", "c", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"))
         .contains("127.0.0.1:1", "2 more");
     assertThat(cacheClusterError("add", "c", "no-such-host.invalid:11211"))
         .contains("no-such-host.invalid:11211", "unknown host name");
     assertThat(cacheClusterError("add", "c", cluster.endpoint().replace("http://", "")))
-        .contains("it is no memcached");
+        .contains("not a memcached server");
     try (Memcached narrow = Memcached.start("-I", "512k")) {
       assertThat(cacheClusterError("add", "c", narrow.address()))
           .contains(narrow.address(), "up to 512.0 KiB", "-I 1m");
@@ -195,7 +195,7 @@ class BadInputTest {
   void binding_and_removing_memcached_clusters_that_are_not_there_or_in_use() {
     assertThat(cacheClusterError("bind", "absent", "--fs", fileSystem))
         .contains("no memcached cluster 'absent'", "cachecluster add");
-    assertThat(cacheClusterError("remove", "absent")).contains("'absent'", "there is none");
+    assertThat(cacheClusterError("remove", "absent")).contains("'absent'", "none is registered");
     assertThat(createError("bad", "--bucket", Cluster.BUCKET, "--cache-cluster", "absent"))
         .contains("no memcached cluster 'absent'", "cachecluster add");
     cluster.cacheCluster("add", "used", "127.0.0.1:1", "--force").ok();
@@ -209,9 +209,10 @@ class BadInputTest {
           .contains("'used'", fileSystem, "curvefs cachecluster unbind --fs");
       assertThat(cluster.fs("info", fileSystem).ok().out()).containsPattern("cache_cluster +used");
       assertThat(cluster.cacheCluster("list").ok().out())
-          .contains("used by " + fileSystem, "127.0.0.1:1", "does not answer");
+          .contains("used by " + fileSystem, "127.0.0.1:1", "does not respond");
       cluster.cacheCluster("unbind", "--fs", fileSystem).ok();
-      assertThat(cacheClusterError("remove", "absent")).contains("'absent'", "there are: used");
+      assertThat(cacheClusterError("remove", "absent"))
+          .contains("'absent'", "registered clusters: used");
     } finally {
       cluster.cacheCluster("unbind", "--fs", fileSystem).ok();
       cluster.cacheCluster("remove", "used").ok();
@@ -241,7 +242,7 @@ class BadInputTest {
     assertThat(metaserverError("--id", "2", "--listen", other, "--data-dir", copy.toString()))
         .contains("belongs to server 1");
     assertThat(metaserverError("--id", "1", "--listen", other, "--data-dir", copy.toString()))
-        .contains("metaserver 1 still runs at " + address, "stop it there first");
+        .contains("metaserver 1 is still running at " + address, "stop it there first");
   }
 
   @Test

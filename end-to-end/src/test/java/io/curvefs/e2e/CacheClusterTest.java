@@ -308,7 +308,7 @@ class CacheClusterTest {
 
     server.suspend();
     assertThat(coldEpoch(reader)).isGreaterThan(FILES);
-    assertThat(cluster.cacheCluster("list").ok().out()).contains("does not answer: no answer");
+    assertThat(cluster.cacheCluster("list").ok().out()).contains("does not respond: no response");
     after(server::resume, again);
     awaitFilled(reader);
 

@@ -223,7 +223,7 @@ class CloneTest {
 
     assertThat(result.exit()).isOne();
     assertThat(result.err()).contains("secret: permission denied", "owner or group of 1 inodes");
-    assertThat(result.out()).contains("cloned 1 files", "1 left out");
+    assertThat(result.out()).contains("cloned 1 files", "1 skipped");
     assertThat(Shell.bash(one.path("rights/dst"), "stat -c '%n %a %u' *"))
         .isEqualTo("tool 755 0\n");
   }
@@ -243,13 +243,15 @@ class CloneTest {
   void what_cannot_be_cloned_is_refused_before_anything_is_made(@TempDir Path local) {
     Shell.bash(one.root(), "mkdir -p no/src/d; ln -s src/d no/link");
     Path source = one.path("no/src");
-    assertThat(cloneTree(source, one.path("no/link")).oneLineError()).contains("exists already");
-    assertThat(cloneTree(source, one.path("no/link/x")).oneLineError()).contains("lies in");
+    assertThat(cloneTree(source, one.path("no/link")).oneLineError()).contains("already exists");
+    assertThat(cloneTree(source, one.path("no/link/x")).oneLineError()).contains("is inside");
     assertThat(cloneTree(source, one.path("no/x/y")).oneLineError()).contains("does not exist");
     assertThat(cloneTree(one.path("no/x"), one.path("no/y")).oneLineError())
         .contains("does not exist");
-    assertThat(cloneTree(source, other.path("no/x")).oneLineError()).contains("not in one mount");
-    assertThat(cloneTree(source, local.resolve("x")).oneLineError()).contains("not in one mount");
+    assertThat(cloneTree(source, other.path("no/x")).oneLineError())
+        .contains("not in the same mount");
+    assertThat(cloneTree(source, local.resolve("x")).oneLineError())
+        .contains("not in the same mount");
     Shell.bash(local, "touch f");
     assertThat(cloneTree(local.resolve("f"), local.resolve("g")).oneLineError())
         .contains("not in a CurveFS mount");

@@ -107,7 +107,7 @@ class DumpTest {
     JsonNode dumped = json(run(old, "dump", "all", dump, "--release", "--json"));
     Set<Path> objects = objects(old, dumped);
     JsonNode loaded = json(load(next, "moved", dump, "--json"));
-    assertThat(load(old, "all", dump).oneLineError()).contains("taken by a load into cluster");
+    assertThat(load(old, "all", dump).oneLineError()).contains("claimed by a load into cluster");
     assertThat(run(old, "fs", "set", "all", "--bucket", Cluster.BUCKET).oneLineError())
         .contains("has released its objects");
     delete(old, "all");
@@ -151,12 +151,12 @@ class DumpTest {
     Set<Path> objects = objects(old, dumped);
 
     assertThat(load(old, "twin", dump, "--take-over").oneLineError())
-        .contains("'kept' of this cluster owns");
+        .contains("'kept' in this cluster owns");
     assertThat(load(next, "kept", dump).oneLineError()).contains("--release", "--take-over");
-    assertThat(load(next, "kept", dump, "--copy").oneLineError()).contains("no copy");
+    assertThat(load(next, "kept", dump, "--copy").oneLineError()).contains("not a copy");
     old.fs("delete", "kept", "--keep-objects", "--yes").ok();
     Path cut = Files.write(directory.resolve("cut"), Files.readAllLines(dump).subList(0, 4));
-    assertThat(load(next, "kept", cut, "--take-over").oneLineError()).contains("cut off");
+    assertThat(load(next, "kept", cut, "--take-over").oneLineError()).contains("truncated");
     load(next, "kept", dump, "--take-over", "--dry-run").ok();
     assertThat(next.fs("list").ok().out()).doesNotContain("kept");
 
@@ -165,7 +165,7 @@ class DumpTest {
             dump,
             text -> text.replace("\"/second\",\"mode", "\"/second\",\"acl\":\"AAAA\",\"mode"));
     assertThat(load(next, "kept", refused, "--take-over").oneLineError())
-        .contains("/second cannot be made", "load again");
+        .contains("/second cannot be created", "load it again");
     assertThat(run(next, "dump", "kept", directory.resolve("half")).oneLineError())
         .contains("not loaded yet");
     delete(next, "kept");
@@ -191,7 +191,7 @@ class DumpTest {
     Path dump = directory.resolve("dump");
     JsonNode dumped = smallDump("copied", dump);
     List<Object> intoCopy = List.of("--copy", "--endpoint", next.endpoint());
-    assertThat(load(next, "copied", dump, intoCopy).oneLineError()).contains("has nothing of");
+    assertThat(load(next, "copied", dump, intoCopy).oneLineError()).contains("has no objects of");
     Shell.run("cp", "-a", prefix(old, dumped), prefix(next, dumped)).ok();
     for (Path object : objects(next, dumped)) {
       if (object.toString().endsWith("_7")) {
@@ -228,11 +228,11 @@ class DumpTest {
     assertThat(
             Shell.tryBash(directory, Checkout.CURVEFS + " dump back - > /dev/full" + meta)
                 .oneLineError())
-        .contains("not whole");
+        .contains("incomplete");
     assertThat(Shell.bash(directory, "gzip < dump | " + Checkout.CURVEFS + " load back -" + meta))
         .startsWith("took back");
 
-    assertThat(load(next, "back", dump).oneLineError()).contains("taken by a load");
+    assertThat(load(next, "back", dump).oneLineError()).contains("claimed by a load");
     mount.mount();
     assertThat(Shell.bash(mount.root(), "cat first second")).isEqualTo("first\nsecond\n");
     mount.unmount();

@@ -455,7 +455,7 @@ class MetricsTest {
     assertThat(table.ok().out())
         .contains("OP", "COUNT", "SHARE %")
         .containsPattern("write +" + writes + " ");
-    assertThat(table.err()).contains("1 lines are none of an access log");
+    assertThat(table.err()).contains("skipped 1 lines that are not in access log format");
 
     JsonNode document =
         JsonMapper.shared()

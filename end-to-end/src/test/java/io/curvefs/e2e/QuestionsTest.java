@@ -81,7 +81,7 @@ class QuestionsTest {
       assertThat(
               InThisJvm.curvefs(Commands.line(List.of(change.split(" ")), where).toArray())
                   .oneLineError())
-          .contains("the token only reads");
+          .contains("the token is read-only");
     }
   }
 
@@ -133,7 +133,7 @@ class QuestionsTest {
     for (JsonNode key : deleted.get("leaked")) {
       assertThat(cluster.objects()).noneMatch(each -> each.endsWith(key.asString()));
     }
-    assertThat(cluster.fsck(fileSystem, "--read").ok().out()).contains("is sound");
+    assertThat(cluster.fsck(fileSystem, "--read").ok().out()).contains("is consistent");
     assertThat(Shell.bash(mount.root(), "cat kept")).contains("kept");
     mount.unmount();
   }
@@ -163,6 +163,6 @@ class QuestionsTest {
           mount.unmount();
           return cluster.objects().stream().noneMatch(each -> each.toString().contains(id));
         });
-    assertThat(cluster.fsck(fileSystem, "--read").ok().out()).contains("is sound");
+    assertThat(cluster.fsck(fileSystem, "--read").ok().out()).contains("is consistent");
   }
 }

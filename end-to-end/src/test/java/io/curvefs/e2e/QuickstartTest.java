@@ -54,7 +54,7 @@ class QuickstartTest {
     kill(Long.parseLong(Files.readString(data.resolve("run/metaserver.pid")).strip()));
     String second = quickstart();
     assertThat(second)
-        .contains("S3 store     runs already", "metaserver   started", "mount        started")
+        .contains("S3 store     already running", "metaserver   started", "mount        started")
         .contains("'quickstart' exists")
         .doesNotContainPattern("\nwrite +\\d+ ");
     assertThat(Files.readString(mount.resolve("mine"))).isEqualTo("kept");
@@ -85,8 +85,8 @@ class QuickstartTest {
     assertThat(quickstart()).contains("S3 store     started", "'quickstart' exists");
     assertThat(Files.readString(mount.resolve("mine"))).isEqualTo("kept");
     assertThat(quickstart())
-        .contains("S3 store     runs already", "metaserver   runs already")
-        .contains("mount        runs already");
+        .contains("S3 store     already running", "metaserver   already running")
+        .contains("mount        already running");
   }
 
   @Test

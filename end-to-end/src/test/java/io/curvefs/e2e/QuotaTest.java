@@ -122,7 +122,7 @@ class QuotaTest {
         "for d in old/{a,b,c}/{a,b/c}; do mkdir -p $d; echo 123456789 > $d/f; done; ln old/a/a/f old/f");
 
     assertThat(quota("set", one, "old/", "--bytes", 50).ok().out())
-        .contains("/old is over its quota already");
+        .contains("/old is already over its quota");
     assertThat(used("/old")).containsExactly(60L, 18L);
     set(one, "/old", "--inodes", 20);
     assertThat(refused(one, "echo >> old/c/b/c/f")).contains(EDQUOT);
@@ -135,7 +135,7 @@ class QuotaTest {
 
     quota("remove", one, "/old").ok();
     assertThat(quota("get", one, "/old").oneLineError()).contains("no quota");
-    assertThat(quota("check", one, "/old").ok().out()).contains("19 names and 0 quotas");
+    assertThat(quota("check", one, "/old").ok().out()).contains("19 entries and 0 quotas");
     Await.until("room", SOON, () -> Shell.tryBash(one.root(), "touch old/{1,2,3,4}").exit() == 0);
   }
 
@@ -196,7 +196,7 @@ class QuotaTest {
     assertThat(json(checked).findValuesAsString("outcome")).containsExactly("wrong", "wrong");
     assertThat(quota("check", one, "/links/a").out()).contains("files elsewhere");
     assertThat(quota("check", one, "/links", "--repair").ok().out())
-        .contains("/links/b: counted anew", "no difference");
+        .contains("/links/b: recounted", "no difference");
     assertThat(used("/links/a")).containsExactly(0L, 0L);
     assertThat(used("/links/b")).containsExactly(5L, 1L);
   }
@@ -285,10 +285,10 @@ class QuotaTest {
     run(one, "mkdir input; touch input/file");
     assertThat(quota("set", one, "/input").oneLineError()).contains("--bytes SIZE");
     assertThat(quota("set", one, "/input", "--bytes", "much").oneLineError()).contains("no size");
-    assertThat(quota("set", one, "/input", "--inodes", -1).oneLineError()).contains("below 0");
+    assertThat(quota("set", one, "/input", "--inodes", -1).oneLineError()).contains("negative");
     assertThat(quota("set", one, "", "--inodes", 1).oneLineError()).contains("empty");
     for (String path : List.of("/input/file", "/input/file/x", "/input/none", "/input/..")) {
-      assertThat(quota("set", one, path, "--inodes", 1).oneLineError()).contains("no directory");
+      assertThat(quota("set", one, path, "--inodes", 1).oneLineError()).contains("not a directory");
     }
     assertThat(quota("remove", one, "/input").oneLineError()).contains("no quota");
 

@@ -33,9 +33,9 @@ class ServerLogTest {
       List<Integer> others = Stream.of(1, 2, 3).filter(id -> id != lost).toList();
 
       cluster.metaserver(lost).kill();
-      awaitLine(cluster, others, "server " + lost + " on 127.0.0.1 is lost");
+      awaitLine(cluster, others, "server " + lost + " on 127.0.0.1 is down");
       cluster.startMetaserver(lost);
-      awaitLine(cluster, others, "server " + lost + " on 127.0.0.1 has returned");
+      awaitLine(cluster, others, "server " + lost + " on 127.0.0.1 is up again");
 
       int last = others.get(0);
       cluster.metaserver(lost).kill();
@@ -47,12 +47,12 @@ class ServerLogTest {
 
       for (int id : others) {
         List<String> lines = told(cluster, id);
-        assertThat(lines.stream().filter(line -> line.contains("from term")))
+        assertThat(lines.stream().filter(line -> line.contains(" in term ")))
             .as("the first election of group 0, and that after the loss")
             .doesNotHaveDuplicates()
             .filteredOn(line -> line.contains("group 0:"))
             .hasSizeGreaterThanOrEqualTo(2);
-        assertThat(lines).noneMatch(line -> line.contains("watching the servers"));
+        assertThat(lines).noneMatch(line -> line.contains("monitoring the servers"));
         assertThat(lines.stream().filter(line -> line.contains("ServerWatch")))
             .doesNotHaveDuplicates();
       }

@@ -61,12 +61,12 @@ class TokensTest {
     Shell.bash(mount.root(), "echo one > file");
 
     Mount reading = cluster.unmounted(name, "token_file=" + reader);
-    assertThat(reading.tryMount().oneLineError()).contains("only reads: mount with '-o ro'");
+    assertThat(reading.tryMount().oneLineError()).contains("is read-only: mount with '-o ro'");
     reading.mountWith("ro", "cache_size=0", "token_file=" + reader);
     assertThat(Shell.bash(reading.root(), "flock -s file cat file")).isEqualTo("one\n");
     reading.unmount();
     assertThat(cluster.fs("delete", name, "--yes", "--token-file", writer).oneLineError())
-        .contains("it is for using file system '" + name + "'");
+        .contains("is only for using file system '" + name + "'");
 
     JsonNode client =
         json(Shell.run(
@@ -128,21 +128,21 @@ class TokensTest {
         assertThat(result.out()).as(command).isEmpty();
         assertThat(result.oneLineError())
             .as(command)
-            .contains("is closed", "'curvefs cluster token create'");
+            .contains("authentication required", "'curvefs cluster token create'");
       }
       assertThat(cluster.unmounted("train").tryMount().oneLineError())
-          .contains("is closed", "/etc/curvefs/tokens");
+          .contains("authentication required", "/etc/curvefs/tokens");
     }
   }
 
   @Test
   void an_open_cluster_is_closed_while_a_program_writes() throws Exception {
-    try (Cluster cluster = new Cluster(3, List.of("--open"));
+    try (Cluster cluster = new Cluster(3, List.of("--no-auth"));
         RpcClient stranger = new RpcClient(1, Passport.none())) {
       cluster.createFileSystem("train");
       Mount mount = cluster.mount("train");
       assertThat(cluster.metaserver(1).log())
-          .contains("this cluster is open", "'curvefs cluster close'");
+          .contains("authentication is disabled", "'curvefs cluster enable-auth'");
       String before =
           json(cluster.run(List.of("clients", "--json"))).get(0).get("session").asString();
       Path stop = directory.resolve("stop");
@@ -157,7 +157,8 @@ class TokensTest {
       new Thread(work).start();
 
       try {
-        assertThat(cluster.members("close").ok().out()).contains("the cluster is closed.");
+        assertThat(cluster.members("enable-auth").ok().out())
+            .contains("authentication is enabled.");
         cluster.metaserver(1).stop(); // the other two must hear each other, and the mount
         Shell.bash(mount.root(), "mkdir after; echo after > after/f");
       } finally {
@@ -180,9 +181,10 @@ class TokensTest {
                 HelloRequest.getDefaultInstance(),
                 HelloReply.class,
                 SOON);
-        assertThatThrownBy(hello::join).hasMessageContaining("is closed");
+        assertThatThrownBy(hello::join).hasMessageContaining("authentication required");
       }
-      assertThat(cluster.members("close").ok().out()).isEqualTo("the cluster is closed already\n");
+      assertThat(cluster.members("close").ok().out())
+          .isEqualTo("authentication is already enabled\n");
 
       Matcher kept = Pattern.compile("which is kept in (.*)").matcher(mount.log());
       assertThat(kept.find()).isTrue();

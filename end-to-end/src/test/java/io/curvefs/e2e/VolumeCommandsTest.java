@@ -89,7 +89,7 @@ class VolumeCommandsTest {
     assertThat(cluster.fs("create", "vol-life", "--volume", both).ok().out())
         .contains("created 'vol-life'", uri(one), "329.0 MiB");
     assertThat(cluster.fs("create", "vol-life", "--volume", both).ok().out())
-        .contains("there already");
+        .contains("already exists");
     assertThat(createError("vol-life", "--volume", uri(one)))
         .contains("choose another name", "curvefs volume add");
     assertThat(cluster.fs("info", "vol-life").ok().out()).contains(both.replace(",", ", "), "60");
@@ -207,7 +207,7 @@ class VolumeCommandsTest {
     assertThat(cluster.volume("defrag", "nosuch").oneLineError()).contains("'nosuch'");
     assertThat(cluster.volume("defrag", "nosuch", "--bandwidth", "fast").oneLineError())
         .contains("--bandwidth=fast");
-    assertThat(cluster.fsck(onBucket).ok().out()).contains("every object is there");
+    assertThat(cluster.fsck(onBucket).ok().out()).contains("every object exists");
     assertThat(cluster.volume("list", "nosuch").oneLineError()).contains("no file system 'nosuch'");
   }
 }

@@ -73,7 +73,7 @@ class VolumeDefragTest {
   }
 
   private void assertSound(Mount mount) {
-    assertThat(cluster.fsck(mount.fileSystem()).ok().out()).contains("is sound");
+    assertThat(cluster.fsck(mount.fileSystem()).ok().out()).contains("is consistent");
   }
 
   private JsonNode json(Shell.Result result) {

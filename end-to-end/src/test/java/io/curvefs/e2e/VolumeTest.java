@@ -69,7 +69,7 @@ class VolumeTest {
 
   /** Whether every block has one owner or none. */
   private static void requireSound(String fileSystem) {
-    assertThat(cluster.fsck(fileSystem).ok().out()).contains("is sound");
+    assertThat(cluster.fsck(fileSystem).ok().out()).contains("is consistent");
   }
 
   private static SpaceUsage settled(String fileSystem) {
@@ -131,7 +131,8 @@ class VolumeTest {
     SpaceUsage full = settled("filled");
     assertThat(full.free()).as("free when full").isZero();
     assertThat(full.used()).isEqualTo(allocated(mount)).isEqualTo(written + 12 * 4096);
-    assertThat(cluster.fsck("filled").ok().out()).contains("is sound", "lent between raft groups");
+    assertThat(cluster.fsck("filled").ok().out())
+        .contains("is consistent", "lent between Raft groups");
     assertThat(Shell.tryBash(mount.root(), "echo more > g").err())
         .contains("No space left on device");
 
@@ -335,7 +336,7 @@ class VolumeTest {
       mount.dropCaches();
       assertThat(Arrays.mismatch(Files.readAllBytes(mount.path("f")), expected)).isEqualTo(-1);
       assertThat(settled(three, "overwritten").used()).isEqualTo(used);
-      assertThat(three.fsck("overwritten").ok().out()).contains("is sound");
+      assertThat(three.fsck("overwritten").ok().out()).contains("is consistent");
       mount.unmount();
     }
   }

@@ -208,7 +208,7 @@ class WarmupTest {
     Shell.Result beside = warmup("add", tree.resolve("f4"), tree.resolve("f5"));
     assertThat(beside.exit()).as("no room beside what is pinned").isEqualTo(1);
     assertThat(beside.err()).contains("'curvefs warmup unpin'");
-    assertThat(warmup("unpin", small.root()).ok().out()).startsWith("4.0 MiB were pinned");
+    assertThat(warmup("unpin", small.root()).ok().out()).startsWith("4.0 MiB unpinned");
     warmup("add", tree.resolve("f4"), tree.resolve("f5")).ok();
   }
 

@@ -194,7 +194,7 @@ class WritebackTest {
       written = writeFiles(in(mount), 10);
       ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
       Shell.Result left = Shell.run(Checkout.CURVEFS, "umount", "--no-wait", mount.root()).ok();
-      assertThat(left.err()).contains("bytes stay in");
+      assertThat(left.err()).contains("bytes remain in");
       assertThat(process.isAlive()).isFalse();
       assertThat(mount.log()).contains("the next mount of this file system on this host");
     } finally {
@@ -235,7 +235,7 @@ class WritebackTest {
     unmountAlone(
         (mount, process) -> {
           Shell.Result left = Shell.run(Checkout.CURVEFS, "umount", "--no-wait", mount.root()).ok();
-          assertThat(left.err()).contains("bytes stay in");
+          assertThat(left.err()).contains("bytes remain in");
           assertThat(process.isAlive()).isFalse();
         });
   }

@@ -44,7 +44,8 @@ public final class Grants {
             : "file system '" + grant.getFileSystemName() + "'";
     return new RefusedException(
         Refusal.NOT_GRANTED,
-        "%s does not allow that: it is for %s %s; an admin makes another with 'curvefs cluster token create'"
+        ("permission denied: %s is only for %s %s; an admin can create another with"
+                + " 'curvefs cluster token create'")
             .formatted(name(grant), grant.getReadOnly() ? "reading" : "using", what));
   }
 }

@@ -23,7 +23,7 @@ public record Token(TokenContent content) {
    */
   public static Token parse(String text) {
     if (!text.startsWith(PREFIX)) {
-      throw new IllegalArgumentException("it does not begin with " + PREFIX);
+      throw new IllegalArgumentException("it does not start with " + PREFIX);
     }
     try {
       byte[] bytes = Base64.getUrlDecoder().decode(text.substring(PREFIX.length()));
@@ -34,7 +34,7 @@ public record Token(TokenContent content) {
     } catch (IllegalArgumentException | InvalidProtocolBufferException e) {
       // as any other damage
     }
-    throw new IllegalArgumentException("it is cut off or mistyped");
+    throw new IllegalArgumentException("it is truncated or mistyped");
   }
 
   private static int checksum(byte[] bytes, int length) {

@@ -52,14 +52,14 @@ public enum Refusal {
   /** Worth another try after a moment. */
   BUSY(1003, "busy"),
   /** No answer within the bound. Whether the request was carried out is unknown. */
-  TIMED_OUT(1004, "no answer in time"),
+  TIMED_OUT(1004, "timed out"),
   /** Nobody listens there. The request was not carried out. */
   UNREACHABLE(1005, "unreachable"),
   NO_SUCH_FILE_SYSTEM(1006, "no such file system"),
-  NAME_TAKEN(1007, "the name is taken"),
+  NAME_TAKEN(1007, "the name is already in use"),
   MOUNTED(1008, "it is mounted"),
   /** Being created or deleted just now. */
-  WRONG_STATE(1009, "not in that state"),
+  WRONG_STATE(1009, "not possible in the current state"),
   /** The request is not well formed: a defect of the caller. */
   BAD_REQUEST(1010, "malformed request"),
   OTHER_CLUSTER(1011, "belongs to another cluster"),
@@ -77,18 +77,18 @@ public enum Refusal {
   /** The blocks are not, or no longer, reserved by the session: they must not be written to. */
   NOT_RESERVED(1018, "the blocks are not reserved by this session"),
   /** The file is not the version that the change was made for. */
-  CHANGED(1019, "the file was changed meanwhile"),
+  CHANGED(1019, "the file was changed concurrently"),
   /**
    * As ENOSPC, but files that were removed while they were open have blocks until all close them.
    */
-  SPACE_HELD_OPEN(1020, "no space left but what removed files have that are still open"),
+  SPACE_HELD_OPEN(1020, "no space left, except in deleted files that are still open"),
   /** A metaserver that is not, or no longer, of the cluster. */
   NO_MEMBER(1040, "not a metaserver of the cluster"),
   /** The cluster is closed, and the asker has shown no token of it. */
-  NO_TOKEN(1050, "the cluster is closed"),
+  NO_TOKEN(1050, "authentication required"),
   /** Forged, expired or revoked; or the server cannot prove that it is the token's cluster. */
   BAD_TOKEN(1051, "the token is not valid"),
-  NOT_GRANTED(1052, "the token does not allow that");
+  NOT_GRANTED(1052, "the token does not permit this operation");
 
   private static final Map<Integer, Refusal> BY_CODE =
       Stream.of(values()).collect(Collectors.toUnmodifiableMap(Refusal::code, Function.identity()));

@@ -50,7 +50,7 @@ public final class MetricsEndpoint implements AutoCloseable {
       HostPort listen, PrometheusMeterRegistry registry, String option) throws IOException {
     InetSocketAddress local = listen.resolve();
     if (local.isUnresolved()) {
-      throw new IOException(option + "=" + listen + ": no host of that name is known");
+      throw new IOException(option + "=" + listen + ": unknown host name");
     }
     HttpServer server;
     try {
@@ -77,7 +77,7 @@ public final class MetricsEndpoint implements AutoCloseable {
       if (!exchange.getRequestURI().getPath().equals(PATH)) {
         reply(exchange, 404, "text/plain", "the metrics are at " + PATH + "\n");
       } else if (!exchange.getRequestMethod().equals("GET")) {
-        reply(exchange, 405, "text/plain", "metrics can only be read: GET " + PATH + "\n");
+        reply(exchange, 405, "text/plain", "metrics are read-only: use GET " + PATH + "\n");
       } else {
         reply(
             exchange,

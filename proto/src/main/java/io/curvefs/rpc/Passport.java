@@ -137,7 +137,8 @@ public final class Passport {
     if (cluster != null && !fingerprint.equals(cluster)) { // the right one may come back
       throw new RefusedException(
           Refusal.UNREACHABLE,
-          "another cluster answers at %s than before: is the disk of that metaserver's --data-dir mounted?"
+          ("a different cluster now responds at %s: is the disk of that metaserver's"
+                  + " --data-dir mounted?")
               .formatted(server));
     }
     EnterRequest.Builder shown = EnterRequest.newBuilder();
@@ -174,19 +175,21 @@ public final class Passport {
     if (isOfCluster()) { // it has before: the token is not to blame
       return new RefusedException(
           Refusal.UNREACHABLE,
-          "no TLS handshake with " + server + " comes about: does its metaserver run?");
+          "TLS handshake with " + server + " failed: is its metaserver running?");
     }
     return new RefusedException(
         Refusal.UNREACHABLE,
-        "the metaserver at %s does not answer with TLS, as the token in %s demands: if its cluster is open, do without that token"
+        ("the metaserver at %s does not use TLS, which the token in %s requires: if"
+                + " authentication is disabled on that cluster, do not use the token")
             .formatted(server, place()));
   }
 
   private RefusedException stranger(HostPort server) {
     return new RefusedException(
         Refusal.BAD_TOKEN,
-        ("the token in %s is of another cluster than the metaserver at %s: get one of that cluster with"
-                + " 'curvefs cluster token create', or do without if it is open. If it was good before: is the disk of"
+        ("the token in %s belongs to a different cluster than the metaserver at %s:"
+                + " create one for that cluster with 'curvefs cluster token create', or use none"
+                + " if its authentication is disabled. If the token worked before: is the disk of"
                 + " that metaserver's --data-dir mounted?")
             .formatted(place(), server));
   }
@@ -194,8 +197,8 @@ public final class Passport {
   RefusedException missing(HostPort server) {
     return new RefusedException(
         Refusal.NO_TOKEN,
-        ("the cluster at %s is closed, and no token of it is here: run 'curvefs cluster token create' where a metaserver"
-                + " runs, and put what it prints into %s")
+        ("authentication required: no token found for the cluster at %s; run 'curvefs"
+                + " cluster token create' on a metaserver host, and put its output into %s")
             .formatted(server, place()));
   }
 

@@ -28,7 +28,7 @@ public final class RefusalReply {
       return message(refused.refusal(), String.valueOf(refused.getMessage()));
     }
     if (cause instanceof RejectedExecutionException) {
-      return message(Refusal.BUSY, "the metaserver has too much to do");
+      return message(Refusal.BUSY, "the metaserver is overloaded");
     }
     return message(Refusal.INTERNAL, "internal error: the metaserver's log has the cause");
   }

@@ -78,7 +78,8 @@ final class RpcConnection {
     long millis = timeout.toMillis();
     if (millis <= 0) {
       reply.completeExceptionally(
-          new RefusedException(Refusal.UNREACHABLE, "no time left to ask " + address));
+          new RefusedException(
+              Refusal.UNREACHABLE, "timed out before the request could be sent to " + address));
       return reply;
     }
     Frame frame =
@@ -311,7 +312,8 @@ final class RpcConnection {
   private RefusedException unreachable(@Nullable Throwable cause) {
     String why = cause == null ? "" : " (" + cause.getMessage() + ")";
     return new RefusedException(
-        Refusal.UNREACHABLE, "no metaserver answers at " + address + why + ": is it running?");
+        Refusal.UNREACHABLE,
+        "cannot connect to a metaserver at " + address + why + ": is it running?");
   }
 
   synchronized void close() {
@@ -399,7 +401,7 @@ final class RpcConnection {
         if (asked.deadline.hasPassed()) {
           long now = System.nanoTime();
           silent |= Math.min(now - asked.sent, now - heard) > silentMax.toNanos();
-          fail(each.getKey(), "no answer from " + address + " in time");
+          fail(each.getKey(), "request to " + address + " timed out");
         }
       }
       if (silent || (isEntered && waiting.isEmpty() && !isGood(context.channel()))) {
@@ -410,7 +412,7 @@ final class RpcConnection {
     /** Sent requests may have been carried out before the connection broke. */
     void failAll() {
       for (Long id : waiting.keySet()) {
-        fail(id, "the connection to " + address + " broke");
+        fail(id, "the connection to " + address + " was lost");
       }
     }
 

@@ -71,6 +71,6 @@ public enum RpcMethod {
       }
     }
     throw new IllegalArgumentException(
-        "unknown method " + number + ": is the peer newer than this?");
+        "unknown method " + number + ": does the peer run a newer version?");
   }
 }

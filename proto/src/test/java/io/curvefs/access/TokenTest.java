@@ -95,7 +95,7 @@ class TokenTest {
     assertThatThrownBy(source::read).hasMessageContaining("token create");
     Files.writeString(file, TOKEN.text().substring(0, 60));
     assertThatThrownBy(source::read)
-        .hasMessageContaining("cut off")
+        .hasMessageContaining("truncated")
         .hasMessageNotContaining("curvefs1_");
     assertThat(TOKEN).hasToString("token abcdef012345");
   }

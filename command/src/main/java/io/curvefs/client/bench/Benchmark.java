@@ -39,7 +39,7 @@ public final class Benchmark implements AutoCloseable {
       Path baselinePath = options.baseline();
       if (baselinePath != null && Files.isSameFile(options.directory(), baselinePath)) {
         throw new IllegalArgumentException(
-            "--baseline must be another directory than the measured");
+            "--baseline must differ from the directory being measured");
       }
       directory = Target.in(options.directory(), open);
       baseline = baselinePath == null ? null : Target.in(baselinePath, open);

@@ -136,7 +136,7 @@ final class FileWork {
     }
     if ((int) crc.getValue() != checksums[thread][file]) {
       throw new IOException(
-          "%s reads back wrong: CRC32C %08x instead of %08x"
+          "%s read back with wrong data: CRC32C %08x instead of %08x"
               .formatted(path, (int) crc.getValue(), checksums[thread][file]));
     }
   }

@@ -79,14 +79,14 @@ public final class MountProbe {
         return Long.parseLong(line.replaceAll("[^0-9]", "")) << 10;
       }
     }
-    throw new IOException("/proc/" + pid + "/status tells no VmHWM");
+    throw new IOException("/proc/" + pid + "/status has no VmHWM");
   }
 
   private Path proc(String file) throws IOException {
     Path path = Path.of("/proc", Long.toString(pid), file);
     if (!Files.exists(path)) {
       throw new IOException(
-          "process " + pid + " of the mount at " + mount.root() + " is not to be seen from here");
+          "process " + pid + " of the mount at " + mount.root() + " is not visible from here");
     }
     return path;
   }

@@ -79,7 +79,7 @@ final class RawS3 implements AutoCloseable {
           CRC32C crc = new CRC32C();
           crc.update(into);
           if ((int) crc.getValue() != objects.checksums[index]) {
-            throw new IOException("object " + key(index) + " reads back wrong");
+            throw new IOException("object " + key(index) + " read back with wrong data");
           }
         });
   }

@@ -40,13 +40,13 @@ public record Report(
   public String text() {
     StringBuilder text = new StringBuilder();
     text.append(
-        "Big file %s, %d small files of %s for each thread. Rounds: %d; their medians are told.%n"
+        "Big file %s, %d small files of %s per thread. Rounds: %d; medians are reported.%n"
             .formatted(
                 ByteSize.text((double) options.bigFileBytes()),
                 options.smallFiles(),
                 ByteSize.text(options.smallBytes()),
                 options.rounds()));
-    text.append("An operation of a big file is 1 MiB, that of a small one the whole file.\n");
+    text.append("One operation is 1 MiB of a big file, or a whole small file.\n");
     place(text, Place.DIRECTORY, directory);
     if (baseline != null) {
       place(text, Place.BASELINE, baseline);
@@ -62,7 +62,7 @@ public record Report(
     if (probe != null) {
       text.append("\nCost to the mount, mean of the rounds\n").append(costs());
       text.append(
-          "Mount process %d: %.1f s of CPU in all, %s of memory at its peak.%n"
+          "Mount process %d: %.1f s of CPU time in total, %s peak memory.%n"
               .formatted(probe.pid(), cpuSecondsAll(), ByteSize.text((double) residentBytesPeak)));
     }
     return text.toString();

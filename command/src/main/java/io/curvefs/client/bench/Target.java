@@ -21,7 +21,7 @@ record Target(Path directory, Path files, @Nullable MountProbe probe) {
   /** Makes the directory of our own, for the time of the measurement. */
   static Target in(Path directory, Cleanup cleanup) throws IOException {
     if (!Files.isDirectory(directory)) {
-      throw new IOException(directory + " is not a directory: name one to measure");
+      throw new IOException(directory + " is not a directory: pass the directory to benchmark");
     }
     Path files =
         Files.createDirectory(directory.resolve("curvefs-bench-" + ProcessHandle.current().pid()));

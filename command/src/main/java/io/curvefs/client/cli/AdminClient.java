@@ -107,7 +107,7 @@ public final class AdminClient implements AutoCloseable {
       return ask(request, BOUND);
     } catch (RefusedException e) {
       if (e.refusal() == Refusal.BAD_REQUEST) {
-        throw new IOException("the metaservers are of an earlier version: " + remedy, e);
+        throw new IOException("the metaservers run an older version: " + remedy, e);
       }
       throw e;
     }

@@ -53,7 +53,7 @@ final class AskedFileSystem implements GroupReader {
       throw new IOException(
           "file system '"
               + name
-              + "' was deleted meanwhile, and another of this name created: try again");
+              + "' was deleted and re-created while this command ran: try again");
     }
   }
 
@@ -81,7 +81,7 @@ final class AskedFileSystem implements GroupReader {
     int id = own.session().value();
     if (sessions().stream().anyMatch(session -> session.getId() == id && session.getReadOnly())) {
       throw new IOException(
-          "the token only reads '" + name + "': give one that may write, with --token-file");
+          "the token is read-only for '" + name + "': pass one with write access in --token-file");
     }
   }
 
@@ -93,7 +93,7 @@ final class AskedFileSystem implements GroupReader {
   ObjectStore bucket(String instead) throws IOException {
     if (routing.getFileSystem().hasVolumeStorage()) {
       throw new IOException(
-          "file system '" + name + "' is on volumes, and has no objects: " + instead);
+          "file system '" + name + "' is on volumes and has no objects: " + instead);
     }
     return S3ObjectStore.open(
         S3Location.of(routing.getFileSystem().getObjectStore()), S3Limits.DEFAULTS);

@@ -84,7 +84,8 @@ final class BackupCommand extends AdminCommand {
       Json.print(described);
     } else if (Terminal.isOutput()) {
       System.out.printf(
-          "%s has the metadata of cluster %s: %d rows, %s; changes waited for %d ms%n",
+          "backup %s contains the metadata of cluster %s: %d rows, %s; writes were paused"
+              + " for %d ms%n",
           target, cluster, saved.rows, ByteSize.text((double) saved.bytes), saved.heldMillis);
     }
   }

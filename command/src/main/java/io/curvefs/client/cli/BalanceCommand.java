@@ -60,7 +60,7 @@ final class BalanceCommand {
   private static BalanceReply ask(AdminClient client, BalanceRequest.Builder request)
       throws IOException {
     return client
-        .askRecent(CoordinateRequest.newBuilder().setBalance(request), "update them")
+        .askRecent(CoordinateRequest.newBuilder().setBalance(request), "upgrade them")
         .getBalance();
   }
 
@@ -218,7 +218,7 @@ final class BalanceCommand {
         System.out.println(
             "paused since "
                 + TIME.format(instant(reply.getPaused()))
-                + ": 'curvefs balance resume' lets the cluster balance itself again");
+                + ": 'curvefs balance resume' restarts automatic balancing");
       }
     }
 
@@ -328,7 +328,7 @@ final class BalanceCommand {
           System.out.println(
               steps == 0
                   ? verdict(reply)
-                  : steps + " steps: 'curvefs balance status' tells of them");
+                  : steps + " steps started: 'curvefs balance status' shows their progress");
           return 0;
         }
         reply = await(client, reply, steps);
@@ -352,8 +352,8 @@ final class BalanceCommand {
           } else if (System.nanoTime() - progress > STUCK_NANOS) {
             throw new IOException(
                 left(reply)
-                    + " steps are left, and none has ended for two minutes: 'curvefs cluster'"
-                    + " shows how the metaservers are");
+                    + " steps remain, and none has finished for two minutes: check the metaservers"
+                    + " with 'curvefs cluster'");
           }
           bar.show(
               Math.max(0, steps - left(reply)),
@@ -444,7 +444,8 @@ final class BalanceCommand {
     public Integer call() throws IOException {
       if (group < 0 || server < 1) {
         throw new IllegalArgumentException(
-            "groups are 0 and more, servers 1 and more: 'curvefs balance status' shows them");
+            "invalid group or server: group IDs start at 0 and server IDs at 1; 'curvefs"
+                + " balance status' lists them");
       }
       try (AdminClient client = connect()) {
         ask(

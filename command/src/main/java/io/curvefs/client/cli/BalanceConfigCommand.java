@@ -74,7 +74,7 @@ final class BalanceConfigCommand extends AdminCommand {
     }
     if (wanted.getReplicas() == 1) {
       System.err.println(
-          "curvefs: a group with one replica is lost with the disk of its server: keep backups");
+          "curvefs: a group with one replica is lost if its server's disk fails: keep backups");
     }
     return 0;
   }
@@ -102,7 +102,7 @@ final class BalanceConfigCommand extends AdminCommand {
       return Integer.parseInt(text.endsWith("%") ? text.substring(0, text.length() - 1) : text);
     } catch (NumberFormatException e) {
       throw new IllegalArgumentException(
-          "option " + option + "=" + text + " is no percentage such as 85", e);
+          "option " + option + "=" + text + " is not a percentage such as 85", e);
     }
   }
 
@@ -112,13 +112,13 @@ final class BalanceConfigCommand extends AdminCommand {
         .row(
             "lost-after",
             TimeSpan.text(limits.getLostAfterSeconds()),
-            "a server that is silent for so long is replaced")
-        .row("replicas", limits.getReplicas(), "of each raft group")
-        .row("disk-max", limits.getDiskPercentMax() + "%", "that a server may use of its disk")
+            "a server that is unresponsive this long is replaced")
+        .row("replicas", limits.getReplicas(), "replicas per Raft group")
+        .row("disk-max", limits.getDiskPercentMax() + "%", "maximum disk usage of a server")
         .row(
             "move-rate",
             rate == 0 ? NO_LIMIT : ByteSize.text((double) rate) + "/s",
-            "that a server sends and receives when replicas are copied");
+            "bandwidth limit per server for copying replicas");
   }
 
   private static JsonObject described(BalanceLimits limits) {

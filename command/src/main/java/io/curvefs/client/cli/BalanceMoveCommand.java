@@ -43,7 +43,8 @@ final class BalanceMoveCommand extends AdminCommand {
   public Integer call() throws IOException, InterruptedException {
     if (group < 0 || from < 1 || to < 1) {
       throw new IllegalArgumentException(
-          "groups are 0 and more, servers 1 and more: 'curvefs cluster' lists the servers");
+          "invalid group or server: group IDs start at 0 and server IDs at 1; 'curvefs"
+              + " cluster' lists the servers");
     }
     try (AdminClient client = connect()) {
       MoveReplicaRequest.Builder request =
@@ -56,7 +57,7 @@ final class BalanceMoveCommand extends AdminCommand {
       return switch (move.getState()) {
         case RUNNING -> {
           System.out.printf(
-              "%s is moving from server %d to %d; the same command with --wait waits for it%n",
+              "%s is moving from server %d to %d; repeat the command with --wait to wait for it%n",
               what, from, to);
           yield 0;
         }
@@ -67,7 +68,7 @@ final class BalanceMoveCommand extends AdminCommand {
         case UNDONE ->
             throw new IOException(what + " stays on server " + from + ": " + move.getProblem());
         case UNKNOWN, UNRECOGNIZED ->
-            throw new IOException("another move of group " + group + " has begun after this one");
+            throw new IOException("a later move of group " + group + " has started since this one");
       };
     }
   }
@@ -89,7 +90,7 @@ final class BalanceMoveCommand extends AdminCommand {
         fine = System.nanoTime();
       } else if (System.nanoTime() - fine > STUCK_NANOS) {
         throw new IOException(
-            "the move does not go on: " + move.getProblem() + "; the cluster goes on trying");
+            "the move is stalled: " + move.getProblem() + "; the cluster keeps retrying");
       }
       TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
       move = ask(client, request);

@@ -22,7 +22,7 @@ record BucketReport(
     String fileSystem, BucketCheck.Findings findings, List<NamedInode> files, boolean wereRead) {
   static BucketReport of(AskedFileSystem asked, boolean read) throws IOException {
     InodeReads reads = new InodeReads(asked);
-    try (ObjectStore store = asked.bucket("its space is checked");
+    try (ObjectStore store = asked.bucket("its space allocation is checked instead");
         TaskBars bars = new TaskBars()) {
       BucketCheck.Findings findings = new BucketCheck(reads, store, read, bars).run();
       List<Long> damaged =
@@ -98,12 +98,15 @@ record BucketReport(
         findings.files(), findings.objects(), ByteSize.text((double) findings.bytes()));
     if (isSound()) {
       System.out.printf(
-          "'%s' is sound: every object is there, %s%n",
+          "'%s' is consistent: every object exists, %s%n",
           fileSystem,
-          wereRead ? "and matches its checksum" : "with its length; --read verifies the bytes");
+          wereRead
+              ? "and matches its checksum"
+              : "with the right length; --read verifies the data");
     } else {
       System.out.printf(
-          "'%s' is NOT sound: damaged objects: %d. Put them back into the bucket from a copy or an old version, or write those files anew%n",
+          "'%s' is NOT consistent: damaged objects: %d. Restore them in the bucket from a"
+              + " backup or an older object version, or rewrite those files%n",
           fileSystem, findings.damaged());
     }
   }

@@ -38,7 +38,7 @@ import picocli.CommandLine.Parameters;
 final class CacheClusterCommand {
   private static final String WIDEN = "start it with '-I 1m' or more";
 
-  private static final String FOLLOW = "; its mounts follow within seconds";
+  private static final String FOLLOW = "; its mounts switch within seconds";
 
   @Command(
       name = "add",
@@ -83,15 +83,16 @@ final class CacheClusterCommand {
       if (!silent.isEmpty()) {
         throw new IOException(
             named(silent)
-                + " does not answer: "
+                + " does not respond: "
                 + silent.get(0).problem()
-                + ": is it running, and may this host reach it? --force registers it all the same");
+                + ": check that it is running and reachable from this host, or register it anyway"
+                + " with --force");
       }
       List<MemcachedProbe.State> narrow =
           asked.stream().filter(MemcachedProbe.State::isNarrow).toList();
       if (!narrow.isEmpty()) {
         throw new IOException(
-            "%s takes items up to %s, which is too little for parts of blocks: %s"
+            "%s accepts items up to %s, which is too small for block parts: %s"
                 .formatted(
                     named(narrow), ByteSize.text((double) narrow.get(0).itemBytesMax()), WIDEN));
       }
@@ -150,8 +151,8 @@ final class CacheClusterCommand {
                   ByteSize.text((double) state.bytesUsed()),
                   ByteSize.text((double) state.bytesMax()),
                   ByteSize.text((double) state.itemBytesMax()),
-                  state.isNarrow() ? ", too little to be used: " + WIDEN : "")
-          : "does not answer: " + state.problem();
+                  state.isNarrow() ? ", too small to be used: " + WIDEN : "")
+          : "does not respond: " + state.problem();
     }
 
     private static JsonObject describe(
@@ -209,8 +210,9 @@ final class CacheClusterCommand {
     private IOException noSuch(List<CacheCluster> all) {
       String known =
           all.isEmpty()
-              ? "there is none"
-              : "there are: " + String.join(", ", all.stream().map(CacheCluster::getName).toList());
+              ? "none is registered"
+              : "registered clusters: "
+                  + String.join(", ", all.stream().map(CacheCluster::getName).toList());
       return new IOException("no memcached cluster '" + name + "': " + known);
     }
   }
@@ -232,7 +234,7 @@ final class CacheClusterCommand {
     public Integer call() throws IOException {
       if (name.isEmpty()) {
         throw new IllegalArgumentException(
-            "name the cluster: 'curvefs cachecluster list' shows those there are");
+            "cache cluster name missing: 'curvefs cachecluster list' shows the names");
       }
       bind(this, fileSystem, name);
       System.out.printf(

@@ -62,7 +62,7 @@ final class ClientsCommand extends AdminCommand {
               .map(client -> described(client, reply.getRoutingEpoch()))
               .toList());
     } else if (reply.getClientsCount() == 0) {
-      System.out.println("nobody is connected");
+      System.out.println("no clients are connected");
     } else {
       System.out.print(table(reply));
     }

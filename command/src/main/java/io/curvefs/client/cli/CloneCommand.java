@@ -83,7 +83,8 @@ final class CloneCommand implements Callable<Integer> {
     TreeClone.Cloned cloned = run(original, copy);
     if (cloned.ownersLost() + cloned.attributesLost() > 0) {
       System.err.printf(
-          "curvefs: you may not keep the owner or group of %d inodes, and %d extended attributes%n",
+          "curvefs: no permission to preserve the owner or group of %d inodes, and %d"
+              + " extended attributes%n",
           cloned.ownersLost(), cloned.attributesLost());
     }
     System.out.printf(
@@ -93,7 +94,7 @@ final class CloneCommand implements Callable<Integer> {
         cloned.directories(),
         cloned.others(),
         (System.nanoTime() - begun) / 1e9,
-        leftOut == 0 ? "" : "; " + leftOut + " left out");
+        leftOut == 0 ? "" : "; " + leftOut + " skipped");
     return leftOut == 0 ? 0 : 1;
   }
 
@@ -102,18 +103,20 @@ final class CloneCommand implements Callable<Integer> {
     String to = RawText.of(destination);
     Path parent = destination.toAbsolutePath().getParent();
     if (parent == null || Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
-      throw new IOException(to + " exists already: DST is the name that the copy is to have");
+      throw new IOException(to + " already exists: DST must be the new name of the copy");
     }
     Path directory = parent.toRealPath();
     if (directory.startsWith(original)) {
-      throw new IOException(to + " lies in " + from + ": name a place outside of it");
+      throw new IOException(
+          to + " is inside " + from + ": choose a destination outside the source");
     }
     if (InodeStatus.of(directory).device() != InodeStatus.of(original).device()) {
       throw new IOException(
           from
               + " and "
               + to
-              + " are not in one mount: objects are shared within a file system only; name both through the same mount, or copy the bytes with 'cp -a'");
+              + " are not in the same mount: objects can be shared only within one file system;"
+              + " use paths in the same mount, or copy the data with 'cp -a'");
     }
     return directory.resolve(destination.getFileName());
   }
@@ -133,10 +136,10 @@ final class CloneCommand implements Callable<Integer> {
         throw new IOException(
             "'"
                 + spec.fileSystem()
-                + "' is on volumes, whose blocks files cannot share: 'cp -a' copies the bytes");
+                + "' is on volumes, where files cannot share blocks: copy the data with 'cp -a'");
       }
       if (!routing.getOneHost()) {
-        throw new IOException("there are no clones while " + QuotaAdminCommand.UPGRADE);
+        throw new IOException("cloning is unavailable because " + QuotaAdminCommand.UPGRADE);
       }
     } catch (RefusedException e) {
       // Who may use the mount needs no token: it shares what it can.
@@ -153,18 +156,20 @@ final class CloneCommand implements Callable<Integer> {
       staged = mount.staged().map(MountHandle.Staged::files).orElse(0L);
     } catch (IOException e) {
       System.err.println(
-          "curvefs: the root of the mount cannot be asked from here: if the mount is of an earlier version, the bytes are copied");
+          "curvefs: cannot query the mount's root from here: if the mount runs an older"
+              + " version, the data is copied");
       return;
     }
     if (statistics.keySet().stream().noneMatch(key -> key.contains(COPY_OPERATION))) {
       throw new IOException(
           "the mount at "
               + RawText.of(entry.point())
-              + " is of an earlier version and would copy the bytes: mount it anew with this one");
+              + " runs an older version and would copy the data: remount it with this version");
     }
     if (staged > 0) {
       System.err.printf(
-          "curvefs: %d files wait in the write-back journal: of those that are not uploaded when their turn comes, the bytes are copied%n",
+          "curvefs: %d files are still in the write-back journal: any that are not"
+              + " uploaded by the time they are cloned are copied instead%n",
           staged);
     }
   }
@@ -181,14 +186,14 @@ final class CloneCommand implements Callable<Integer> {
               if (bar.isShown()) {
                 bar.show(soFar.names(), bytes);
               } else {
-                lines.show("cloned " + soFar.names() + " names, " + bytes);
+                lines.show("cloned " + soFar.names() + " entries, " + bytes);
               }
             }
 
             @Override
             public void leftOut(IOException reason) {
               leftOut++;
-              System.err.println("curvefs: left out: " + Printable.of(said(reason)));
+              System.err.println("curvefs: skipped: " + Printable.of(said(reason)));
             }
           };
       return new TreeClone(threads, listener).run(original, copy);
@@ -198,7 +203,10 @@ final class CloneCommand implements Callable<Integer> {
         throw e;
       }
       throw new IOException(
-          said(e) + "; " + RawText.of(destination) + " is incomplete: remove it before another try",
+          said(e)
+              + "; "
+              + RawText.of(destination)
+              + " is incomplete: remove it before you try again",
           e);
     }
   }
@@ -220,7 +228,7 @@ final class CloneCommand implements Callable<Integer> {
 
           @Override
           public FileVisitResult visitFile(Path file, BasicFileAttributes is) {
-            progress.show("found " + ++names[0] + " names");
+            progress.show("found " + ++names[0] + " entries");
             return FileVisitResult.CONTINUE;
           }
 

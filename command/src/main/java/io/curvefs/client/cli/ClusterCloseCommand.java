@@ -68,12 +68,12 @@ final class ClusterCloseCommand extends AdminCommand {
         RpcClient anybody = new RpcClient(1, Passport.anonymous())) {
       Map<HostPort, KeptKey> open = stillOpen(anybody, servers(client));
       if (open.isEmpty()) {
-        System.out.println("the cluster is closed already");
+        System.out.println("authentication is already enabled");
         return 0;
       }
       requireNone(
           clients(client, ClusterCloseCommand::isEarlier),
-          "are of a version that knows no tokens: upgrade them and mount again");
+          "run a version without token support: upgrade and remount them");
       KeyMaterial key =
           open.values().stream()
               .filter(KeptKey::hasKey)
@@ -82,13 +82,14 @@ final class ClusterCloseCommand extends AdminCommand {
               .orElseGet(() -> ClusterKey.generate(new SecureRandom()).material());
       step(anybody, open.keySet(), key, Closure.CLOSURE_KEYED);
       step(anybody, open.keySet(), key, Closure.CLOSURE_CLOSING);
-      System.out.println("the metaservers talk to each other over TLS");
+      System.out.println("the metaservers now use TLS between each other");
       client.passport().take(new ClusterKey(key).issue(Grant.getDefaultInstance(), List.of()));
       keepAdminToken(client, new ClusterKey(key));
       awaitMounts(client);
       step(anybody, open.keySet(), key, Closure.CLOSURE_CLOSED);
       System.out.println(
-          "the cluster is closed. 'curvefs cluster token list' shows who has taken a token; other hosts need one of 'curvefs cluster token create'");
+          "authentication is enabled. 'curvefs cluster token list' shows the tokens that"
+              + " mounts obtained; for other hosts, run 'curvefs cluster token create'");
       return 0;
     }
   }
@@ -110,7 +111,7 @@ final class ClusterCloseCommand extends AdminCommand {
       throw new IOException(
           "metaservers "
               + unfit
-              + " are of an earlier version, or have never run: start this version on each first");
+              + " run an older version or have never been started: start this version on each first");
     }
     return routing.getServersList();
   }
@@ -126,7 +127,7 @@ final class ClusterCloseCommand extends AdminCommand {
       } catch (RefusedException e) {
         if (e.refusal() != Refusal.NO_TOKEN) {
           throw new IOException(
-              "all metaservers must be up; start number %s, or remove it: %s"
+              "all metaservers must be up; start server %s or remove it: %s"
                   .formatted(server.getId(), e.getMessage()),
               e);
         }
@@ -146,7 +147,10 @@ final class ClusterCloseCommand extends AdminCommand {
             KeyRequest.newBuilder().setPut(KeptKey.newBuilder().setKey(key).setClosure(closure)));
       } catch (RefusedException e) {
         throw new IOException(
-            "the cluster works, but is not closed yet; run this again: " + e.getMessage(), e);
+            "the cluster is working, but authentication is not enabled yet; run this command"
+                + " again: "
+                + e.getMessage(),
+            e);
       }
     }
   }
@@ -161,10 +165,10 @@ final class ClusterCloseCommand extends AdminCommand {
   private static void keepAdminToken(AdminClient client, ClusterKey key) throws IOException {
     Path file = Keyring.ofThisUser().fileFor("cluster-" + key + "-admin");
     if (Keyring.readable(file).isEmpty()) {
-      String note = "of who closed the cluster, on " + hostName();
+      String note = "of the user who enabled authentication, on " + hostName();
       Keyring.keep(file, TokenCommand.create(client, Grant.newBuilder(), note), note);
     }
-    System.out.println("an admin's token is in " + file);
+    System.out.println("admin token saved in " + file);
   }
 
   private void awaitMounts(AdminClient client) throws IOException, InterruptedException {
@@ -174,12 +178,12 @@ final class ClusterCloseCommand extends AdminCommand {
     while (true) {
       List<Client> left = clients(client, one -> !one.getAsker().hasGrant());
       if (left.stream().allMatch(ClusterCloseCommand::isEarlier) || deadline.hasPassed()) {
-        requireNone(left, "have taken no token: see their logs, and run this again");
+        requireNone(left, "have not obtained a token: check their logs and run this command again");
         return;
       }
       if (left.size() != said) {
         said = left.size();
-        System.out.println("mounts that have yet to take a token: " + said);
+        System.out.println("mounts that still need a token: " + said);
       }
       Thread.sleep(LOOK.toMillis());
     }
@@ -197,7 +201,8 @@ final class ClusterCloseCommand extends AdminCommand {
               .map(one -> one.getSession().getHost() + ":" + one.getSession().getMountPoint())
               .collect(Collectors.joining(", "));
       throw new IOException(
-          "the cluster stays open, for these mounts %s, or cut them off with --force: %s"
+          ("authentication was not enabled because these mounts %s, or disconnect them with"
+                  + " --force: %s")
               .formatted(why, names));
     }
   }

@@ -118,8 +118,8 @@ final class ClusterCut implements AutoCloseable {
       }
       if (!hello.getBacksUp()) {
         throw new IOException(
-            ("metaserver %s at %s is of an older version and cannot be backed up or dumped: upgrade all"
-                    + " metaservers first")
+            ("metaserver %s at %s runs an older version that does not support backup or dump:"
+                    + " upgrade all metaservers first")
                 .formatted(server.getId(), LeaderClient.address(server)));
       }
     }
@@ -269,10 +269,7 @@ final class ClusterCut implements AutoCloseable {
             };
         if (!mayPass || attempt == READS_MAX) {
           throw new IOException(
-              "the reading ends at group "
-                  + part.group
-                  + ", run the command again: "
-                  + e.getMessage(),
+              "reading group " + part.group + " failed; run the command again: " + e.getMessage(),
               e);
         }
         Interruptible.pause(System.nanoTime() + Duration.ofSeconds(attempt).toNanos());

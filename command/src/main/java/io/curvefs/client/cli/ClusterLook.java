@@ -71,7 +71,7 @@ final class ClusterLook {
             client, isNew ? heardOf(client, given) : ids(routing.getServersList()), routing, told),
         routing,
         balance,
-        isNew ? "the cluster is being formed: look again in some seconds" : null);
+        isNew ? "the cluster is still starting up: try again in a few seconds" : null);
   }
 
   private static Map<HostPort, Integer> ids(List<ServerInfo> servers) {

@@ -29,7 +29,7 @@ final class ClusterRemoveCommand extends AdminCommand {
       EmptyingServer server = new EmptyingServer(client, id);
       if (cancel) {
         server.keep();
-        System.out.println("metaserver " + id + " stays");
+        System.out.println("metaserver " + id + " stays in the cluster");
       } else {
         server.empty(false);
         System.out.println("metaserver " + id + " is removed");

@@ -21,7 +21,7 @@ final class ClusterReplaceCommand extends AdminCommand {
     try (AdminClient client = connect()) {
       new EmptyingServer(client, id).empty(true);
     }
-    System.out.println("others have what metaserver " + id + " had");
+    System.out.println("the replicas of metaserver " + id + " were rebuilt on other servers");
     return 0;
   }
 }

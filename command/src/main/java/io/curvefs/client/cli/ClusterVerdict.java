@@ -30,24 +30,25 @@ final class ClusterVerdict {
   private enum Remedy {
     START("start it", "start them"),
     START_OR_REACH(
-        "start it, or if it runs, find what keeps this host from its port",
-        "start them, or if they run, find what keeps this host from their ports"),
+        "start it, or if it is running, check why this host cannot reach its port",
+        "start them, or if they are running, check why this host cannot reach their ports"),
     START_OR_REPLACE(
-        "start it, or if it is lost for good, 'curvefs cluster replace ID'",
-        "start them, or for each that is lost for good, 'curvefs cluster replace ID'"),
+        "start it, or if it is permanently lost, run 'curvefs cluster replace ID'",
+        "start them, or run 'curvefs cluster replace ID' for each that is permanently lost"),
     START_OR_JOIN(
-        "start it, or another one with --join, which gets what it has",
-        "start them, or others with --join, which get what they have"),
+        "start it, or start a new server with --join to take over its replicas",
+        "start them, or start new servers with --join to take over their replicas"),
     IS_COPIED(
-        "others are getting what it has; start it, or forget it with 'curvefs cluster remove ID'",
-        "others are getting what they have; start them, or forget them with 'curvefs cluster remove"
-            + " ID'"),
+        "its replicas are being rebuilt on other servers; start it, or remove it with"
+            + " 'curvefs cluster remove ID'",
+        "their replicas are being rebuilt on other servers; start them, or remove them"
+            + " with 'curvefs cluster remove ID'"),
     START_OR_FORGET(
-        "start it, or forget it with 'curvefs cluster remove ID'",
-        "start them, or forget them with 'curvefs cluster remove ID'"),
+        "start it, or remove it with 'curvefs cluster remove ID'",
+        "start them, or remove them with 'curvefs cluster remove ID'"),
     IS_LEAVING(
-        "others get what it has, and then it is forgotten",
-        "others get what they have, and then they are forgotten");
+        "its replicas are being rebuilt on other servers, then it will be removed",
+        "their replicas are being rebuilt on other servers, then they will be removed");
 
     private final String one;
     private final String many;
@@ -82,7 +83,7 @@ final class ClusterVerdict {
     }
     judgeLeaders();
     judgeLinks();
-    judgeDisks(State.FULL, "full, nothing new is created");
+    judgeDisks(State.FULL, "full, so nothing new can be created");
     judgeDown();
     judgeReplicas();
     judgeBehind();
@@ -113,13 +114,12 @@ final class ClusterVerdict {
       problems.add(problem);
     } else if (down.size() == view.servers().size()) {
       problems.add(
-          "no metaserver answers: start "
+          "no metaserver responds: start "
               + (down.size() == 1 ? "it" : "them")
-              + ", or name others with --meta");
+              + ", or pass other addresses with --meta");
       notes.add(problem);
     } else {
-      problems.add(
-          "nothing can be read or written without a majority: start " + names(down, "and"));
+      problems.add("no quorum, so nothing can be read or written: start " + names(down, "and"));
     }
   }
 
@@ -137,7 +137,7 @@ final class ClusterVerdict {
             problems.add(
                 groups(groups)
                     + (groups.size() == 1 ? " has no leader, its" : " have no leader, their")
-                    + " files wait: "
+                    + " files are unavailable: "
                     + advice));
   }
 
@@ -167,7 +167,7 @@ final class ClusterVerdict {
     int members = group.getServersCount();
     int missing = members / 2 + 1 - (members - down.size());
     if (missing <= 0) {
-      return "one is being elected, look again in some seconds";
+      return "an election is in progress, try again in a few seconds";
     }
     named.addAll(down);
     return missing == down.size()
@@ -294,8 +294,8 @@ final class ClusterVerdict {
                         members,
                         replicas,
                         view.balance().hasPaused()
-                            ? "'curvefs balance resume' lets the cluster make the others"
-                            : "the cluster makes the others by itself")));
+                            ? "run 'curvefs balance resume' so that the cluster adds the missing ones"
+                            : "the cluster adds the missing ones automatically")));
   }
 
   private void judgeBehind() {
@@ -304,7 +304,7 @@ final class ClusterVerdict {
       problems.add(
           names(behind, "and")
               + (behind.size() == 1 ? " is" : " are")
-              + " catching up: wait for that before you stop another one");
+              + " catching up: wait before you stop another server");
     }
   }
 
@@ -324,7 +324,8 @@ final class ClusterVerdict {
     for (Server server : view.servers()) {
       if (server.answers() && server.isLeaving()) {
         notes.add(
-            "%s is being emptied, %d groups are left: 'curvefs cluster remove %d' waits for that"
+            ("%s is being drained, %d groups remain: 'curvefs cluster remove %d' waits until"
+                    + " it is done")
                 .formatted(names(List.of(server), ""), server.groups(), server.id()));
       }
     }
@@ -336,7 +337,7 @@ final class ClusterVerdict {
       notes.add(
           "balancing was paused "
               + TimeSpan.about(paused.isNegative() ? Duration.ZERO : paused)
-              + " ago: 'curvefs balance resume' ends that");
+              + " ago: 'curvefs balance resume' restarts it");
     }
   }
 

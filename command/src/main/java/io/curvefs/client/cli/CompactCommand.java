@@ -54,7 +54,8 @@ final class CompactCommand extends PathCommand {
       AskedFileSystem asked = new AskedFileSystem(client, fileSystem());
       InodeReads reads = new InodeReads(asked);
       try (ObjectStore store =
-              asked.bucket("'curvefs volume defrag " + fileSystem() + "' puts its files in order");
+              asked.bucket(
+                  "use 'curvefs volume defrag " + fileSystem() + "' to defragment its files");
           MetaClient meta = dryRun ? null : connect(fileSystem(), "curvefs compact")) {
         asked.requireWriting(meta);
         work =
@@ -111,16 +112,17 @@ final class CompactCommand extends PathCommand {
     for (TreeCompaction.Failure failure : work.failures()) {
       NamedInode file = failed.get(failure.file().value());
       if (file != null) {
-        System.out.printf("%s, from offset %d on: %s%n", file, failure.offset(), failure.reason());
+        System.out.printf("%s, at offset %d: %s%n", file, failure.offset(), failure.reason());
       }
     }
     long rewritten = work.chunks(TreeCompaction.Result.REWRITTEN);
     if (rewritten == 0) {
       System.out.printf(
-          "looked at %d files: nothing %s rewritten%n", work.files(), dryRun ? "would be" : "was");
+          "scanned %d files: nothing %s rewritten%n", work.files(), dryRun ? "would be" : "was");
     } else {
       System.out.printf(
-          "looked at %d files: %d chunks %s rewritten by copying %s; %d objects of %s %s %d of %s%n",
+          "scanned %d files: %d chunks %s rewritten by copying %s; %d objects of %s %s %d"
+              + " of %s%n",
           work.files(),
           rewritten,
           dryRun ? "would be" : "were",
@@ -136,10 +138,10 @@ final class CompactCommand extends PathCommand {
         "may share objects with clones: --clones rewrites them too");
     tell(
         work.chunks(TreeCompaction.Result.CHANGED),
-        "were changed meanwhile: run it again for those");
+        "changed during compaction: run the command again for those");
     tell(
         work.chunks(TreeCompaction.Result.FAILED),
-        "cannot be read: 'curvefs fsck " + fileSystem() + " --read' names all that is damaged");
+        "cannot be read: 'curvefs fsck " + fileSystem() + " --read' lists all damaged objects");
   }
 
   private static void tell(long chunks, String why) {

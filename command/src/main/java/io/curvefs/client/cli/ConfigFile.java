@@ -48,7 +48,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     try {
       return TypedText.lines(Files.readAllBytes(file));
     } catch (NoSuchFileException e) {
-      throw new IllegalArgumentException("no configuration file " + file, e);
+      throw new IllegalArgumentException("configuration file not found: " + file, e);
     } catch (IOException e) {
       throw new IllegalArgumentException("cannot read the configuration file: " + e, e);
     }
@@ -74,7 +74,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     for (String key : one.stringPropertyNames()) {
       String written = one.getProperty(key);
       if ((key + written).indexOf(TypedText.UNREADABLE) >= 0) {
-        throw wrong(line, "it is not UTF-8: save the file as UTF-8", null);
+        throw wrong(line, "invalid UTF-8: save the file as UTF-8", null);
       }
       OptionSpec option = option(line, key);
       Entry entry = new Entry(line, value(line, option, key, written));
@@ -120,7 +120,8 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     if (isPath && !value.equals(written) && Files.exists(Path.of(written))) {
       throw wrong(
           line,
-          "%s is '%s', but there is also '%s', which earlier versions took: rename that, or write its name in quotes"
+          ("%s is '%s', but '%s', the literal path that earlier versions used, also exists:"
+                  + " rename it, or put its name in quotes")
               .formatted(key, value, written),
           null);
     }

@@ -24,7 +24,7 @@ final class ConfigValue {
       Matcher quoted = QUOTED.matcher(text);
       if (!quoted.matches()) {
         throw new IllegalArgumentException(
-            "begins with a quote that does not end its value: " + text);
+            "has an opening quote but does not end with a closing one: " + text);
       }
       return present(quoted.group(2));
     }
@@ -33,14 +33,15 @@ final class ConfigValue {
       return System.getProperty("user.home") + value.substring(1);
     }
     if (isPath && value.startsWith("~")) {
-      throw new IllegalArgumentException("names somebody's home: write the whole path: " + value);
+      throw new IllegalArgumentException(
+          "refers to a user's home directory: write the full path: " + value);
     }
     return value;
   }
 
   private static String present(String value) {
     if (value.isEmpty()) {
-      throw new IllegalArgumentException("has no value: give it one, or remove the line");
+      throw new IllegalArgumentException("has no value: add one, or remove the line");
     }
     return value;
   }

@@ -114,7 +114,7 @@ final class CsiCommand extends AdminCommand {
     metaservers(); // a wrong address fails now rather than in each call
     if (!options.isEmpty() && (mounter != null || role == Role.CONTROLLER)) {
       throw new IllegalArgumentException(
-          "this process mounts nothing: give option -o to the mounter");
+          "this role does not mount anything: pass option -o to the mounter");
     }
     if (mounter != null && (role == Role.CONTROLLER || role == Role.MOUNTER)) {
       throw new IllegalArgumentException("option --mounter is for the roles node and all");
@@ -131,7 +131,7 @@ final class CsiCommand extends AdminCommand {
 
   private ServerServiceDefinition node() {
     if (nodeId.isEmpty()) {
-      throw new IllegalArgumentException("say which node this is: --node-id NAME");
+      throw new IllegalArgumentException("node name missing: pass --node-id NAME");
     }
     return NodeService.of(
         nodeId, mounter == null ? localStager() : new RemoteStager(socket("--mounter", mounter)));

@@ -131,7 +131,7 @@ final class DefragReport {
     }
     if (skipped + failed > NAMED_MAX) {
       System.err.println(
-          "... and " + (skipped + failed - NAMED_MAX) + " more: --json names up to 10,000");
+          "... and " + (skipped + failed - NAMED_MAX) + " more: --json lists up to 10,000");
     }
   }
 

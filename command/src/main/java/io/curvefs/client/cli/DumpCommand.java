@@ -105,7 +105,8 @@ final class DumpCommand extends FileSystemCommand {
       }
     } catch (StoreFailedException e) {
       throw new IOException(
-          "the rows cannot be kept in %s: make room there, or set CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR"
+          ("cannot store temporary metadata in %s: free up space there, or set"
+                  + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
               .formatted(scratch.getParent()),
           e);
     }
@@ -147,7 +148,7 @@ final class DumpCommand extends FileSystemCommand {
   private DumpHeader header(BackupHeader moment, CutFileSystem rows) throws IOException {
     FileSystem fileSystem = rows.fileSystem();
     if (fileSystem == null) {
-      throw new IOException("file system '" + name + "' was deleted meanwhile");
+      throw new IOException("file system '" + name + "' was deleted during the dump");
     }
     requireWhole(fileSystem);
     ParkedBucket parked = ParkedBucket.of(fileSystem);
@@ -186,12 +187,12 @@ final class DumpCommand extends FileSystemCommand {
     }
     if (header.bucket() == null) {
       report.println(
-          "it is on volumes: the dump has names and attributes only, and cannot be loaded; 'curvefs backup'"
-              + " saves all");
+          "the file system is on volumes: the dump has only names and attributes and"
+              + " cannot be loaded; use 'curvefs backup' for a full backup");
     } else if (header.release() != null) {
       report.printf(
-          "it has released its objects. Next: 'curvefs load %s FILE' in the new cluster, then 'curvefs fs"
-              + " delete %s' here, which keeps them%n",
+          "the file system has released its objects. Next: run 'curvefs load %s FILE' in"
+              + " the new cluster, then 'curvefs fs delete %s' here, which keeps the objects%n",
           name, name);
     }
   }
@@ -236,7 +237,7 @@ final class DumpCommand extends FileSystemCommand {
     public void write(byte[] bytes, int offset, int length) throws IOException {
       stream.write(bytes, offset, length);
       if (stream.checkError()) {
-        throw new IOException("standard output takes no more: the dump is not whole");
+        throw new IOException("cannot write to standard output: the dump is incomplete");
       }
     }
   }

@@ -58,9 +58,9 @@ final class EmptyingServer {
                   + id
                   + " still has "
                   + reply.getReplicas()
-                  + " replicas, and none has gone for ten minutes"
+                  + " replicas, and none has moved for ten minutes"
                   + (reply.getProblem().isEmpty() ? "" : ": " + reply.getProblem())
-                  + "; the cluster goes on trying, 'curvefs balance history' tells of it");
+                  + "; the cluster keeps retrying, see 'curvefs balance history'");
         }
         long now = System.nanoTime();
         String waiting = waiting(reply);

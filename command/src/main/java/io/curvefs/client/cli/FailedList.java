@@ -40,7 +40,9 @@ final class FailedList {
     }
     if (job.state().isEnd() && job.state() != JobState.DONE) {
       System.err.println(
-          "curvefs: " + file + " is as it was: the job did not come to its end, begin it again");
+          "curvefs: "
+              + file
+              + " was not changed because the job did not finish: start the job again");
     } else {
       WarmupReport.failedTo(warmups, job, file, nulls);
     }

@@ -15,7 +15,7 @@ final class Failures {
           NoSuchFileException.class,
           "does not exist",
           FileAlreadyExistsException.class,
-          "exists already",
+          "already exists",
           AccessDeniedException.class,
           "permission denied",
           NotDirectoryException.class,

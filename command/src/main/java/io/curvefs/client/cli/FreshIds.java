@@ -68,8 +68,9 @@ final class FreshIds {
 
   private static IOException ahead(int idSeconds) {
     return new IOException(
-        ("objects are named after times up to %s, which this cluster has not reached and would give"
-                + " to new ones: set the clocks of its metaservers right, or load after that time")
+        ("object names in the dump contain times up to %s, which is in this cluster's"
+                + " future, so new objects could reuse them: correct the metaservers' clocks, or"
+                + " load after that time")
             .formatted(Instant.ofEpochSecond(WallClock.SECONDS_TO_2026 + idSeconds)));
   }
 }

@@ -100,7 +100,7 @@ final class FsCreateCommand extends FileSystemCommand {
   public Integer call() throws IOException {
     if ((bucket == null) == (onVolumes == null)) {
       throw new IllegalArgumentException(
-          "give either --bucket or --volume: where shall the data of '" + name + "' lie?");
+          "no storage given for '" + name + "': pass either --bucket or --volume");
     }
     CreateFsRequest.Builder request =
         CreateFsRequest.newBuilder()

@@ -37,7 +37,7 @@ final class FsDeleteCommand extends FileSystemCommand {
   @Override
   public Integer call() throws IOException {
     if (!yes && !name.equals(typed())) {
-      throw new IOException("not deleted: the name was not confirmed; scripts use --yes");
+      throw new IOException("not deleted: the name was not confirmed; in scripts, use --yes");
     }
     try (AdminClient client = connect()) {
       FileSystem fileSystem = client.route(name, FsCommand.SHORT).getFileSystem();
@@ -53,12 +53,14 @@ final class FsDeleteCommand extends FileSystemCommand {
           "'"
               + name
               + "' is being deleted; 'curvefs fs list' shows it until "
-              + (fileSystem.hasVolumeStorage() ? "all is forgotten" : "its objects are gone"));
+              + (fileSystem.hasVolumeStorage()
+                  ? "its metadata is deleted"
+                  : "its objects are deleted"));
       if (!writes.isZero()) {
         System.out.println(
-            "waiting for %d s before its volumes are wiped: a mount was lost that may still write to"
+            "waiting %d s before wiping its volumes: a lost mount may still write to"
                     .formatted(writes.toSeconds() + 1)
-                + " them. If this is interrupted, 'curvefs fs create --force' takes them as they are");
+                + " them. If this is interrupted, 'curvefs fs create --force' can still reuse them");
         Children.pause(writes.toMillis());
       }
       return VolumeFileSystems.wipe(fileSystem) ? 0 : 1;
@@ -77,8 +79,8 @@ final class FsDeleteCommand extends FileSystemCommand {
 
   private @Nullable String typed() throws IOException {
     System.err.printf(
-        "Everything in '%s' will be lost%s. Type its name to go on: ",
-        name, keepObjects ? " but its objects" : "");
+        "Everything in '%s' will be lost%s. Type its name to confirm: ",
+        name, keepObjects ? " except its objects" : "");
     return new BufferedReader(new InputStreamReader(System.in, Charset.defaultCharset()))
         .readLine();
   }

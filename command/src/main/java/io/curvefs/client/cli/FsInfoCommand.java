@@ -63,7 +63,7 @@ final class FsInfoCommand extends FileSystemCommand {
         bytes += reply.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum();
       }
     } catch (IOException e) {
-      System.err.println("curvefs: what the trash holds is not known now: " + e.getMessage());
+      System.err.println("curvefs: cannot determine the size of the trash: " + e.getMessage());
       return;
     }
     described.put("trash_inodes", inodes);

@@ -66,9 +66,9 @@ final class FsSetCommand extends FileSystemCommand {
       System.out.println(
           "the objects of '"
               + name
-              + "' are at "
+              + "' are now at "
               + FileSystemStatuses.bucket(client.route(name, FsCommand.SHORT).getFileSystem())
-              + "; mounts and metaservers go there within seconds");
+              + "; mounts and metaservers switch within seconds");
     }
   }
 
@@ -81,7 +81,7 @@ final class FsSetCommand extends FileSystemCommand {
             .setSecretKey(keys.secret());
     askOnce(CoordinateRequest.newBuilder().setSetBucketKeys(request), FsCommand.BOUND);
     System.out.println(
-        "'" + name + "' has other keys for its bucket; mounts use them within seconds");
+        "'" + name + "' has new keys for its bucket; mounts use them within seconds");
   }
 
   private void setQuarantine(int seconds) throws IOException {
@@ -92,8 +92,7 @@ final class FsSetCommand extends FileSystemCommand {
         PutVolumesRequest.newBuilder().setFileSystem(name).setQuarantineSeconds(seconds);
     askOnce(CoordinateRequest.newBuilder().setPutVolumes(request), FsCommand.BOUND);
     System.out.printf(
-        "freed space of '%s' rests for %d s from now on; mounts that are there are as patient with"
-            + " their volumes as before%n",
+        "the quarantine of '%s' is now %d s; existing mounts keep their old I/O timeout%n",
         name, seconds);
   }
 
@@ -104,7 +103,9 @@ final class FsSetCommand extends FileSystemCommand {
     askOnce(CoordinateRequest.newBuilder().setSetTrash(request), FsCommand.SHORT);
     System.out.println(
         seconds == 0
-            ? "'" + name + "' has no trash: what is removed is gone, what was in it goes"
-            : "'" + name + "' keeps what is removed for " + TimeSpan.text(seconds));
+            ? "the trash of '"
+                + name
+                + "' is off: deletions are permanent, and the trash is being emptied"
+            : "'" + name + "' keeps deleted files for " + TimeSpan.text(seconds));
   }
 }

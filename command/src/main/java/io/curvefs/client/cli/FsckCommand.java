@@ -40,7 +40,7 @@ final class FsckCommand extends FileSystemCommand {
         throw new IOException(
             "file system '"
                 + name
-                + "' is on volumes, whose blocks have no checksums: leave out --read");
+                + "' is on volumes, whose blocks have no checksums: omit --read");
       }
       report = FsckReport.of(client, name);
     }
@@ -53,8 +53,8 @@ final class FsckCommand extends FileSystemCommand {
       problems.forEach(System.out::println);
       System.out.println(
           problems.isEmpty()
-              ? "'" + name + "' is sound: every block has one owner or none"
-              : "'" + name + "' is NOT sound: problems: " + problems.size());
+              ? "'" + name + "' is consistent: no block has more than one owner"
+              : "'" + name + "' is NOT consistent: problems: " + problems.size());
     }
     return problems.isEmpty() ? 0 : 1;
   }

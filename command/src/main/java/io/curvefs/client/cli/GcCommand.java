@@ -82,7 +82,8 @@ final class GcCommand extends FileSystemCommand {
             Duration.ofSeconds(TimeSpan.seconds("--age", age)), delete, Set.copyOf(lostJournals));
     if (delete && !force && wish.age().compareTo(AGE_MIN) < 0) {
       throw new IllegalArgumentException(
-          "with --age=%s a mount that has lost the metaservers for a moment may lose what it is writing: give 1h or more, or --force if no such mount can be there"
+          ("with --age=%s, a mount that is briefly disconnected from the metaservers could"
+                  + " lose data that it is writing: use 1h or more, or --force if no such mount can exist")
               .formatted(age));
     }
     BucketSweep sweep;
@@ -116,8 +117,7 @@ final class GcCommand extends FileSystemCommand {
         throw e;
       }
       throw new IOException(
-          "%s (gc has stopped, after it had deleted %d objects)"
-              .formatted(e.getMessage(), sweep.deleted()),
+          "%s (gc stopped after deleting %d objects)".formatted(e.getMessage(), sweep.deleted()),
           e);
     }
   }
@@ -186,26 +186,28 @@ final class GcCommand extends FileSystemCommand {
       }
     }
     if (sweep.foreign() > 0) {
-      table.row(sweep.foreign(), "-", "not named as CurveFS names objects: they stay");
+      table.row(sweep.foreign(), "-", "not named like CurveFS objects, so they are kept");
     }
     System.out.print(table);
     for (Kept kept : journals) {
       System.out.printf(
-          "%d objects wait for the journal at %s: mount there again; if it is gone for good, add --lost-journal %s%n",
+          "%d objects are kept for the write-back journal at %s: mount there again; if the"
+              + " journal is permanently lost, add --lost-journal %s%n",
           kept.objects, Printable.of(kept.place), kept.journal);
     }
     if (!delete && sweep.count(BucketSweep.Fate.LEAKED).objects() > 0) {
-      System.out.println("this was a dry run: --list names what is leaked, --delete deletes it");
+      System.out.println(
+          "this was a dry run: --list shows the leaked objects, --delete deletes them");
     }
   }
 
   private String meaning(BucketSweep.Fate fate) {
     return switch (fate) {
-      case USED -> "of files, those in the trash and open ones included";
+      case USED -> "used by files, including open files and those in the trash";
       case QUEUED -> "being deleted or compacted by the metaservers";
-      case SESSION -> "of no file, but of a mount that is still there";
-      case JOURNAL -> "of no file, but of a write-back journal";
-      case YOUNG -> "of no file, but younger than " + age;
+      case SESSION -> "unreferenced, but written by an active mount";
+      case JOURNAL -> "unreferenced, but kept for a write-back journal";
+      case YOUNG -> "unreferenced, but younger than " + age;
       case LEAKED -> delete ? "leaked, and deleted now" : "leaked";
     };
   }

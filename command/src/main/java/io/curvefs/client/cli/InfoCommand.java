@@ -69,11 +69,11 @@ final class InfoCommand extends PathCommand {
   @Override
   public Integer call() throws IOException {
     if (piecesMax < 0) {
-      throw new IllegalArgumentException("option --pieces=" + piecesMax + " is not 0 or more");
+      throw new IllegalArgumentException("option --pieces=" + piecesMax + " must be 0 or more");
     }
     if (what == null && OBJECT.matcher(first).matches() && Files.notExists(RawText.path(first))) {
       throw new IllegalArgumentException(
-          "an object needs the name of its file system: write 'curvefs info NAME " + first + "'");
+          "file system name missing for this object: use 'curvefs info NAME " + first + "'");
     }
     Mounted mounted = what == null ? lookForMount(false) : null;
     try (AdminClient client = connect();
@@ -131,14 +131,15 @@ final class InfoCommand extends PathCommand {
       }
     }
     throw new IOException(
-        "'%s' has no inode %s: for a file of that name, write /%s"
+        "'%s' has no inode %s: for a file with that name, use /%s"
             .formatted(first, digits, digits));
   }
 
   private static BlockKey key(FileSystem fileSystem, Matcher typed) throws IOException {
     if (typed.group(1) != null && !typed.group(1).equals(fileSystem.getUuid())) {
       throw new IOException(
-          "that object is not of '%s', whose keys begin with %s: 'curvefs fs list --json' shows the uuid of each file system"
+          ("that object does not belong to '%s', whose keys start with %s: 'curvefs fs list"
+                  + " --json' shows each file system's UUID")
               .formatted(fileSystem.getName(), fileSystem.getUuid()));
     }
     return new BlockKey(
@@ -170,7 +171,7 @@ final class InfoCommand extends PathCommand {
         "bucket",
         FileSystemStatuses.bucket(reads.fileSystem())
             + (stored == null
-                ? ": it is NOT there"
+                ? ": MISSING from the bucket"
                 : ": %d bytes, written %s".formatted(stored.bytes(), stored.modified())));
     writer.ifPresent(session -> InodeReport.line("written by", Printable.of(writer(session))));
     for (NamedInode file : files) {
@@ -183,13 +184,14 @@ final class InfoCommand extends PathCommand {
                   file.id(),
                   pieces.isEmpty()
                       ? "hidden by later writes"
-                      : "%d bytes, from offset %d on"
+                      : "%d bytes at offset %d"
                           .formatted(
                               pieces.stream().mapToLong(ObjectPiece::length).sum(),
                               pieces.get(0).offset())));
     }
     if (files.isEmpty()) {
-      String gc = stored == null ? "" : "; 'curvefs gc " + first + "' tells whether it may go";
+      String gc =
+          stored == null ? "" : "; 'curvefs gc " + first + "' shows whether it can be deleted";
       InodeReport.line(
           "file", "none" + (owners.isQueued() ? "; the metaservers are about to delete it" : gc));
     }

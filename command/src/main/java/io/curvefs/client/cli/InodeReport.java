@@ -247,7 +247,7 @@ final class InodeReport {
     }
     if (pieceCount > pieces.size()) {
       System.out.printf(
-          "%d more pieces: --pieces %d shows all%n", pieceCount - pieces.size(), pieceCount);
+          "%d more extents: --pieces %d shows all%n", pieceCount - pieces.size(), pieceCount);
     }
   }
 }

@@ -115,7 +115,8 @@ final class LoadCommand extends FileSystemCommand {
       DumpHeader.Bucket dumped = header.bucket();
       if (dumped == null) {
         throw new IOException(
-            "'%s' was on volumes, whose blocks a dump does not name: 'curvefs backup' and 'curvefs restore' move it"
+            ("'%s' was on volumes, and a dump does not record their blocks: migrate it with"
+                    + " 'curvefs backup' and 'curvefs restore'")
                 .formatted(header.name()));
       }
       Routing cluster = client.route("", FsCommand.SHORT);
@@ -154,7 +155,7 @@ final class LoadCommand extends FileSystemCommand {
     boolean isStandardInput = file.toString().equals(DumpCommand.STANDARD_STREAM);
     Path readable = file;
     if (!isStandardInput && Files.isDirectory(file)) {
-      throw new IOException(file + " is a directory: give what 'curvefs dump' has written");
+      throw new IOException(file + " is a directory: pass a file written by 'curvefs dump'");
     }
     if (isStandardInput || !Files.isRegularFile(file)) {
       Path kept = Files.createTempFile("curvefs-load-", ".jsonl");
@@ -186,16 +187,16 @@ final class LoadCommand extends FileSystemCommand {
       boolean hasName = other.getName().equals(name);
       if (!other.getUuid().equals(header.uuid())) {
         if (hasName) {
-          throw new IOException(
-              "there is a file system '" + name + "' already: choose another name");
+          throw new IOException("file system '" + name + "' already exists: choose another name");
         }
       } else if (parked == null) {
         throw new IOException(
             isBeingDeleted(other)
-                ? "file system '%s' is being deleted with its objects: wait for that, then load with a --copy of the bucket"
+                ? ("file system '%s' is being deleted with its objects: wait until that is done,"
+                        + " then load from a copy of the bucket with --copy")
                     .formatted(other.getName())
-                : ("file system '%s' of this cluster owns the dump's objects: use it, or replace it after"
-                        + " 'curvefs fs delete %s --keep-objects'")
+                : ("file system '%s' in this cluster owns the dump's objects: use it, or replace it"
+                        + " after 'curvefs fs delete %s --keep-objects'")
                     .formatted(other.getName(), other.getName()));
       } else if (parked.reason() == ParkedBucket.Reason.LOADING || isBeingDeleted(other)) {
         left = new Parked(other, parked);
@@ -203,8 +204,8 @@ final class LoadCommand extends FileSystemCommand {
         left = new Parked(client.route(name, FsCommand.SHORT).getFileSystem(), parked); // its keys
       } else {
         throw new IOException(
-            ("file system '%s' of this cluster has released these objects: load its last dump under"
-                    + " that name, or first 'curvefs fs delete %s', which keeps them")
+            ("file system '%s' in this cluster has released these objects: load its last dump"
+                    + " under that name, or first run 'curvefs fs delete %s', which keeps them")
                 .formatted(other.getName(), other.getName()));
       }
     }
@@ -229,7 +230,8 @@ final class LoadCommand extends FileSystemCommand {
       throws IOException {
     if (copy && isSameBucket) {
       throw new IOException(
-          "bucket %s is the dump's own, no copy: name the copy with --bucket or --endpoint"
+          ("bucket %s is the dump's original bucket, not a copy: specify the copy with"
+                  + " --bucket or --endpoint")
               .formatted(store.getBucket()));
     }
     if (header.release() != null) {
@@ -237,9 +239,9 @@ final class LoadCommand extends FileSystemCommand {
     }
     if (!copy && !takeOver) {
       throw new IOException(
-          ("'%s' still owned its objects when it was dumped, and two owners would delete each other's:"
-                  + " dump it with --release, load into a copy of the bucket with --copy, or give"
-                  + " --take-over if it is gone for good")
+          ("'%s' still owned its objects when it was dumped, and two owners would delete"
+                  + " each other's objects: dump it with --release, load into a copy of the bucket"
+                  + " with --copy, or pass --take-over if it is permanently gone")
               .formatted(header.name()));
     }
     String place = LoadBucket.place(store.getEndpoint(), store.getBucket());
@@ -253,7 +255,7 @@ final class LoadCommand extends FileSystemCommand {
     String marker = ObjectKeys.marker(uuid);
     if (objects.list(marker, null, 1).objects().isEmpty()) {
       throw new IOException(
-          "bucket %s has nothing of file system '%s' (%s): name the bucket that has its objects"
+          "bucket %s has no objects of file system '%s' (%s): specify the bucket that has them"
               .formatted(store.getBucket(), dump.header().name(), marker));
     }
     DumpedObjects needed = dump.objects();
@@ -275,8 +277,8 @@ final class LoadCommand extends FileSystemCommand {
         lines -> {});
     if (!allowMissing) {
       throw new IOException(
-          ("bucket %s lacks %d of %d objects, the first of %s: bring them back, take a newer dump, or"
-                  + " give --allow-missing; with --dry-run that lists the files")
+          ("bucket %s is missing %d of %d objects, the first in %s: restore them, take a"
+                  + " newer dump, or pass --allow-missing; adding --dry-run lists the affected files")
               .formatted(
                   store.getBucket(), needed.missing(), needed.count(), lacking.iterator().next()));
     }
@@ -294,7 +296,7 @@ final class LoadCommand extends FileSystemCommand {
     if (left != null) {
       if (!json) {
         System.out.println(
-            "waiting until what is left of '" + left.fileSystem.getName() + "' is gone");
+            "waiting until the remains of '" + left.fileSystem.getName() + "' are deleted");
       }
       new Ownership(client, left.fileSystem.getName()).discard(left.bucket, left.fileSystem);
       notes.remove(left.bucket.token());
@@ -311,7 +313,7 @@ final class LoadCommand extends FileSystemCommand {
       MetaClient meta = session.add(connect(name, SESSION));
       FileSystem made = meta.fileSystem();
       if (!parked.equals(ParkedBucket.of(made))) {
-        throw new IOException("another load has come in between");
+        throw new IOException("another load ran at the same time");
       }
       FreshIds.require(client, made, dump.objects());
       try (LiveBar bar = LiveBar.ofSteps("load", dump.totals().lines())) {
@@ -321,7 +323,8 @@ final class LoadCommand extends FileSystemCommand {
       return new Parked(made, parked);
     } catch (IOException e) {
       throw new IOException(
-          "%s; '%s' is not loaded and no object was touched: load again, or 'curvefs fs delete %s'"
+          ("%s; '%s' is not loaded and no object was changed: load it again, or run"
+                  + " 'curvefs fs delete %s'")
               .formatted(e.getMessage(), name, name),
           e);
     }
@@ -337,7 +340,7 @@ final class LoadCommand extends FileSystemCommand {
             .mapToLong(ReadReply::getUsedInodes)
             .sum();
     if (found != wanted) {
-      throw new IOException("it has %d inodes, the dump %d".formatted(found, wanted));
+      throw new IOException("it has %d inodes, but the dump has %d".formatted(found, wanted));
     }
   }
 
@@ -369,7 +372,7 @@ final class LoadCommand extends FileSystemCommand {
         dryRun ? "would load" : done, name, DumpCommand.text(dump.totals()), objects.count());
     if (!lacking.isEmpty()) {
       System.out.printf(
-          "%d objects are missing; these files cannot be read whole%s:%n",
+          "%d objects are missing; these files cannot be read completely%s:%n",
           objects.missing(), lacking.size() < LACKING_NAMED_MAX ? "" : ", and perhaps more");
       lacking.forEach(path -> System.out.println("  " + Printable.of(path)));
     }

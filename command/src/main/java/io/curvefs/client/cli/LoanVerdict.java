@@ -34,8 +34,8 @@ record LoanVerdict(long lent, long onTheWay, List<String> problems) {
             || (taken.getBorrowed() == given.getLent()
                 && taken.getBorrowedSum() != given.getLentSum())) {
           problems.add(
-              ("raft group %d uses %s of raft group %d, which has lent it %s, or not the same: both may"
-                      + " give them to files; write nothing until this is understood")
+              ("Raft group %d uses %s of Raft group %d, whose loan of %s does not match: both"
+                      + " groups may allocate these blocks; stop all writes until the cause is known")
                   .formatted(borrower, text(taken.getBorrowed()), lender, text(given.getLent())));
         }
       }
@@ -58,10 +58,10 @@ record LoanVerdict(long lent, long onTheWay, List<String> problems) {
 
   /** What is no problem. */
   Optional<String> news() {
-    String coming = ", of which %s is on its way: it comes back to its lender within a minute";
+    String coming = ", of which %s is in transit and returns to the lender within a minute";
     String rest = onTheWay == 0 ? "" : coming.formatted(text(onTheWay));
     return lent == 0
         ? Optional.empty()
-        : Optional.of(text(lent) + " lent between raft groups" + rest);
+        : Optional.of(text(lent) + " lent between Raft groups" + rest);
   }
 }

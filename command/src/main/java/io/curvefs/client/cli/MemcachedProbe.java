@@ -101,7 +101,7 @@ final class MemcachedProbe {
       Conversation with = new Conversation(socket);
       String version = with.ask("version");
       if (!version.startsWith("VERSION ")) {
-        return silent(server, "it is no memcached: it answered '" + version + "'");
+        return silent(server, "not a memcached server: it responded with '" + version + "'");
       }
       Map<String, String> stats = with.stats("stats");
       Map<String, String> settings = with.stats("stats settings");
@@ -113,9 +113,10 @@ final class MemcachedProbe {
           number(settings, "item_size_max"),
           null);
     } catch (SocketTimeoutException e) {
-      return silent(server, "no answer within " + ANSWERS_MAX.toSeconds() + " s");
+      return silent(server, "no response within " + ANSWERS_MAX.toSeconds() + " s");
     } catch (EOFException e) {
-      return silent(server, "it is no memcached: it hung up when asked for its version");
+      return silent(
+          server, "not a memcached server: it closed the connection on the version command");
     } catch (IOException | NumberFormatException e) {
       return silent(server, String.valueOf(e.getMessage()));
     }
@@ -128,7 +129,7 @@ final class MemcachedProbe {
   private static long number(Map<String, String> stats, String name) throws IOException {
     String value = stats.get(name);
     if (value == null) {
-      throw new IOException("it says nothing of '" + name + "'");
+      throw new IOException("it does not report '" + name + "'");
     }
     return Long.parseLong(value);
   }
@@ -160,7 +161,7 @@ final class MemcachedProbe {
         line = line();
       }
       if (!line.equals("END")) {
-        throw new IOException("it answered '" + line + "' to '" + command + "'");
+        throw new IOException("it responded with '" + line + "' to '" + command + "'");
       }
       return values;
     }
@@ -172,7 +173,7 @@ final class MemcachedProbe {
           throw new EOFException();
         }
         if (line.length() == LINE_BYTES_MAX) {
-          throw new IOException("it is no memcached: its lines do not end");
+          throw new IOException("not a memcached server: its response line is too long");
         }
         if (System.nanoTime() - end > 0) {
           throw new SocketTimeoutException();

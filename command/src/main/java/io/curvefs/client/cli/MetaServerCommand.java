@@ -160,7 +160,7 @@ final class MetaServerCommand implements Callable<Integer> {
     }
     if (id == null || listen == null || dataDirectory == null) {
       throw new IllegalArgumentException(
-          "--id, --listen and --data-dir are needed, on the command line or in --config FILE");
+          "--id, --listen and --data-dir are required, on the command line or in --config FILE");
     }
     HostPort address = HostPort.parse(listen);
     ServerId server = new ServerId(id);

@@ -72,7 +72,8 @@ final class MountCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    FaultPoint.armed().ifPresent(where -> log.warn("this mount is to die at {}", where));
+    FaultPoint.armed()
+        .ifPresent(where -> log.warn("fault injection: this mount will crash at {}", where));
     if (readOnly) {
       options.add("ro");
     }
@@ -126,7 +127,7 @@ final class MountCommand implements Callable<Integer> {
     try {
       mount.stop();
     } catch (Exception e) { // the process ends all the same
-      log.error("the mount could not be ended in order", e);
+      log.error("the mount did not shut down cleanly", e);
     }
   }
 }

@@ -48,6 +48,6 @@ record NamedInode(Inode inode, List<String> paths) {
     if (inode.hasTrashed()) {
       return names + " (in the trash)";
     }
-    return inode.getNlink() == 0 ? names + " (removed, and kept while it is open)" : names;
+    return inode.getNlink() == 0 ? names + " (deleted, but still open)" : names;
   }
 }

@@ -63,18 +63,18 @@ final class NewVolumes implements AutoCloseable {
     try {
       for (String uri : uris) {
         if (opened.devices.containsKey(uri)) {
-          throw new IllegalArgumentException("volume " + uri + " is named twice: name it once");
+          throw new IllegalArgumentException("volume " + uri + " is listed twice: list it once");
         }
         BlockDevice device = BlockDevices.open(uri, DeviceOptions.DEFAULT.onlyUnused());
         opened.devices.put(uri, device);
         if (device.size() < BYTES_MIN) {
           throw new IOException(
               device.name()
-                  + " has "
+                  + " has only "
                   + ByteSize.text((double) device.size())
-                  + ": a volume has at least "
+                  + ": a volume needs at least "
                   + ByteSize.text((double) BYTES_MIN)
-                  + ", for its header and one block group; enlarge it first");
+                  + " for its header and one block group; enlarge it first");
         }
       }
       return opened;
@@ -100,8 +100,8 @@ final class NewVolumes implements AutoCloseable {
       for (FileSystem fileSystem : known) {
         if (fileSystem.getUuid().equals(header.fileSystem().toString())) {
           throw new IOException(
-              ("%s is volume %s of file system '%s': name another device. If that volume is only"
-                      + " to be found here now, tell it with 'curvefs volume set'")
+              ("%s is already volume %s of file system '%s': use another device. If that volume"
+                      + " has moved to this address, record that with 'curvefs volume set'")
                   .formatted(device.name(), header.number(), fileSystem.getName()));
         }
       }
@@ -173,8 +173,8 @@ final class NewVolumes implements AutoCloseable {
       if (!isStill(one)) {
         throw new IOException(
             one.device.name()
-                + " was formatted by another command at the same moment: 'curvefs fs list' shows"
-                + " what has become of it; name another device");
+                + " was formatted by another command at the same time: check the result with"
+                + " 'curvefs fs list', and use another device");
       }
     }
   }
@@ -191,7 +191,7 @@ final class NewVolumes implements AutoCloseable {
     for (Formatted other : formatted) {
       if (found.equals(Volumes.look(other.device))) {
         throw new IOException(
-            device.name() + " is the same device as " + other.device.name() + ": name it once");
+            device.name() + " is the same device as " + other.device.name() + ": list it once");
       }
     }
     boolean overwrite = force || (found.isPresent() && leftovers.test(found.get()));
@@ -245,8 +245,8 @@ final class NewVolumes implements AutoCloseable {
 
   /** What to do about a header that could not be wiped. */
   static String byHand(String device, Exception failure) {
-    return ("the header on %s could not be wiped (%s): 'curvefs fs create --force' takes it all the"
-            + " same, or fill its first MiB with zeros")
+    return ("cannot wipe the header on %s (%s): reuse the device with 'curvefs fs create"
+            + " --force', or zero its first MiB")
         .formatted(device, failure.getMessage());
   }
 

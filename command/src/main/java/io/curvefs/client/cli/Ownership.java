@@ -35,7 +35,8 @@ final class Ownership {
   ParkedBucket release(FileSystem fileSystem) throws IOException {
     if (fileSystem.hasVolumeStorage()) {
       throw new IOException(
-          "file system '%s' is on volumes and has no objects: 'curvefs backup' and 'curvefs restore' move it"
+          ("file system '%s' is on volumes and has no objects: migrate it with 'curvefs"
+                  + " backup' and 'curvefs restore'")
               .formatted(name));
     }
     ParkedBucket parked =
@@ -73,7 +74,7 @@ final class Ownership {
 
   static IOException tooOld(@Nullable Throwable cause) {
     return new IOException(
-        "the metaservers are of an earlier version: upgrade all of them first", cause);
+        "the metaservers run an older version: upgrade all of them first", cause);
   }
 
   /** From now on it can be mounted, and deletes what its files do not need any more. */
@@ -116,7 +117,7 @@ final class Ownership {
       if (left.getSessionsCount() > 0) {
         if (waited.compareTo(SESSION_END_MAX) > 0) {
           throw new IOException(
-              "'%s' is in use by '%s' on %s: wait for its end"
+              "'%s' is in use by '%s' on %s: wait until that has finished"
                   .formatted(
                       name, left.getSessions(0).getMountPoint(), left.getSessions(0).getHost()));
         }
@@ -124,7 +125,9 @@ final class Ownership {
         delete(parked);
       } else if (waited.compareTo(DELETION_MAX) > 0) {
         throw new IOException(
-            "'" + name + "' is still being deleted: try again when 'curvefs fs list' lacks it");
+            "'"
+                + name
+                + "' is still being deleted: try again when 'curvefs fs list' no longer shows it");
       }
       Interruptible.pause(System.nanoTime() + LOOK_EVERY.toNanos());
     }

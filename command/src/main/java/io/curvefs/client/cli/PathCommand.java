@@ -66,7 +66,8 @@ abstract class PathCommand extends AdminCommand {
     Optional<MountTable.Entry> mount = MountTable.containing(real);
     if (mount.isEmpty() && isPath) {
       throw new IOException(
-          "%s is not in a CurveFS mount: for a path within a file system, write 'curvefs %s NAME PATH'"
+          ("%s is not in a CurveFS mount: for a path within a file system, use 'curvefs %s"
+                  + " NAME PATH'")
               .formatted(first, spec.name()));
     }
     mounted = mount.map(entry -> new Mounted(entry, real)).orElse(null);
@@ -108,7 +109,7 @@ abstract class PathCommand extends AdminCommand {
    */
   Inode find(InodeReads reads, @Nullable String path) throws IOException {
     if (path != null && path.isEmpty()) { // an unset variable of a script is not to mean all
-      throw new IllegalArgumentException("PATH is empty: the whole file system is /");
+      throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
     }
     try {
       return mounted != null
@@ -120,8 +121,9 @@ abstract class PathCommand extends AdminCommand {
       }
       throw new IOException(
           mounted != null
-              ? "%s is not in '%s' any more".formatted(first, fileSystem())
-              : "'%s' has no %s: paths begin at the root of the file system, not of this host, and links are not followed"
+              ? "%s no longer exists in '%s'".formatted(first, fileSystem())
+              : ("'%s' has no %s: paths are relative to the root of the file system, not of this"
+                      + " host, and symbolic links are not followed")
                   .formatted(first, path),
           e);
     }

@@ -158,7 +158,7 @@ final class ProfileCommand implements Callable<Integer> {
         "%s%d requests%n%s%n", begin == null ? "" : begin + ": ", profile.records(), table);
     if (profile.malformed() > 0) {
       System.err.println(
-          "curvefs: " + profile.malformed() + " lines are none of an access log and were left out");
+          "curvefs: skipped " + profile.malformed() + " lines that are not in access log format");
     }
   }
 }

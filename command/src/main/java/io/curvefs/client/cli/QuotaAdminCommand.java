@@ -25,13 +25,14 @@ import org.jspecify.annotations.Nullable;
 abstract class QuotaAdminCommand extends FileSystemCommand {
   /** What is said of metaservers that know neither quotas nor clones. */
   static final String UPGRADE =
-      "some metaservers are of an earlier version: upgrade all of them, one after the other, and try again";
+      "some metaservers run an older version: upgrade all of them, one at a time, and"
+          + " try again";
 
   MetaClient open(String subcommand) throws IOException {
     MetaClient meta = connect(name, "curvefs quota " + subcommand);
     if (!meta.actsAsOneHost()) {
       meta.close();
-      throw new IOException("there are no quotas while " + UPGRADE);
+      throw new IOException("quotas are unavailable because " + UPGRADE);
     }
     return meta;
   }
@@ -58,7 +59,7 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
   @CanIgnoreReturnValue
   InodeId directory(MetaClient meta, String path) throws IOException {
     if (path.isEmpty()) { // an unset variable of a script is not to mean the whole file system
-      throw new IllegalArgumentException("PATH is empty: the whole file system is /");
+      throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
     }
     try {
       return new DirectoryPaths(namespace(meta)).find(bytes(path));
@@ -67,7 +68,8 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
         throw e;
       }
       throw new IOException(
-          "%s is no directory of '%s': paths begin at the root of the file system, not of this host, and links are not followed"
+          ("%s is not a directory in '%s': paths are relative to the root of the file"
+                  + " system, not of this host, and symbolic links are not followed")
               .formatted(path, name),
           e);
     }

@@ -48,7 +48,7 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
           new QuotaCheck(
               meta,
               () -> settled(meta, top),
-              names -> progress.show("checked " + names + " names"));
+              names -> progress.show("checked " + names + " entries"));
       findings = check.check(top, bytes(path));
       if (repair && !findings.directories().isEmpty()) {
         recounted = findings.directories();
@@ -68,8 +68,7 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
               .with("miscounted", described(findings.directories()))
               .with("recounted", described(recounted)));
     } else {
-      recounted.forEach(
-          one -> System.out.println(Printable.of(shown(one.path())) + ": counted anew"));
+      recounted.forEach(one -> System.out.println(Printable.of(shown(one.path())) + ": recounted"));
       print(findings);
     }
     return findings.hasDifference() ? 1 : 0;
@@ -91,7 +90,7 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
       String said =
           switch (one.outcome()) {
             case RIGHT -> found + ", as counted";
-            case CHANGING -> "about " + found + "; not compared, as it is being written to";
+            case CHANGING -> "about " + found + "; not compared, because it is being written";
             case WRONG ->
                 "%s, but %d bytes in %d inodes are counted"
                     .formatted(found, one.counted().getBytes(), one.counted().getInodes());
@@ -100,11 +99,11 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
     }
     for (Miscounted one : findings.directories()) {
       System.out.printf(
-          "%s: %d of its entries count for the wrong quotas%n",
+          "%s: %d of its entries are charged to the wrong quotas%n",
           Printable.of(shown(one.path())), one.inodes());
     }
     System.out.printf(
-        "checked %d names and %d quotas: %s%n",
+        "checked %d entries and %d quotas: %s%n",
         findings.names(), findings.quotas().size(), verdict(findings));
   }
 
@@ -113,12 +112,13 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
       return "no difference";
     }
     if (findings.directories().isEmpty() && !shown(path).equals("/")) {
-      return "files elsewhere may count here: 'curvefs quota check %s / --repair' finds them"
+      return ("files elsewhere may be charged to this quota: 'curvefs quota check %s /"
+              + " --repair' finds them")
           .formatted(name);
     }
     return repair || findings.directories().isEmpty()
-        ? "differences remain that counting anew does not mend"
-        : "--repair has them counted anew";
+        ? "differences remain that a recount does not repair"
+        : "--repair recounts them";
   }
 
   private static JsonObject described(Compared one) {

@@ -60,7 +60,7 @@ final class QuotaCommand {
         });
     System.out.print(table);
     if (isCounting) {
-      System.out.println("the metaservers are still counting: the sums may change");
+      System.out.println("the metaservers are still counting: the totals may change");
     }
   }
 
@@ -108,10 +108,11 @@ final class QuotaCommand {
     public Integer call() throws IOException {
       Long bytesMax = bytes == null ? null : ByteSize.parse("--bytes", bytes);
       if (bytesMax == null && inodes == null) {
-        throw new IllegalArgumentException("say what to limit: --bytes SIZE, --inodes N, or both");
+        throw new IllegalArgumentException(
+            "no limit given: pass --bytes SIZE, --inodes N, or both");
       }
       if (inodes != null && inodes < 0) {
-        throw new IllegalArgumentException("option --inodes must not be below 0");
+        throw new IllegalArgumentException("option --inodes must not be negative");
       }
 
       try (MetaClient meta = open("set")) {
@@ -130,7 +131,7 @@ final class QuotaCommand {
         if (isOver(use)) {
           System.out.println(
               Printable.of(shown(path))
-                  + " is over its quota already: what it has stays, but it cannot grow");
+                  + " is already over its quota: existing files are kept, but it cannot grow");
         }
       }
       return 0;
@@ -213,7 +214,7 @@ final class QuotaCommand {
         present(look(meta).uses().get(directory), path);
         meta.quotas().set(directory, null);
       }
-      System.out.println(Printable.of(shown(path)) + " has no quota any more");
+      System.out.println(Printable.of(shown(path)) + " no longer has a quota");
       return 0;
     }
   }

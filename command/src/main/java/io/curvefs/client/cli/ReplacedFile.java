@@ -28,7 +28,7 @@ final class ReplacedFile implements AutoCloseable {
       return file;
     }
     if (!Files.isRegularFile(file)) {
-      throw new IOException(file + " is no plain file: give the name of a new one");
+      throw new IOException(file + " is not a regular file: choose a new file name");
     }
     return file.toRealPath();
   }
@@ -36,7 +36,7 @@ final class ReplacedFile implements AutoCloseable {
   private static Path parent(Path file) throws IOException {
     Path parent = file.toAbsolutePath().getParent();
     if (parent == null || !Files.isDirectory(parent)) {
-      throw new IOException(file + " cannot be made: its directory does not exist");
+      throw new IOException(file + " cannot be created: its directory does not exist");
     }
     return parent;
   }

@@ -59,7 +59,7 @@ final class RestoreCommand implements Callable<Integer> {
     } else {
       System.out.printf(
           """
-          %s has the metadata of cluster %s as it was at %s.
+          %s now contains the metadata of cluster %s as of %s.
           Next: restore the same file for each other metaserver of the cluster, if there are any. Then start them all, each with
             curvefs metaserver --id N --listen HOST:PORT --data-dir %s [--peers ID=HOST:PORT,...]
           """,

@@ -50,18 +50,18 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
     if (check.getDoublyOwned() > 0) {
       problems.add(
           text(check.getDoublyOwned())
-              + " belongs to two owners: one may overwrite the other's bytes; copy what is needed of"
-              + " these files elsewhere, and compare it");
+              + " belongs to two owners, and one may overwrite the other's data: copy the files"
+              + " that you need elsewhere and verify them");
     }
     if (check.getUnmarked() > 0) {
       problems.add(
           text(check.getUnmarked())
-              + " of files is marked as free, or not held: it could be given to others; write nothing"
-              + " until this is understood");
+              + " of file data is marked as free or is not held by the group, so it could be"
+              + " allocated again: stop all writes until the cause is known");
     }
     if (check.getLeaked() > 0) {
       problems.add(
-          text(check.getLeaked()) + " is marked as used, and nothing owns it: it is lost space");
+          text(check.getLeaked()) + " is marked as used but has no owner: the space is leaked");
     }
     long owned = check.getUsed() + check.getReserved() + check.getQuarantined();
     if (problems.isEmpty() && check.getSet() != owned) {
@@ -74,11 +74,11 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
       problems.add(
           "of the block groups that it holds, "
               + text(stray)
-              + " is not its own in the coordinator's table: others may have it too, or be given it;"
-              + " write nothing until this is understood");
+              + " is not assigned to it in the coordinator's table, so another group may use it"
+              + " too: stop all writes until the cause is known");
     }
     problems.addAll(check.getProblemsList());
-    return problems.stream().map(problem -> "raft group " + group + ": " + problem).toList();
+    return problems.stream().map(problem -> "Raft group " + group + ": " + problem).toList();
   }
 
   /** Blocks that it is given and does not hold: new, or of a volume that was expanded. */
@@ -109,7 +109,8 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
   static String sum(List<SpaceVerdict> verdicts) {
     List<SpaceCheck> checks = verdicts.stream().map(SpaceVerdict::check).toList();
     long onTheWay = verdicts.stream().mapToLong(SpaceVerdict::onTheWay).sum();
-    return "%d files in %d extents: %s used, %s reserved, %s in quarantine; %s held by %d raft group%s"
+    return ("%d files in %d extents: %s used, %s reserved, %s in quarantine; %s held by %d"
+                + " Raft group%s")
             .formatted(
                 checks.stream().mapToLong(SpaceCheck::getFiles).sum(),
                 checks.stream().mapToLong(SpaceCheck::getExtents).sum(),
@@ -121,6 +122,6 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
                 verdicts.size() == 1 ? "" : "s")
         + (onTheWay == 0
             ? ""
-            : ", and " + text(onTheWay) + " is on its way: it arrives within a minute");
+            : ", and " + text(onTheWay) + " is in transit and arrives within a minute");
   }
 }

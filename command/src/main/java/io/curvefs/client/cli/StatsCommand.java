@@ -95,7 +95,7 @@ final class StatsCommand implements Callable<Integer> {
         }
         System.out.println(
             interval.isRestarted()
-                ? "another process serves the mount now: its counters began anew"
+                ? "the mount process has changed: its counters were reset"
                 : table.row(interval));
       }
     }

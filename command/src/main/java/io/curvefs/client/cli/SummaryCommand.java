@@ -46,11 +46,11 @@ final class SummaryCommand extends PathCommand {
   @Override
   public Integer call() throws IOException {
     if (depth < 0 || depth > DEPTH_MAX) {
-      throw new IllegalArgumentException("option --depth=" + depth + " is not 0 to " + DEPTH_MAX);
+      throw new IllegalArgumentException("option --depth=" + depth + " must be 0 to " + DEPTH_MAX);
     }
     int shownMax = top != null ? top : json ? Integer.MAX_VALUE : TOP_FOR_PEOPLE;
     if (shownMax < 1) {
-      throw new IllegalArgumentException("option --top=" + top + " is not 1 or more");
+      throw new IllegalArgumentException("option --top=" + top + " must be 1 or more");
     }
     if (path == null) {
       lookForMount(true);

@@ -34,7 +34,7 @@ public final class TimeSpan {
       }
     }
     throw new IllegalArgumentException(
-        "option %s=%s is no span of time such as 12h or 7d, ten years at most"
+        "option %s=%s is not a duration such as 12h or 7d (at most ten years)"
             .formatted(option, text));
   }
 

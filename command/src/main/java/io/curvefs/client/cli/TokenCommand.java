@@ -23,7 +23,8 @@ import picocli.CommandLine.Parameters;
     description = "Create, list and revoke the tokens that mounts and commands authenticate with.",
     subcommands = {TokenCommand.Create.class, TokenCommand.Show.class, TokenCommand.Revoke.class})
 final class TokenCommand {
-  private static final String UPGRADE = "upgrade all of them, then run 'curvefs cluster close'";
+  private static final String UPGRADE =
+      "upgrade all of them, then run 'curvefs cluster enable-auth'";
 
   /** Asks the cluster for a new one. */
   static Token create(AdminClient client, Grant.Builder grant, String note) throws IOException {
@@ -191,8 +192,7 @@ final class TokenCommand {
             : Token.parse(named).grant().getId();
       } catch (IllegalArgumentException e) {
         throw new IllegalArgumentException(
-            "that is neither a token nor the id of one: 'curvefs cluster token list' shows them",
-            e);
+            "not a token or a token ID: 'curvefs cluster token list' shows the IDs", e);
       }
     }
   }

@@ -53,8 +53,7 @@ final class TrashCommand {
     String name = meta.fileSystem().getName();
     if (meta.fileSystem().getTrashSeconds() == 0) {
       throw new IOException(
-          ("'%s' has no trash: 'curvefs fs set %s --trash 7d' has it keep what is removed from"
-                  + " then on")
+          "'%s' has no trash: 'curvefs fs set %s --trash 7d' enables it for future deletions"
               .formatted(name, name));
     }
     return new TrashTree(new NamespaceClient(meta, MetaOptions.DEFAULTS));
@@ -208,8 +207,7 @@ final class TrashCommand {
       if (found[0] == 0) {
         left++;
         System.err.println(
-            "curvefs: %s is not in the trash: 'curvefs trash list %s' shows what is"
-                .formatted(path, name));
+            "curvefs: %s is not in the trash: see 'curvefs trash list %s'".formatted(path, name));
       }
     }
 
@@ -227,9 +225,9 @@ final class TrashCommand {
           "curvefs: "
               + Printable.of(removed.text())
               + (reason.refusal() == Refusal.EEXIST
-                  ? " is there again: --to DIR restores the removed one into another directory"
-                  : " cannot come back: its directory was removed too, or its time is over; restore"
-                      + " that directory first, or name another one with --to DIR"));
+                  ? " already exists: use --to DIR to restore the deleted one into another directory"
+                  : " cannot be restored: its directory was deleted too, or its retention period has"
+                      + " expired; restore that directory first, or choose another with --to DIR"));
     }
   }
 
@@ -261,7 +259,7 @@ final class TrashCommand {
             };
         letGo.visit(tree.at(bytes(path)));
         tree.below(bytes(path), letGo);
-        System.out.println("gone for good: " + said(emptier.end()));
+        System.out.println("permanently deleted: " + said(emptier.end()));
       }
       return 0;
     }

@@ -68,7 +68,8 @@ final class TreeDump {
     Inode inode = rows.inode(new InodeId(id));
     if (inode == null) {
       throw new IOException(
-          "%s names inode %d, which no metaserver has: 'curvefs backup' saves the rows as they are"
+          ("%s refers to inode %d, which does not exist on any metaserver: 'curvefs backup'"
+                  + " saves the metadata as it is")
               .formatted(RawText.of(path.toByteArray()), id));
     }
     return inode;

@@ -71,7 +71,7 @@ final class UmountCommand implements Callable<Integer> {
     try {
       process = process(absolute);
     } catch (DeadMountException e) {
-      System.err.println("curvefs: the mount's process is dead; taking the mount away");
+      System.err.println("curvefs: the mount process is dead; detaching the mount");
       takeOut(absolute);
       return 0;
     }
@@ -94,13 +94,13 @@ final class UmountCommand implements Callable<Integer> {
       }
     } else if (!MountPoint.unmount(absolute)) {
       throw new IOException(
-          "%s is in use: 'fuser -vm %s' shows by whom; end them, or use --lazy"
+          "%s is in use: 'fuser -vm %s' lists the processes; stop them, or use --lazy"
               .formatted(absolute, absolute));
     }
     if (process.isEmpty()) {
       throw new IOException(
           absolute
-              + " is unmounted, but its process is not to be found from here: it may still be"
+              + " is unmounted, but its process is not visible from here: it may still be"
               + " writing to the object store");
     }
     if (journal.isPresent() && staged.isEmpty()) {
@@ -116,7 +116,8 @@ final class UmountCommand implements Callable<Integer> {
 
   private static void takeOut(Path mountPoint) throws IOException, InterruptedException {
     if (!MountPoint.detach(mountPoint)) {
-      throw new IOException(mountPoint + " cannot be unmounted: may this user do so?");
+      throw new IOException(
+          mountPoint + " cannot be unmounted: check that this user has permission");
     }
   }
 
@@ -145,7 +146,7 @@ final class UmountCommand implements Callable<Integer> {
     System.err.println(
         "curvefs: unmounted; process "
             + process.get().pid()
-            + " ends when nothing there is in use any more");
+            + " exits when the mount is no longer in use");
     return true;
   }
 
@@ -188,8 +189,8 @@ final class UmountCommand implements Callable<Integer> {
       return;
     }
     System.err.println(
-        ("curvefs: up to %s bytes in %s are not in the object store; its process has been left"
-                + " to upload them")
+        ("curvefs: up to %s bytes in %s are not uploaded yet; the mount process keeps"
+                + " running to upload them")
             .formatted(bytesIn(journal), journal));
     await(mounted, process, waitSecondsMax);
   }
@@ -236,7 +237,7 @@ final class UmountCommand implements Callable<Integer> {
       }
       if (now > notice) {
         notice = now + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
-        System.err.println("curvefs: uploading, " + describe(left) + " are left");
+        System.err.println("curvefs: uploading, " + describe(left) + " remain");
       }
       TimeUnit.MILLISECONDS.sleep(LOOK.toMillis());
       left = now(mountPoint, left);
@@ -258,8 +259,8 @@ final class UmountCommand implements Callable<Integer> {
       throw e;
     } catch (IOException e) {
       throw new IOException(
-          ("%s is still mounted: %s were not in the object store when it last answered (%s)."
-                  + " Leave them in %s for the next mount on this host with --no-wait")
+          ("%s is still mounted: %s were not in the object store when it last responded"
+                  + " (%s). Leave them in %s for the next mount on this host with --no-wait")
               .formatted(mountPoint, describe(before), e.getMessage(), before.directory()),
           e);
     }
@@ -292,8 +293,8 @@ final class UmountCommand implements Callable<Integer> {
       return;
     }
     String left =
-        ("%s bytes stay in %s; others see them once the next mount of this file system on this"
-                + " host has uploaded them")
+        ("%s bytes remain in %s; other hosts see them once the next mount of this file"
+                + " system on this host has uploaded them")
             .formatted(bytes, journal);
     if (!noWait) {
       throw new IOException(mountPoint + " is unmounted, but " + left);
@@ -315,7 +316,7 @@ final class UmountCommand implements Callable<Integer> {
     } catch (DeadMountException e) {
       throw e;
     } catch (IOException e) {
-      System.err.println("curvefs: " + e.getMessage() + "; unmounting all the same");
+      System.err.println("curvefs: " + e.getMessage() + "; unmounting anyway");
       return MountingProcess.of(mountPoint);
     }
   }
@@ -334,8 +335,8 @@ final class UmountCommand implements Callable<Integer> {
         MountTable.Other other = MountTable.elsewhere(mounted).orElse(null);
         if (other != null) {
           throw new IOException(
-              ("%s is unmounted, but it is still mounted on %s for process %s, in a container"
-                      + " perhaps: the mount's process %s ends with that")
+              ("%s is unmounted, but it is still mounted on %s for process %s, perhaps in a"
+                      + " container: the mount process %s exits when that mount is gone")
                   .formatted(mounted.point(), other.point(), other.process().pid(), process.pid()),
               e);
         }
@@ -343,7 +344,7 @@ final class UmountCommand implements Callable<Integer> {
       }
     }
     throw new IOException(
-        "process %s has not ended within %s s: its log says what it waits for"
+        "process %s has not exited within %s s: its log shows what it is waiting for"
             .formatted(process.pid(), secondsMax));
   }
 }

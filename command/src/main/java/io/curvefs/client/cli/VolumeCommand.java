@@ -26,13 +26,13 @@ import picocli.CommandLine.Parameters;
 final class VolumeCommand {
   /** What {@code BlockDevices} can open, as a format. */
   static final String URIS =
-      "Volumes, as every host can open them: file:///path, block:///dev/name,"
+      "Volume URIs that every host can open: file:///path, block:///dev/name,"
           + " nbd://host[:port]/export, nbd+unix:///export?socket=/path,"
-          + " iscsi://[user%%password@]host[:port]/target/lun. With '?nodiscard' at the end it is never"
-          + " told what is free";
+          + " iscsi://[user%%password@]host[:port]/target/lun. Append '?nodiscard' to"
+          + " disable discard (TRIM)";
 
   /** Why a command about volumes does nothing with a bucket. */
-  static final String BUCKET = "'curvefs fs info' shows what is known of it";
+  static final String BUCKET = "see 'curvefs fs info' for its settings";
 
   private VolumeCommand() {}
 

@@ -56,7 +56,7 @@ final class VolumeDefragCommand extends FileSystemCommand {
     try (AdminClient client = connect()) {
       VolumeFileSystems.require(
           client.route(name, AdminClient.BOUND).getFileSystem(),
-          "objects of a bucket do not lie in pieces");
+          "use 'curvefs compact' for files in a bucket");
     }
     try (MetaClient meta = connect(name, "curvefs volume defrag")) {
       NamespaceClient namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);

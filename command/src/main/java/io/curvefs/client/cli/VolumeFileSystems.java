@@ -75,7 +75,7 @@ final class VolumeFileSystems {
     if (existing != null) {
       requireSame(existing, uris);
       create(client, request.setUuid(existing.getUuid()), existing.getVolumeStorage());
-      return "'" + name + "' is there already, on these volumes";
+      return "'" + name + "' already exists on these volumes";
     }
     long family = family(client, name);
     UUID uuid = new UUID(family, UUID.randomUUID().getLeastSignificantBits());
@@ -107,8 +107,8 @@ final class VolumeFileSystems {
       return "created '%s' on %s (%s)"
               .formatted(name, devices.names(), ByteSize.text((double) devices.bytes()))
           + (given.quarantineSeconds == null && quarantine > usual
-              ? ("; freed space rests for %d s, for its devices hold writes back so long: map them with"
-                      + " a shorter time-out, and it can be %d")
+              ? ("; freed space is quarantined for %d s because its devices can delay writes that"
+                      + " long: map them with a shorter timeout to allow %d")
                   .formatted(quarantine, usual)
               : "");
     }
@@ -133,7 +133,7 @@ final class VolumeFileSystems {
       throw new IOException(
           "file system '"
               + existing.getName()
-              + "' is being deleted: try it again when 'curvefs fs list' does not show it");
+              + "' is being deleted: try again when 'curvefs fs list' no longer shows it");
     }
     if (!existing.getVolumeStorage().getVolumesList().stream()
         .map(Volume::getUri)
@@ -141,9 +141,10 @@ final class VolumeFileSystems {
         .equals(uris)) {
       throw new RefusedException(
           Refusal.NAME_TAKEN,
-          "there is a file system '"
+          "file system '"
               + existing.getName()
-              + "' already: choose another name, or add volumes to it with 'curvefs volume add'");
+              + "' already exists: choose another name, or add volumes to it with 'curvefs"
+              + " volume add'");
     }
   }
 
@@ -201,8 +202,7 @@ final class VolumeFileSystems {
         case BUSY, TIMED_OUT, UNREACHABLE, NOT_LEADER, INTERNAL ->
             throw new IOException(
                 e.getMessage()
-                    + ": whether it was done is not known; give the same command again, which is"
-                    + " harmless",
+                    + ": the outcome is unknown; it is safe to run the same command again",
                 e);
         default -> {
           takeBack(client, devices);
@@ -220,8 +220,8 @@ final class VolumeFileSystems {
       devices.takeBack(all(client));
     } catch (IOException e) {
       System.err.println(
-          ("curvefs: %s may have headers of this attempt (%s): the same command takes them all"
-                  + " the same, once it succeeds")
+          ("curvefs: %s may have headers from this attempt (%s): rerunning the same command"
+                  + " reuses them")
               .formatted(devices.names(), e.getMessage()));
     }
   }
@@ -234,7 +234,7 @@ final class VolumeFileSystems {
   static FileSystem require(FileSystem fileSystem, String why) throws IOException {
     if (!fileSystem.hasVolumeStorage()) {
       throw new IOException(
-          "file system '%s' keeps its data in bucket %s, not on volumes: %s"
+          "file system '%s' stores its data in bucket %s, not on volumes: %s"
               .formatted(fileSystem.getName(), fileSystem.getObjectStore().getBucket(), why));
     }
     return fileSystem;
@@ -251,7 +251,7 @@ final class VolumeFileSystems {
     FileSystem fileSystem =
         require(
             client.route(name, BOUND).getFileSystem(),
-            "volumes cannot be added to it, a bucket has no end");
+            "volumes cannot be added, and a bucket has no size limit");
     List<Volume> before = fileSystem.getVolumeStorage().getVolumesList();
     List<String> wanted = new ArrayList<>(uris);
     wanted.removeAll(before.stream().map(Volume::getUri).toList());
@@ -271,17 +271,15 @@ final class VolumeFileSystems {
       FileSystem now = client.route(name, BOUND).getFileSystem();
       if (!now.getVolumeStorage().getVolumesList().equals(before)) {
         throw new IOException(
-            "the volumes of '"
-                + name
-                + "' were changed at the same moment: give the command again");
+            "the volumes of '" + name + "' were changed concurrently: run the command again");
       }
       devices.refuseUsed(all(client), leftovers);
       int quarantine = fileSystem.getVolumeStorage().getQuarantineSeconds();
       devices.requireRest(quarantine, KnownVolumes.restOption(name));
       if (quarantine < quarantineSeconds(wanted)) {
         System.err.printf(
-            "curvefs: freed space of '%s' rests for %d s only: if that is less than what the new"
-                + " storage may be away for, 'curvefs fs set %s --quarantine %d'%n",
+            "curvefs: the quarantine of '%s' is only %d s: if the new storage can be"
+                + " unavailable for longer, run 'curvefs fs set %s --quarantine %d'%n",
             name, quarantine, name, quarantineSeconds(wanted));
       }
       String pool = poolSet == null ? fileSystem.getVolumeStorage().getPoolSet() : poolSet;
@@ -323,7 +321,7 @@ final class VolumeFileSystems {
     FileSystem fileSystem =
         require(
             client.route(name, BOUND).getFileSystem(),
-            "there is nothing to expand, a bucket has no end");
+            "there is nothing to expand, because a bucket has no size limit");
     boolean all = true;
     for (Volume volume : chosen(fileSystem, which)) {
       try (BlockDevice device = BlockDevices.open(volume.getUri(), DeviceOptions.DEFAULT)) {
@@ -334,12 +332,12 @@ final class VolumeFileSystems {
             blocks == volume.getBlocks()
                 ? "has not grown: %s; enlarge the device first, and rescan it on every host"
                     .formatted(text(blocks))
-                : "has %s now, it had %s".formatted(text(blocks), text(volume.getBlocks()));
+                : "now has %s, up from %s".formatted(text(blocks), text(volume.getBlocks()));
         System.out.println(
             "volume %d (%s) %s".formatted(volume.getNumber(), device.name(), change));
       } catch (IOException e) {
         System.err.println(
-            "curvefs: volume " + volume.getNumber() + " is as it was: " + e.getMessage());
+            "curvefs: volume " + volume.getNumber() + " is unchanged: " + e.getMessage());
         all = false;
       }
     }
@@ -361,7 +359,7 @@ final class VolumeFileSystems {
       Volumes.check(device, identity(fileSystem, volume));
       KnownVolumes.requireRest(device, fileSystem);
       put(client, name, List.of(volume.toBuilder().setUri(uri).build()));
-      return "volume %d of '%s' is at %s; a mount goes there when the old address fails"
+      return "volume %d of '%s' is at %s; mounts switch to it when the old address fails"
           .formatted(volume.getNumber(), name, device.name());
     }
   }
@@ -386,7 +384,7 @@ final class VolumeFileSystems {
             .toList();
     if (chosen.isEmpty()) {
       throw new IOException(
-          "file system '%s' has no volume %s: 'curvefs volume list %s' shows those it has"
+          "file system '%s' has no volume %s: 'curvefs volume list %s' shows its volumes"
               .formatted(fileSystem.getName(), which, fileSystem.getName()));
     }
     return chosen;

@@ -84,13 +84,14 @@ final class VolumeUsageCommand extends FileSystemCommand {
     for (SpaceSums sum : sums) {
       if (sum.trashed() > 0) {
         System.out.printf(
-            "of the used space in %s, %s is in the trash: it goes when there is nothing else%n",
+            "of the used space in %s, %s is in the trash: it is purged when no other space"
+                + " is free%n",
             sum.poolSet(), text(sum.trashed()));
       }
     }
     for (SpaceSums sum : sums) {
       System.out.printf(
-          "of the free space in %s, %s is in block groups that no raft group holds yet%n",
+          "of the free space in %s, %s is in block groups not yet assigned to a Raft group%n",
           sum.poolSet(), text(sum.notGiven()));
     }
   }
@@ -138,7 +139,7 @@ final class VolumeUsageCommand extends FileSystemCommand {
         }
         if (free > 0) {
           picture.add(
-              "%-12s %d not in use by any raft group"
+              "%-12s %d not in use by any Raft group"
                   .formatted(volume.getNumber() + "/" + (group - free), free));
           free = 0;
         }

@@ -155,14 +155,16 @@ final class WarmupAddCommand implements Callable<Integer> {
 
   private @Nullable String list() {
     if ((order == null) != (window == null)) {
-      throw new IllegalArgumentException("options --order and --window go together");
+      throw new IllegalArgumentException("options --order and --window must be used together");
     }
     if (order != null && (fileList != null || !paths.isEmpty())) {
-      throw new IllegalArgumentException("option --order says what to warm: give nothing else");
+      throw new IllegalArgumentException(
+          "option --order already lists the files: pass no other paths or lists");
     }
     if (detached && failed.isWanted()) {
       throw new IllegalArgumentException(
-          "option --failed-to needs the job's end: use 'curvefs warmup status JOB --failed-to'");
+          "option --failed-to needs to wait for the job: use 'curvefs warmup status JOB"
+              + " --failed-to'");
     }
     return order == null ? fileList : order;
   }
@@ -193,8 +195,8 @@ final class WarmupAddCommand implements Callable<Integer> {
         new Thread(
             () ->
                 System.err.println(
-                    ("\ncurvefs: the job goes on: 'curvefs warmup status%s --watch', or 'curvefs"
-                            + " warmup cancel%s'")
+                    ("\ncurvefs: the job continues in the background: use 'curvefs warmup status%s"
+                            + " --watch' or 'curvefs warmup cancel%s'")
                         .formatted(call, call)));
     Runtime.getRuntime().addShutdownHook(leaving);
     JobStatus job;

@@ -21,11 +21,11 @@ final class WarmupCancelCommand implements Callable<Integer> {
   public Integer call() throws IOException {
     WarmupCommand.Found found = WarmupCommand.find(id, directory);
     if (found.job().state().isEnd()) {
-      System.out.println("job " + id + " has ended already");
+      System.out.println("job " + id + " has already finished");
       return 0;
     }
     if (!found.mount().cancel(id)) {
-      throw new IOException("there is no warmup job " + id + " any more");
+      throw new IOException("warmup job " + id + " no longer exists");
     }
     return 0;
   }

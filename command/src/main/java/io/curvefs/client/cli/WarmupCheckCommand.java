@@ -47,7 +47,7 @@ final class WarmupCheckCommand implements Callable<Integer> {
             ByteSize.text((double) count.bytes()),
             percent(job, count));
         if (!count.problem().isEmpty()) {
-          System.err.println("curvefs: this is not all that is there: " + count.problem());
+          System.err.println("curvefs: the counts are incomplete: " + count.problem());
         }
       }
       if (job.filesFailed() > 0) {

@@ -59,7 +59,7 @@ final class WarmupCommand {
       isComplete = answers.size() == mounts.size();
     }
     if (found.isEmpty() && !isComplete) {
-      throw new IOException("no mount that answers has a warmup job " + id + ": try again later");
+      throw new IOException("no responding mount has a warmup job " + id + ": try again later");
     }
     if (found.isEmpty()) {
       throw new IOException("there is no warmup job " + id + ": 'curvefs warmup list' lists them");
@@ -68,7 +68,7 @@ final class WarmupCommand {
       throw new IOException(
           "several mounts have a warmup job "
               + id
-              + ": say --mount DIR, such as "
+              + ": pass --mount DIR, such as "
               + found.get(0).mount.mount().root());
     }
     return found.get(0);

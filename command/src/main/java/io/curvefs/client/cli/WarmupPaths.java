@@ -38,7 +38,7 @@ final class WarmupPaths {
   /** The mount that the first of the paths lies in that lies in one. */
   static MountHandle mountOf(List<String> arguments, @Nullable InputStream list, char end)
       throws IOException {
-    IOException refused = new IOException("say what: a PATH, or --filelist");
+    IOException refused = new IOException("no files given: pass a PATH or --filelist");
     for (String argument : arguments) {
       try {
         return containing(argument);
@@ -62,7 +62,7 @@ final class WarmupPaths {
     try {
       return MountHandle.containing(RawText.path(text));
     } catch (InvalidPathException e) {
-      throw new IOException(text + " is no path", e);
+      throw new IOException(text + " is not a valid path", e);
     }
   }
 
@@ -104,7 +104,7 @@ final class WarmupPaths {
         }
       } else if (b == 0 || line.size() >= LINE_BYTES_MAX) {
         throw new IOException(
-            "the list has a line that is no path: is it separated by NULs (--null)?");
+            "the list has a line that is not a valid path: if it is NUL-separated, pass --null");
       } else {
         line.write(b);
       }

@@ -74,8 +74,8 @@ final class WarmupProgress {
   /** Why there is nothing to show yet. */
   private static String patience(JobStatus job) {
     return job.state() == JobState.WAITING
-        ? " waits for others to end: 'curvefs warmup list' shows them"
-        : " counts: " + job.filesTotal() + " files so far";
+        ? " is waiting for other jobs to finish: 'curvefs warmup list' shows them"
+        : " is scanning: " + job.filesTotal() + " files so far";
   }
 
   private static boolean isCounted(JobStatus job) {
@@ -95,7 +95,7 @@ final class WarmupProgress {
     }
     if (job.isEmpty()) {
       mount.mount().requirePresent();
-      throw new IOException("job " + id + " is not known any more at " + mount.mount().root());
+      throw new IOException("job " + id + " no longer exists at " + mount.mount().root());
     }
     return job.get();
   }

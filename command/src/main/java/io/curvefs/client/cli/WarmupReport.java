@@ -92,7 +92,7 @@ final class WarmupReport {
   static void end(WarmupHandle mount, JobStatus job) throws IOException {
     if (job.state() == JobState.DONE) {
       System.out.printf(
-          "cached %d files (%s; %s had to be moved), failed %d, skipped %d, in %s%n",
+          "cached %d files (%s; %s transferred), failed %d, skipped %d, in %s%n",
           job.filesCached(),
           ByteSize.text((double) job.bytesDone()),
           ByteSize.text((double) job.bytesMoved()),
@@ -188,9 +188,9 @@ final class WarmupReport {
     }
     if (odd) {
       System.err.println(
-          "curvefs: a name has a newline in it: "
+          "curvefs: a name contains a newline, so "
               + file
-              + " is separated by NULs; give it back with --filelist and --null");
+              + " is NUL-separated; pass it with --filelist and --null");
     }
   }
 

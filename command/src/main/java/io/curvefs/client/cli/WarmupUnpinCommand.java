@@ -31,7 +31,7 @@ final class WarmupUnpinCommand implements Callable<Integer> {
     JobRequest unpin = JobRequest.of(JobKind.UNPIN, directory.toString(), Storage.DISK);
     JobStatus job = WarmupProgress.await(mount, mount.request(unpin).begin(), true);
     WarmupLook.requireDone(job);
-    System.out.println(ByteSize.text((double) job.bytesDone()) + " were pinned, and are no more");
+    System.out.println(ByteSize.text((double) job.bytesDone()) + " unpinned");
     return 0;
   }
 }

@@ -161,7 +161,8 @@ public final class TreeClone {
           new FileSystemException(
               RawText.of(original), null, "another file system is mounted there"));
     } else if (status.inode() == top.inode()) { // by a bind mount, or moved there meanwhile
-      throw new FileSystemException(RawText.of(original), null, "the copy lies in the original");
+      throw new FileSystemException(
+          RawText.of(original), null, "the destination is inside the source");
     } else if (status.isDirectory()) {
       copies.makeDirectory(copy);
       directory.unfinished.incrementAndGet();

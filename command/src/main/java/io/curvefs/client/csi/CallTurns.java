@@ -58,7 +58,8 @@ final class CallTurns {
       long left = end - System.nanoTime();
       if (left <= 0) {
         throw new CsiRefusal(
-            Status.Code.ABORTED, "an earlier call for " + subject + " goes on: try again later");
+            Status.Code.ABORTED,
+            "an earlier call for " + subject + " is still in progress: try again later");
       }
       try {
         TimeUnit.NANOSECONDS.timedWait(this, left);

@@ -63,7 +63,8 @@ public final class ControllerService {
     }
     if (request.hasVolumeContentSource() || request.getAttributesCount() > 0) {
       throw CsiRefusal.invalid(
-          "volumes begin empty and have no attributes class: leave out dataSource and volumeAttributesClassName");
+          "data sources and attribute classes are not supported: omit dataSource and"
+              + " volumeAttributesClassName");
     }
     VolumeParameters parameters = VolumeParameters.of(request.getParametersMap());
     VolumeHandle handle =
@@ -75,9 +76,9 @@ public final class ControllerService {
     if (!fits(capacity == 0 ? Long.MAX_VALUE : capacity, range)) {
       throw new CsiRefusal(
           Status.Code.ALREADY_EXISTS,
-          handle + " exists with another capacity: " + capacity + " bytes");
+          handle + " already exists with a different capacity: " + capacity + " bytes");
     }
-    log.info("{} is there, with {} bytes", handle, capacity);
+    log.info("{} exists with a capacity of {} bytes", handle, capacity);
     return CreateVolumeResponse.newBuilder()
         .setVolume(Volume.newBuilder().setVolumeId(handle.toString()).setCapacityBytes(capacity))
         .build();
@@ -93,7 +94,7 @@ public final class ControllerService {
       return;
     }
     if (!handle.isDynamic()) {
-      log.info("{} is a static volume: its directory stays", handle);
+      log.info("{} is a static volume: its directory is kept", handle);
       return;
     }
     try {
@@ -147,9 +148,9 @@ public final class ControllerService {
     if (!fits(capacity, request.getCapacityRange())) {
       throw new CsiRefusal(
           Status.Code.OUT_OF_RANGE,
-          handle + " has " + capacity + " bytes already, and does not shrink");
+          handle + " already has " + capacity + " bytes and cannot shrink");
     }
-    log.info("{} has {} bytes", handle, capacity);
+    log.info("{} now has a capacity of {} bytes", handle, capacity);
     return ControllerExpandVolumeResponse.newBuilder().setCapacityBytes(capacity).build();
   }
 

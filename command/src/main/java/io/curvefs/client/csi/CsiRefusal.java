@@ -32,7 +32,8 @@ final class CsiRefusal extends IOException {
   static Status status(IOException failure) {
     if (failure instanceof RefusedException refused && refused.refusal() == Refusal.NO_TOKEN) {
       return Status.UNAUTHENTICATED.withDescription(
-          "the cluster is closed: name a secret with the key 'token' in the storage class or the volume; see docs/operating/kubernetes.md");
+          "authentication required: reference a secret with the key 'token' in the storage"
+              + " class or the volume; see docs/operating/kubernetes.md");
     }
     Status.Code code = Status.Code.INTERNAL;
     if (failure instanceof CsiRefusal refusal) {

@@ -76,7 +76,8 @@ public final class CsiServer implements AutoCloseable {
     }
     if (!Files.readAttributes(socket, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS)
         .isOther()) {
-      throw new IOException(socket + " exists and is no socket: name another with --endpoint");
+      throw new IOException(
+          socket + " exists and is not a socket: choose another path with --endpoint");
     }
     try {
       SocketChannel.open(UnixDomainSocketAddress.of(socket)).close();
@@ -85,7 +86,9 @@ public final class CsiServer implements AutoCloseable {
       return;
     }
     throw new IOException(
-        "another process serves " + socket + ": end it, or name another with --endpoint");
+        "another process is listening on "
+            + socket
+            + ": stop it, or choose another path with --endpoint");
   }
 
   @Override

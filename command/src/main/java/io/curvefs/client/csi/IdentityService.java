@@ -19,7 +19,7 @@ public final class IdentityService {
   public static ServerServiceDefinition of(String name, String version) {
     if (!NAME.matcher(name).matches()) {
       throw new IllegalArgumentException(
-          "option --name must be like a domain name, of up to 63 characters: " + name);
+          "option --name must be a domain-style name of up to 63 characters: " + name);
     }
     GetPluginInfoResponse info =
         GetPluginInfoResponse.newBuilder().setName(name).setVendorVersion(version).build();

@@ -62,12 +62,12 @@ public final class LocalStager implements Stager {
       for (String option : options) {
         if (OWN.contains(option.split("=", 2)[0])) {
           throw new IllegalArgumentException(
-              "the driver sets mount option " + option + " for each volume: leave it out");
+              "the driver sets mount option " + option + " for each volume: omit it");
         }
       }
       VolumeAccess.check(options);
       if (state.toString().contains(",")) {
-        throw new IllegalArgumentException("option --state-dir cannot have a comma");
+        throw new IllegalArgumentException("option --state-dir cannot contain a comma");
       }
     }
   }
@@ -95,7 +95,8 @@ public final class LocalStager implements Stager {
       if (!staged.equals(wanted)) {
         throw new CsiRefusal(
             Status.Code.ALREADY_EXISTS,
-            "%s is staged otherwise (%s): give each PersistentVolume a volumeHandle of its own, LABEL:FSNAME/PATH"
+            ("%s is already staged with different settings (%s): give each PersistentVolume"
+                    + " its own volumeHandle, LABEL:FSNAME/PATH")
                 .formatted(staging, staged.strip().replace("\n", ", ")));
       }
       return;
@@ -105,7 +106,7 @@ public final class LocalStager implements Stager {
     }
     if (mounted != null) {
       log.warn(
-          "the mount of {} at {} is dead: staging it anew; its log is in {}",
+          "the mount of {} at {} is dead: staging it again; its log is in {}",
           handle,
           staging,
           logs(handle));
@@ -114,7 +115,7 @@ public final class LocalStager implements Stager {
     if (!Files.isDirectory(staging)) {
       throw new CsiRefusal(
           Status.Code.FAILED_PRECONDITION,
-          "the staging path " + staging + " is no directory: the caller makes it");
+          "the staging path " + staging + " is not a directory: the caller must create it");
     }
     Files.createDirectories(settings.state().resolve("staged"));
     Files.writeString(note(staging), wanted);
@@ -190,7 +191,8 @@ public final class LocalStager implements Stager {
         long bytes = SegmentDirectory.bytesIn(journal);
         if (bytes > 0) {
           log.warn(
-              "up to {} bytes of {} stay in {}: start a pod with this volume on this node to upload them",
+              "up to {} bytes of {} remain in {}: start a pod with this volume on this node to"
+                  + " upload them",
               bytes,
               handle,
               journal);

@@ -37,7 +37,7 @@ final class NodePrograms {
         process.destroy();
         throw new CsiRefusal(
             Status.Code.DEADLINE_EXCEEDED,
-            program + " has not ended within " + bound.toSeconds() + " s");
+            program + " did not exit within " + bound.toSeconds() + " s");
       }
       String said =
           new String(Files.readAllBytes(output), StandardCharsets.UTF_8)
@@ -45,7 +45,7 @@ final class NodePrograms {
               .replace("\n", "; ");
       if (process.exitValue() != 0) {
         throw new IOException(
-            said.isEmpty() ? program + " ended with status " + process.exitValue() : said);
+            said.isEmpty() ? program + " exited with status " + process.exitValue() : said);
       }
       return said;
     } catch (InterruptedException e) {

@@ -100,7 +100,7 @@ public final class NodeService {
           Status.Code.FAILED_PRECONDITION,
           "the mount at "
               + staging
-              + " is not to be seen from the driver: both containers need mountPropagation Bidirectional");
+              + " is not visible to the driver: both containers need mountPropagation Bidirectional");
     }
     MountTable.Entry published = NodeMounts.at(target, handle, Status.Code.ALREADY_EXISTS);
     if (published != null) {
@@ -110,9 +110,10 @@ public final class NodeService {
       }
       if (!NodeMounts.isDead(published)) {
         throw new CsiRefusal(
-            Status.Code.ALREADY_EXISTS, target + " is published otherwise: unpublish it first");
+            Status.Code.ALREADY_EXISTS,
+            target + " is already published with different settings: unpublish it first");
       }
-      log.warn("the mount at {} was dead: containers that have it need a restart", target);
+      log.warn("the mount at {} was dead: restart the containers that use it", target);
       NodeMounts.detach(published);
     }
     Files.createDirectories(target);
@@ -157,7 +158,7 @@ public final class NodeService {
     String[] figures =
         turns
             .get(
-                "figures of " + path,
+                "statistics of " + path,
                 () -> NodePrograms.run("stat", "-f", "-c", "%S %b %f %a %c %d", mounted.point()))
             .split(" ");
     long block = Long.parseLong(figures[0]);

@@ -45,7 +45,7 @@ public final class RemoteStager implements Stager {
       throw new CsiRefusal(
           status.getCode(),
           isUnanswered
-              ? "no mounter answers at " + socket + ": see whether its pod runs on this node"
+              ? "no mounter responds at " + socket + ": check that its pod is running on this node"
               : String.valueOf(status.getDescription()));
     }
   }

@@ -37,17 +37,19 @@ record VolumeAccess(boolean readOnly, List<String> options) {
           "a volume is a directory, not a block device: use volumeMode Filesystem");
     }
     if (!TYPES.contains(capability.getMount().getFsType())) {
-      throw CsiRefusal.invalid("fsType must be 'curvefs' or left out");
+      throw CsiRefusal.invalid("fsType must be 'curvefs' or omitted");
     }
     List<String> options = new ArrayList<>(split(capability.getMount().getMountFlagsList()));
     for (String option : options) {
       String name = option.split("=", 2)[0];
       if (NOT_OF_VOLUMES.contains(name)) {
         throw CsiRefusal.invalid(
-            "mount option " + name + " is not for volumes: see docs/operating/kubernetes.md");
+            "mount option "
+                + name
+                + " is not allowed for volumes: see docs/operating/kubernetes.md");
       }
       if (option.chars().anyMatch(Character::isISOControl)) {
-        throw CsiRefusal.invalid("mount options cannot have control characters");
+        throw CsiRefusal.invalid("mount options cannot contain control characters");
       }
     }
     boolean readOnly = isReadOnly(capability.getAccessMode().getMode()) || options.contains("ro");
@@ -66,7 +68,7 @@ record VolumeAccess(boolean readOnly, List<String> options) {
       case SINGLE_NODE_READER_ONLY, MULTI_NODE_READER_ONLY -> true;
       case SINGLE_NODE_WRITER, MULTI_NODE_SINGLE_WRITER, MULTI_NODE_MULTI_WRITER -> false;
       case UNKNOWN, UNRECOGNIZED ->
-          throw CsiRefusal.invalid("access_mode is missing, or is none that the driver announces");
+          throw CsiRefusal.invalid("access_mode is missing or not supported by the driver");
     };
   }
 

@@ -61,7 +61,8 @@ final class VolumeDirectory implements AutoCloseable {
     if (directory == null) {
       throw new CsiRefusal(
           Status.Code.NOT_FOUND,
-          "%s is no directory of '%s': make it, or correct the volumeHandle; links are not followed"
+          ("%s is not a directory in '%s': create it, or correct the volumeHandle; symbolic"
+                  + " links are not followed")
               .formatted(handle.path(), handle.fileSystem()));
     }
     return directory;
@@ -83,7 +84,7 @@ final class VolumeDirectory implements AutoCloseable {
     if (!meta.actsAsOneHost()) {
       throw new CsiRefusal(
           Status.Code.FAILED_PRECONDITION,
-          "some metaservers are of an earlier version without quotas: upgrade all of them");
+          "some metaservers run an older version without quotas: upgrade all of them");
     }
     InodeId parent = InodeId.ROOT;
     for (String name : handle.names().subList(0, handle.names().size() - 1)) {
@@ -123,7 +124,8 @@ final class VolumeDirectory implements AutoCloseable {
     InodeId existing = namespace.ask(parent, bytes);
     if (!namespace.attributes(existing).isDirectory()) {
       throw CsiRefusal.invalid(
-          "'%s' on the way to %s is no directory: choose another; links are not followed"
+          ("'%s' in the path of %s is not a directory: choose another path; symbolic links"
+                  + " are not followed")
               .formatted(name, handle));
     }
     return existing;
@@ -160,7 +162,8 @@ final class VolumeDirectory implements AutoCloseable {
         || !meta.xattr(directory, MARK).equals(mark())) {
       throw new CsiRefusal(
           otherwise,
-          "the driver has not made %s of '%s', and leaves it alone: move it away, or use it as a static volume"
+          ("%s in '%s' was not created by the driver and is left untouched: move it away,"
+                  + " or use it as a static volume")
               .formatted(handle.path(), handle.fileSystem()));
     }
   }

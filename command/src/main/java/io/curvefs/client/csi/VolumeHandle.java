@@ -35,14 +35,14 @@ record VolumeHandle(String label, String fileSystem, List<String> names) {
     if (!WORD.matcher(fileSystem).matches()
         || !(label.isEmpty() || WORD.matcher(label).matches())) {
       throw new IllegalArgumentException(
-          "names of file systems and labels are of a-z, 0-9 and '-'");
+          "file system names and labels may contain only a-z, 0-9 and '-'");
     }
     if (!names.stream().allMatch(name -> NAME.matcher(name).matches())) {
       throw new IllegalArgumentException(
-          "a path cannot have '.', '..', commas or control characters");
+          "a path cannot contain '.', '..', commas or control characters");
     }
     if (label.equals(DYNAMIC) && names.isEmpty()) {
-      throw new IllegalArgumentException("the root is no dynamic volume");
+      throw new IllegalArgumentException("the root directory cannot be a dynamic volume");
     }
   }
 
@@ -52,7 +52,7 @@ record VolumeHandle(String label, String fileSystem, List<String> names) {
   static VolumeHandle parse(String id) throws CsiRefusal {
     CsiRefusal.require(!id.isEmpty(), "volume_id");
     Matcher parts = FORM.matcher(id);
-    String why = "write FSNAME/PATH, or FSNAME/ for all of a file system";
+    String why = "use FSNAME/PATH, or FSNAME/ for a whole file system";
     if (parts.matches()) {
       try {
         return new VolumeHandle(
@@ -61,7 +61,7 @@ record VolumeHandle(String label, String fileSystem, List<String> names) {
         why = e.getMessage();
       }
     }
-    throw new CsiRefusal(Status.Code.NOT_FOUND, "'" + id + "' names no volume: " + why);
+    throw new CsiRefusal(Status.Code.NOT_FOUND, "'" + id + "' is not a valid volume ID: " + why);
   }
 
   /**

@@ -24,7 +24,7 @@ record VolumeParameters(
     for (String key : given.keySet()) {
       if (!KEYS.contains(key) && !key.startsWith(RESERVED)) {
         throw CsiRefusal.invalid(
-            "unknown parameter '" + key + "': there are " + String.join(", ", KEYS));
+            "unknown parameter '" + key + "': valid parameters are " + String.join(", ", KEYS));
       }
     }
     CsiRefusal.require(given.containsKey("fileSystem"), "parameter fileSystem");

@@ -153,7 +153,7 @@ public final class Defragmenter {
       listener.ended(new FileEnd(text(path), FileEnd.Kind.FAILED, message));
       if (++failures == FAILURES_MAX) {
         throw new IOException(
-            failures + " files failed one after the other: given up; the last: " + message, reason);
+            failures + " files failed in a row, giving up; the last error: " + message, reason);
       }
     }
   }

@@ -34,7 +34,7 @@ final class DumpLine {
     try {
       json = MAPPER.readTree(text);
     } catch (JacksonException e) {
-      throw new IllegalArgumentException("it is no JSON", e);
+      throw new IllegalArgumentException("invalid JSON", e);
     }
   }
 
@@ -188,7 +188,7 @@ final class DumpLine {
           ? ByteString.copyFrom(Base64.getDecoder().decode(text(key)))
           : ByteString.EMPTY;
     } catch (IllegalArgumentException e) {
-      throw new IllegalArgumentException("'" + key + "' is no base64", e);
+      throw new IllegalArgumentException("'" + key + "' is not valid base64", e);
     }
   }
 

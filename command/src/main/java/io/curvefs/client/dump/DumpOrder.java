@@ -36,7 +36,7 @@ final class DumpOrder {
       addNode(node);
     } else if (entry instanceof DumpEntry.Link link) {
       addName(link);
-      require(linked.containsKey(link.target()), "its target has no further name");
+      require(linked.containsKey(link.target()), "its target has no further hard link");
       linked.computeIfPresent(link.target(), (target, left) -> left == 1 ? null : left - 1);
       last = null;
     } else if (last == null || !last.path().equals(entry.path())) {
@@ -46,7 +46,7 @@ final class DumpOrder {
         require(piece.offset() >= written, "its extents overlap or are out of order");
         written = piece.offset() + piece.extent().getLength();
       }
-      require(written <= last.inode().getLength(), "an extent lies behind the end of the file");
+      require(written <= last.inode().getLength(), "an extent lies past the end of the file");
     }
   }
 
@@ -67,18 +67,19 @@ final class DumpOrder {
   }
 
   private void addName(DumpEntry entry) {
-    require(entry.path().startsWith(DumpEntry.ROOT), "its path is none");
+    require(entry.path().startsWith(DumpEntry.ROOT), "its path is invalid");
     ByteString name = entry.lastName();
     ByteString directory = entry.directory();
     require(
-        isName(name) && entry.path().equals(DumpEntry.below(directory, name)), "its path is none");
+        isName(name) && entry.path().equals(DumpEntry.below(directory, name)),
+        "its path is invalid");
     while (!open.isEmpty() && !open.element().path.equals(directory)) {
       open.pop();
     }
     require(!open.isEmpty(), "it does not follow its directory");
     require(
         ByteString.unsignedLexicographicalComparator().compare(open.pop().lastName, name) < 0,
-        "its name comes twice or out of order");
+        "its name is duplicated or out of order");
     open.push(new Directory(directory, name));
   }
 

@@ -62,10 +62,11 @@ public final class DumpReader {
 
   private InputStream plain(BufferedInputStream bytes) throws IOException {
     if (beginsWith(bytes, BACKUP)) {
-      throw new IOException(source + " is a backup, no dump: 'curvefs restore' reads it");
+      throw new IOException(source + " is a backup, not a dump: use 'curvefs restore'");
     }
     if (beginsWith(bytes, UTF_16_LITTLE) || beginsWith(bytes, UTF_16_BIG)) {
-      throw new IOException(source + " was saved as UTF-16: 'iconv -f UTF-16 -t UTF-8' undoes it");
+      throw new IOException(
+          source + " was saved as UTF-16: convert it with 'iconv -f UTF-16 -t UTF-8'");
     }
     try {
       return beginsWith(bytes, GZIP) ? new GZIPInputStream(bytes, BUFFER_BYTES) : bytes;
@@ -87,7 +88,7 @@ public final class DumpReader {
     try {
       text = readLine();
       if (text == null) {
-        throw new IOException(source + " is empty: has 'curvefs dump' failed?");
+        throw new IOException(source + " is empty: check whether 'curvefs dump' failed");
       }
       line = new DumpLine(text);
     } catch (IllegalArgumentException e) {
@@ -99,7 +100,7 @@ public final class DumpReader {
     try {
       if (line.version() != DumpHeader.VERSION) {
         throw new IOException(
-            "%s is a dump of version %d, this curvefs reads %d: upgrade it"
+            "%s is a dump of version %d, but this curvefs reads version %d: upgrade curvefs"
                 .formatted(source, line.version(), DumpHeader.VERSION));
       }
       counter.add(text);
@@ -149,7 +150,7 @@ public final class DumpReader {
                           .formatted(found.lines(), said.lines())));
     }
     if (readLine() != null) {
-      throw damaged(new IllegalArgumentException("it stands behind the end"));
+      throw damaged(new IllegalArgumentException("it follows the end marker"));
     }
     totals = found;
   }
@@ -185,13 +186,13 @@ public final class DumpReader {
         break;
       }
       if (line.size() > LINE_BYTES_MAX) {
-        throw new IllegalArgumentException("it has no end");
+        throw new IllegalArgumentException("the line is too long");
       }
     }
     try {
       return decoder.decode(ByteBuffer.wrap(line.toByteArray())).toString();
     } catch (CharacterCodingException e) {
-      throw new IllegalArgumentException("it is no UTF-8", e);
+      throw new IllegalArgumentException("invalid UTF-8", e);
     }
   }
 
@@ -211,7 +212,8 @@ public final class DumpReader {
 
   private IOException noDump(@Nullable Throwable cause) {
     return new IOException(
-        source + " is no dump: give what 'curvefs dump' has written, plain or as gzip", cause);
+        source + " is not a dump: pass a file written by 'curvefs dump', plain or gzip-compressed",
+        cause);
   }
 
   private IOException badlyCompressed(IOException cause) {
@@ -223,7 +225,7 @@ public final class DumpReader {
 
   private IOException cutOff(@Nullable Throwable cause) {
     return new IOException(
-        "%s is cut off in line %d: use another copy, or dump again"
+        "%s is truncated at line %d: use another copy, or dump again"
             .formatted(source, Math.max(1, lineNumber)),
         cause);
   }

@@ -36,7 +36,7 @@ final class DumpText {
     String name = TYPES.get(type);
     if (name == null) {
       throw new IllegalArgumentException(
-          "the metaservers have a new type of file: upgrade curvefs");
+          "the metaservers returned an unknown file type: upgrade curvefs");
     }
     return name;
   }

@@ -47,9 +47,9 @@ public final class LoadNotes {
       if (token == null || !note.key().equals(key(token))) {
         String other = note.key().substring(prefix.length()).split("_", -1)[0];
         return new IOException(
-            ("these objects were taken by a load into %s at %s, and two owners would delete each"
-                    + " other's: use 'curvefs dump --release' there, or --take-over if that file"
-                    + " system is gone for good")
+            ("these objects were claimed by a load into %s at %s, and two owners would delete"
+                    + " each other's objects: run 'curvefs dump --release' there, or pass --take-over"
+                    + " if that file system is permanently gone")
                 .formatted(
                     other.equals(cluster) ? "this cluster" : "cluster " + other, note.modified()));
       }

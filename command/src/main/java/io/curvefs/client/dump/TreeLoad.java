@@ -218,7 +218,8 @@ public final class TreeLoad {
       }
     } catch (RefusedException e) {
       throw new CompletionException(
-          new IOException(DumpText.of(node.node.path()) + " cannot be made: " + e.getMessage(), e));
+          new IOException(
+              DumpText.of(node.node.path()) + " cannot be created: " + e.getMessage(), e));
     }
   }
 

@@ -36,7 +36,8 @@ import java.util.function.Function;
 public final class InodeReads {
   /** What is said when a request is not understood. */
   public static final String UPGRADE =
-      "some metaservers are of an earlier version: upgrade all of them, one after the other, and try again";
+      "some metaservers run an older version: upgrade all of them, one at a time, and"
+          + " try again";
 
   private static final int INODES_PER_REQUEST = 1000;
   private static final int CHUNKS_PER_REQUEST = 64;

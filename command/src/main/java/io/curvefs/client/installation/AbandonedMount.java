@@ -27,7 +27,7 @@ public final class AbandonedMount {
     }
     process.ifPresent(ProcessHandle::destroyForcibly);
     if (!MountPoint.detach(root)) {
-      throw new IOException(root + " cannot be unmounted: do it with 'umount -l " + root + "'");
+      throw new IOException(root + " cannot be unmounted: run 'umount -l " + root + "'");
     }
     if (process.isPresent() && !ProcessEnd.await(process.get(), END_MAX)) {
       throw new IOException("process " + process.get().pid() + " cannot be killed");

@@ -61,7 +61,7 @@ public final class Children implements AutoCloseable {
       }
       if (deadline.hasPassed()) {
         throw new IOException(
-            "the " + name + " does not answer at port " + port + ": " + lastWords(logOf(name)));
+            "the " + name + " does not respond on port " + port + ": " + lastWords(logOf(name)));
       }
       pause(POLL_MILLIS);
     }
@@ -105,7 +105,7 @@ public final class Children implements AutoCloseable {
     /** SIGKILL, unless it is dead. */
     public void kill() throws IOException {
       if (server == null) {
-        throw new IllegalStateException("the " + name + " does not run");
+        throw new IllegalStateException("the " + name + " is not running");
       }
       server.destroyForcibly();
       Deadline deadline = Deadline.in(END_MAX);
@@ -137,7 +137,7 @@ public final class Children implements AutoCloseable {
       Process process = start(command, Redirect.from(NOTHING), out, errors);
       if (!ProcessEnd.awaitStatus(process, max)) {
         throw new IOException(
-            "'" + String.join(" ", command) + "' takes more than " + max.toSeconds() + " s");
+            "'" + String.join(" ", command) + "' timed out after " + max.toSeconds() + " s");
       }
       if (process.exitValue() > statusMax) {
         throw new IOException(

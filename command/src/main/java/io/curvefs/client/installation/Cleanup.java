@@ -32,7 +32,7 @@ public final class Cleanup implements AutoCloseable {
     try {
       closeAll();
     } catch (IOException e) { // the process ends all the same
-      System.err.println("curvefs: not all of the benchmark could be removed: " + e.getMessage());
+      System.err.println("curvefs: benchmark cleanup is incomplete: " + e.getMessage());
     }
   }
 

@@ -14,7 +14,9 @@ public record Home(Path directory) {
   public static Home ofThisProcess() throws IOException {
     String home = System.getProperty("curvefs.home");
     if (home == null || !Files.isExecutable(Path.of(home, "bin", "curvefs"))) {
-      throw new IOException("run this as bin/curvefs of a checkout: it starts commands from there");
+      throw new IOException(
+          "run this through bin/curvefs of a source checkout: it starts other commands"
+              + " from there");
     }
     return new Home(Path.of(home));
   }

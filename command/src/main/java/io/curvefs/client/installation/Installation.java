@@ -37,7 +37,7 @@ public final class Installation implements AutoCloseable {
     this.commandMax = commandMax;
     boolean made = !Files.exists(directory);
     if (!Trees.entries(Files.createDirectories(directory)).isEmpty()) {
-      throw new IOException(directory + " is not empty: name another directory with --data");
+      throw new IOException(directory + " is not empty: choose another directory with --data");
     }
     children = new Children(Files.createDirectory(path("logs")));
     open = new Cleanup();

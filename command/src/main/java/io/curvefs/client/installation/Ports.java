@@ -24,7 +24,7 @@ public final class Ports {
         return port;
       }
     }
-    throw new IOException("no free port from " + preferred + " on");
+    throw new IOException("no free port at or above " + preferred);
   }
 
   /**
@@ -55,7 +55,7 @@ public final class Ports {
       }
       guard.close();
     }
-    throw new IOException("no free port from " + preferred + " on");
+    throw new IOException("no free port at or above " + preferred);
   }
 
   private static ServerSocket listen(int port) throws IOException {

@@ -178,7 +178,8 @@ public final class BucketSweep {
     }
     if (!unknown.isEmpty()) {
       throw new IOException(
-          "the bucket knows no journal %s: 'curvefs gc %s' names those that keep objects"
+          ("no journal %s is recorded in the bucket: 'curvefs gc %s' lists the journals"
+                  + " that keep objects")
               .formatted(String.join(", ", unknown), fileSystem.getName()));
     }
   }
@@ -189,7 +190,8 @@ public final class BucketSweep {
     if (latest.getState() != FileSystem.State.ACTIVE
         || !latest.getObjectStore().equals(fileSystem.getObjectStore())) {
       throw new IOException(
-          "file system '%s' is being created or deleted, or its bucket was changed meanwhile: try again when 'curvefs fs list' shows it active"
+          ("file system '%s' is being created or deleted, or its bucket has just changed:"
+                  + " try again when 'curvefs fs list' shows it as active")
               .formatted(fileSystem.getName()));
     }
   }
@@ -294,7 +296,7 @@ public final class BucketSweep {
           run.mark(at, Fate.USED);
         }
       }
-      progress.show("asking for clones", first + some.length, leaked.length);
+      progress.show("checking for clones", first + some.length, leaked.length);
     }
   }
 
@@ -318,7 +320,8 @@ public final class BucketSweep {
       }
     }
     throw new IOException(
-        "files are being cloned without a pause, so that nobody can tell which objects they share: try again when that is over");
+        "files are being cloned continuously, so shared objects cannot be determined:"
+            + " try again when cloning has finished");
   }
 
   private static Map<Integer, Long> lastSharings(Map<Integer, ReadReply> answers) {

@@ -32,12 +32,12 @@ final class Measurement {
   void run() throws IOException {
     int threads = Math.min(THREADS_MAX, Math.max(2, Runtime.getRuntime().availableProcessors()));
     out.printf(
-        "%nTraining set: %d files, %d MiB, written and read by %d threads; all that is read is"
-            + " checked.%n",
+        "%nTraining dataset: %d files, %d MiB, written and read by %d threads; all reads"
+            + " are verified.%n",
         set.samples().size(), set.bytes() >> 20, threads);
     try (TrainingCopy copy = new TrainingCopy(set, mount.root().resolve(DIRECTORY), threads)) {
       if (copy.isComplete()) {
-        out.println("It is there from an earlier run: only read this time.");
+        out.println("The dataset exists from an earlier run, so it is only read this time.");
       } else {
         measure("write", copy::write);
       }
@@ -49,8 +49,10 @@ final class Measurement {
     }
     out.printf("%n%s%n", table);
     out.println("cold: every cache of the mount was dropped; data comes from the object store");
-    out.println("warm, client's caches: the kernel's copies were dropped; memory and disk cache");
-    out.println("warm, page cache: directly again; the kernel has the data");
+    out.println(
+        "warm, client's caches: the page cache was dropped; data comes from the memory"
+            + " and disk caches");
+    out.println("warm, page cache: read again immediately; data comes from the kernel");
   }
 
   @FunctionalInterface

@@ -83,7 +83,7 @@ public final class Quickstart {
       turn.close();
     }
     out.printf(
-        "%nThe file system stays mounted at %s; logs are in %s.%nThis ends it:%n  %s stop%s%n",
+        "%nThe file system stays mounted at %s; logs are in %s.%nTo stop it:%n  %s stop%s%n",
         paths.mount(), paths.logs(), home.curvefs(), paths.dataOption());
   }
 
@@ -105,7 +105,8 @@ public final class Quickstart {
     if (!known.mount().equals(paths.mount())) {
       if (known.isMounted(known.mount())) {
         throw new IOException(
-            "this quickstart is mounted at %s: leave --mount away, or run 'curvefs stop --data %s' first"
+            ("this quickstart is mounted at %s: omit --mount, or run 'curvefs stop --data %s'"
+                    + " first")
                 .formatted(known.mount(), paths.data()));
       }
       known = known.mountedAt(paths.mount());
@@ -130,7 +131,8 @@ public final class Quickstart {
     if (running.isEmpty()) {
       if (!Ports.areFree(port, ports)) {
         throw new IOException(
-            "port %s of the %s is taken by another process: end that, or delete %s to start afresh on other ports"
+            ("port %s of the %s is in use by another process: stop that process, or delete %s"
+                    + " to start over on other ports")
                 .formatted(
                     ports > 1 ? port + " or " + (port + 1) : port, server.title(), paths.data()));
       }
@@ -140,7 +142,7 @@ public final class Quickstart {
     out.printf(
         "%-12s %s at 127.0.0.1:%d (process %d)%n",
         server.title(),
-        running.isEmpty() ? "started" : "runs already",
+        running.isEmpty() ? "started" : "already running",
         port,
         server.running().map(ProcessHandle::pid).orElse(0L));
   }
@@ -155,7 +157,7 @@ public final class Quickstart {
       }
       if (deadline.hasPassed()) {
         throw new IOException(
-            "the %s does not answer at port %s after %s s: see %s"
+            "the %s does not respond on port %s after %s s: see %s"
                 .formatted(server.title(), port, START_MAX.toSeconds(), server.log()));
       }
       Children.pause(POLL_MILLIS);
@@ -195,12 +197,12 @@ public final class Quickstart {
   private void requireUsable(FileSystem fileSystem, Settings settings) throws IOException {
     if (fileSystem.getState() == FileSystem.State.DELETING) {
       throw new IOException(
-          "file system '" + Settings.FILE_SYSTEM + "' is being deleted: try again in a while");
+          "file system '" + Settings.FILE_SYSTEM + "' is being deleted: try again later");
     }
     String endpoint = fileSystem.getObjectStore().getEndpoint();
     if (!endpoint.equals(settings.endpoint())) {
       throw new IOException(
-          "file system '%s' keeps its data at %s, not at %s: delete %s to start afresh"
+          "file system '%s' stores its data at %s, not at %s: delete %s to start over"
               .formatted(Settings.FILE_SYSTEM, endpoint, settings.endpoint(), paths.data()));
     }
   }
@@ -211,14 +213,16 @@ public final class Quickstart {
     if (MountTable.at(point).isPresent()) {
       if (!settings.isMounted(point)) {
         throw new IOException(
-            point + " is a mount point of something else: name another directory with --mount");
+            point
+                + " is already a mount point of another file system: choose another directory with"
+                + " --mount");
       }
       return;
     }
     if (!Files.exists(point)) {
       makeMountPoint();
     } else if (!Trees.entries(point).isEmpty()) {
-      throw new IOException(point + " is not empty: name another directory with --mount");
+      throw new IOException(point + " is not empty: choose another directory with --mount");
     }
   }
 
@@ -248,7 +252,7 @@ public final class Quickstart {
     Background.mount(paths, settings).remember(pid);
     out.printf(
         "%-12s %s at %s (process %d)%n",
-        "mount", runs ? "runs already" : "started", paths.mount(), pid);
+        "mount", runs ? "already running" : "started", paths.mount(), pid);
   }
 
   private static boolean isServed(Path point) {
@@ -278,7 +282,7 @@ public final class Quickstart {
     if (!ProcessEnd.awaitStatus(process, MOUNT_MAX)) {
       process.destroy();
       throw new IOException(
-          "mounting takes more than " + MOUNT_MAX.toSeconds() + " s: see " + paths.log("mount"));
+          "mounting timed out after " + MOUNT_MAX.toSeconds() + " s: see " + paths.log("mount"));
     }
     if (process.exitValue() != 0) {
       String why = Files.readString(said).strip().replace('\n', ' ');

@@ -22,7 +22,7 @@ public record QuickstartPaths(Path data, Path mount) {
     mount = plain("--mount", mount);
     if (data.startsWith(mount) || mount.startsWith(data)) {
       throw new IllegalArgumentException(
-          "--data " + data + " and --mount " + mount + " must not lie in one another");
+          "--data " + data + " and --mount " + mount + " must not contain each other");
     }
   }
 
@@ -59,7 +59,7 @@ public record QuickstartPaths(Path data, Path mount) {
     Path absolute = path.toAbsolutePath().normalize();
     if (absolute.toString().matches(".*[\\s,*?\\[\\\\].*")) {
       throw new IllegalArgumentException(
-          option + " " + absolute + ": blanks, commas and wildcards are not possible here");
+          option + " " + absolute + ": the path must not contain spaces, commas or wildcards");
     }
     return absolute;
   }
@@ -71,9 +71,9 @@ public record QuickstartPaths(Path data, Path mount) {
     if (channel.tryLock() == null) {
       channel.close();
       throw new IOException(
-          "another 'curvefs quickstart' or 'curvefs stop' is at work on "
+          "another 'curvefs quickstart' or 'curvefs stop' is running on "
               + data
-              + ": try again when it has ended");
+              + ": try again when it has finished");
     }
     return channel;
   }

@@ -41,7 +41,7 @@ public record Settings(int s3Port, int metaPort, Path mount) {
               Integer.parseInt(values.getProperty(META_PORT, "")),
               Path.of(values.getProperty(MOUNT, ""))));
     } catch (IllegalArgumentException e) {
-      throw new IOException(file + " is damaged: delete " + data + " and start afresh", e);
+      throw new IOException(file + " is damaged: delete " + data + " and start over", e);
     }
   }
 

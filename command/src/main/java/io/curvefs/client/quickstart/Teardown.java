@@ -58,16 +58,15 @@ public final class Teardown {
       return;
     }
     out.printf(
-        "%s keeps %s of objects, metadata, caches and logs; 'curvefs quickstart' goes on with"
-            + " them.%nThis deletes them:%n  %s stop --purge%s%n",
+        "%s still holds %s of objects, metadata, caches and logs; 'curvefs quickstart'"
+            + " reuses them.%nTo delete them:%n  %s stop --purge%s%n",
         paths.data(), ByteSize.text((double) bytes()), home.curvefs(), paths.dataOption());
   }
 
   private void unmount(Settings settings) throws Exception {
     Path point = paths.mount();
     if (!settings.isMounted(point) && settings.isMounted(settings.mount())) {
-      throw new IOException(
-          "this quickstart is mounted at " + settings.mount() + ": leave --mount away");
+      throw new IOException("this quickstart is mounted at " + settings.mount() + ": omit --mount");
     }
     Background process = Background.mount(paths, settings);
     if (!settings.isMounted(point)) {
@@ -76,7 +75,7 @@ public final class Teardown {
     }
     if (Background.metaserver(paths, settings).running().isEmpty()) {
       out.println(
-          "The metaserver is dead: the mount cannot be asked, what it had not written is lost");
+          "The metaserver is dead, so the mount cannot be flushed: its unwritten data is lost");
       stop(process);
       if (settings.isMounted(point)) {
         MountPoint.detach(point);
@@ -92,9 +91,9 @@ public final class Teardown {
     String pid = process.running().map(p -> " (process " + p.pid() + ")").orElse("");
     String how =
         switch (process.stop()) {
-          case NOT_RUNNING -> "did not run";
+          case NOT_RUNNING -> "was not running";
           case IN_ORDER -> "stopped";
-          case KILLED -> "did not stop when asked and was killed";
+          case KILLED -> "did not stop on request and was killed";
         };
     out.printf("%-12s %s%s%n", process.title(), how, pid);
   }
@@ -122,7 +121,7 @@ public final class Teardown {
       Files.deleteIfExists(paths.data());
       out.println(paths.data() + " is deleted (" + size + ")");
     } catch (DirectoryNotEmptyException e) {
-      out.println("Deleted " + size + "; " + paths.data() + " has files of others and stays");
+      out.println("Deleted " + size + "; " + paths.data() + " contains other files and is kept");
     }
   }
 }

@@ -85,7 +85,7 @@ public final class TrainingCopy implements AutoCloseable {
     Epoch epoch = read(shuffled(set.samples().stream().map(Sample::whole).toList(), shuffle));
     if (epoch.firstWrong() != null) {
       throw new IOException(
-          "%s reads back wrong; delete %s to have it written again"
+          "%s read back with wrong data; delete %s so that it is written again"
               .formatted(directory.resolve(epoch.firstWrong().sample().name()), directory));
     }
     return epoch.seconds();

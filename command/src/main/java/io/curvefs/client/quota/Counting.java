@@ -55,8 +55,8 @@ public final class Counting {
       last = now;
     }
     throw new IOException(
-        "the metaservers are still counting, and no sum has changed for a minute; they go on by"
-            + " themselves: 'curvefs quota list' shows how far they are, 'curvefs cluster'"
-            + " whether they are well");
+        "the metaservers are still counting, but no total has changed for a minute;"
+            + " counting continues in the background: 'curvefs quota list' shows its progress,"
+            + " 'curvefs cluster' the health of the servers");
   }
 }

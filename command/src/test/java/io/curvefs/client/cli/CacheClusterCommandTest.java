@@ -23,7 +23,6 @@ class CacheClusterCommandTest {
                 CacheClusterCommand.Add.requireUsable(
                     List.of(server(1, 1 << 20), server(2, 512 << 10), server(3, 64 << 10))))
         .hasMessage(
-            "memcached server 10.0.0.1:2 (and 1 more) takes items up to 512.0 KiB, which is too"
-                + " little for parts of blocks: start it with '-I 1m' or more");
+            "memcached server 10.0.0.1:2 (and 1 more) accepts items up to 512.0 KiB, which is too small for block parts: start it with '-I 1m' or more");
   }
 }

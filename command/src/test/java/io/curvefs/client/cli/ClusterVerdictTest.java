@@ -175,7 +175,7 @@ class ClusterVerdictTest {
     assertThat(lines())
         .containsExactly(
             "healthy; 2 replicas are being copied to server 4",
-            "balancing was paused 3h ago: 'curvefs balance resume' ends that");
+            "balancing was paused 3h ago: 'curvefs balance resume' restarts it");
   }
 
   @Test
@@ -187,9 +187,9 @@ class ClusterVerdictTest {
     servers.add(server(5, true, 0, 0, 1.5 * GIB));
     assertThat(lines())
         .containsExactly(
-            "the disk of server 4 is full, nothing new is created: enlarge it, or remove files",
+            "the disk of server 4 is full, so nothing new can be created: enlarge it, or remove files",
             "server 3 is down: start it, or if it is lost for good, 'curvefs cluster replace 3'",
-            "server 2 is catching up: wait for that before you stop another one",
+            "server 2 is catching up: wait before you stop another server",
             "the disk of server 5 is nearly full: enlarge it, or remove files");
   }
 
@@ -200,7 +200,7 @@ class ClusterVerdictTest {
     down(3, 3, silent(11 * MINUTE));
     assertThat(lines())
         .containsExactly(
-            "server 3 is down: start it, or another one with --join, which gets what it has");
+            "server 3 is down: start it, or start a new server with --join to take over its replicas");
 
     routing.addMoves(ReplicaMove.newBuilder().setGroup(1).setRemove(3).setAdd(4));
     assertThat(lines())
@@ -215,7 +215,7 @@ class ClusterVerdictTest {
     routing.clearMoves();
     assertThat(lines())
         .containsExactly(
-            "servers 3 and 4 are down: start them, or forget them with 'curvefs cluster remove"
+            "servers 3 and 4 are down: start them, or remove them with 'curvefs cluster remove"
                 + " ID'");
   }
 
@@ -226,7 +226,7 @@ class ClusterVerdictTest {
     down(3, 3, silent(900));
     assertThat(lines())
         .containsExactly(
-            "server 3 is down: start it, or if it runs, find what keeps this host from its port");
+            "server 3 is down: start it, or if it is running, check why this host cannot reach its port");
   }
 
   @Test
@@ -240,16 +240,17 @@ class ClusterVerdictTest {
     up(6);
     assertThat(lines())
         .containsExactly(
-            "group 1 has no leader, its files wait: one is being elected, look again in some"
+            "group 1 has no leader, its files are unavailable: an election is in progress, try again in a few"
                 + " seconds",
-            "group 2 has no leader, its files wait: start server 3, 4 or 5");
+            "group 2 has no leader, its files are unavailable: start server 3, 4 or 5");
 
     balance.setReplicas(0);
     balance.addGroups(GroupBalance.newBuilder().setGroup(1).setLeader(2));
     balance.addGroups(GroupBalance.newBuilder().setGroup(2).setLeader(3));
     assertThat(lines())
         .as("as servers reported a moment ago")
-        .containsExactly("group 2 has no leader, its files wait: start server 3, 4 or 5");
+        .containsExactly(
+            "group 2 has no leader, its files are unavailable: start server 3, 4 or 5");
 
     servers.remove(5);
     assertThat(lines()).first().asString().endsWith("start server 6 for the first time");
@@ -262,13 +263,12 @@ class ClusterVerdictTest {
     down(1, 0, ServerBalance.newBuilder());
     assertThat(lines("no metaserver answers at host1:6700"))
         .containsExactly(
-            "no metaserver answers: start it, or name others with --meta",
+            "no metaserver responds: start it, or pass other addresses with --meta",
             "no metaserver answers at host1:6700");
     down(2, 0, ServerBalance.newBuilder());
     up(3);
     assertThat(lines("no leader"))
-        .containsExactly(
-            "nothing can be read or written without a majority: start servers 1 and 2");
+        .containsExactly("no quorum, so nothing can be read or written: start servers 1 and 2");
     servers.subList(0, 2).clear();
     assertThat(lines("no leader")).containsExactly("no leader");
   }
@@ -285,12 +285,12 @@ class ClusterVerdictTest {
     up(3);
     assertThat(lines())
         .containsExactly(
-            "groups 0, 2 have 1 of 3 replicas: the cluster makes the others by itself",
-            "group 1 has 2 of 3 replicas: the cluster makes the others by itself");
+            "groups 0, 2 have 1 of 3 replicas: the cluster adds the missing ones automatically",
+            "group 1 has 2 of 3 replicas: the cluster adds the missing ones automatically");
     balance.setPaused(Timestamp.newBuilder().setSeconds(9_999));
     assertThat(lines())
         .contains(
-            "group 1 has 2 of 3 replicas: 'curvefs balance resume' lets the cluster make the others");
+            "group 1 has 2 of 3 replicas: run 'curvefs balance resume' so that the cluster adds the missing ones");
     balance.clearPaused().setReplicas(0);
     assertThat(lines()).as("an older cluster, which cannot").containsExactly("healthy");
   }

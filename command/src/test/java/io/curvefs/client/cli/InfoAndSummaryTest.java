@@ -50,7 +50,8 @@ class InfoAndSummaryTest extends AskedCluster {
             tuple(BLOCK + 150, 850, keys.get(1), 150));
     assertThat(curvefs("info", fileSystem, file, "--json").json()).isEqualTo(byPath);
     assertThat(curvefs("info", fileSystem, deep).out()).contains("/a/b\n", "directory");
-    assertThat(curvefs("info", fileSystem, "/link", "--pieces", 1).out()).contains("3 more pieces");
+    assertThat(curvefs("info", fileSystem, "/link", "--pieces", 1).out())
+        .contains("3 more extents");
 
     String key = keys.get(1);
     for (String typed :
@@ -138,8 +139,8 @@ class InfoAndSummaryTest extends AskedCluster {
     assertThat(found).isEqualTo(content);
     assertThat(curvefs("summary", volumes, "--json").json().get("size_bytes").asInt())
         .isEqualTo(8192);
-    assertThat(curvefs("fsck", volumes).out()).contains("every block has one owner or none");
-    assertThat(curvefs("fsck", volumes, "--read").err()).contains("leave out --read");
+    assertThat(curvefs("fsck", volumes).out()).contains("no block has more than one owner");
+    assertThat(curvefs("fsck", volumes, "--read").err()).contains("omit --read");
     assertThat(curvefs("gc", volumes).err()).contains("is on volumes");
     assertThat(curvefs("compact", volumes).err()).contains("volume defrag");
   }
@@ -154,7 +155,7 @@ class InfoAndSummaryTest extends AskedCluster {
             List.of("info", fileSystem, "0"), "has no inode 0",
             List.of("info", fileSystem, "9000000000000000000"), "has no inode",
             List.of("info", fileSystem, "99999999999999999999"), "has no inode",
-            List.of("info", fileSystem, foreign), "is not of '" + fileSystem,
+            List.of("info", fileSystem, foreign), "does not belong to '" + fileSystem,
             List.of("info", "/"), "not in a CurveFS mount",
             List.of("summary", "nosuch"), "no file system 'nosuch'",
             List.of("summary", fileSystem, "--depth", "-1"), "--depth",

@@ -115,10 +115,10 @@ class SpaceReportTest {
         .containsExactly(
             "",
             SpaceMap.LEGEND,
-            "1/0          1 not in use by any raft group",
+            "1/0          1 not in use by any Raft group",
             "1/1          " + "·".repeat(64),
-            "1/2          2 not in use by any raft group",
-            "2/0          1 not in use by any raft group");
+            "1/2          2 not in use by any Raft group",
+            "2/0          1 not in use by any Raft group");
   }
 
   private static SpaceCheck.Builder sound() {
@@ -138,12 +138,12 @@ class SpaceReportTest {
     assertThat(SpaceVerdict.sum(List.of(verdict)))
         .isEqualTo(
             "2 files in 3 extents: 400.0 KiB used, 40.0 KiB reserved, 4.0 KiB in quarantine;"
-                + " 128.0 MiB held by 1 raft group");
+                + " 128.0 MiB held by 1 Raft group");
   }
 
   @Test
   void everything_that_is_wrong_is_said_with_its_group() {
-    assertThat(problem(sound().setLeaked(1))).contains("raft group 7", "4.0 KiB", "lost space");
+    assertThat(problem(sound().setLeaked(1))).contains("Raft group 7", "4.0 KiB", "leaked");
     assertThat(problem(sound().setDoublyOwned(2))).contains("8.0 KiB", "two owners");
     assertThat(problem(sound().setUnmarked(1))).contains("marked as free");
     assertThat(problem(sound().setSet(112))).contains("do not add up", "112", "111");
@@ -170,7 +170,7 @@ class SpaceReportTest {
             List.of(owned(7, 0, GROUP), owned(7, 1, GROUP / 2)),
             table(owned(7, 0, GROUP), owned(7, 1, GROUP), owned(7, 2, GROUP)));
     assertThat(verdicts.get(0).problems()).isEmpty();
-    assertThat(SpaceVerdict.sum(verdicts)).contains("192.0 MiB held", "192.0 MiB is on its way");
+    assertThat(SpaceVerdict.sum(verdicts)).contains("192.0 MiB held", "192.0 MiB is in transit");
   }
 
   @Test
@@ -182,7 +182,7 @@ class SpaceReportTest {
     assertThat(verdicts.get(0).problems())
         .singleElement()
         .asString()
-        .contains("raft group 7", "128.0 MiB", "others may have it too", "write nothing");
+        .contains("Raft group 7", "128.0 MiB", "another group may use it too", "stop all writes");
     assertThat(verdicts.get(1).problems()).isEmpty();
   }
 
@@ -201,12 +201,12 @@ class SpaceReportTest {
     LoanVerdict onTheWay = LoanVerdict.of(Map.of(1, loan(lent), 2, sound().build()));
     assertThat(onTheWay).isEqualTo(new LoanVerdict(9, 9, List.of()));
     assertThat(onTheWay.isSettled()).isFalse();
-    assertThat(onTheWay.news()).get().asString().contains("36.0 KiB", "on its way");
+    assertThat(onTheWay.news()).get().asString().contains("36.0 KiB", "in transit");
 
     assertThat(LoanVerdict.of(Map.of(1, sound().build(), 2, loan(borrowed))).problems())
         .singleElement()
         .asString()
-        .contains("raft group 2 uses 36.0 KiB of raft group 1", "write nothing");
+        .contains("Raft group 2 uses 36.0 KiB of Raft group 1", "stop all writes");
     assertThat(
             LoanVerdict.of(Map.of(1, loan(lent), 2, loan(borrowed.setBorrowedSum(91)))).problems())
         .as("not the same blocks")

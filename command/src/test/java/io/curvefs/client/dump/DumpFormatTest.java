@@ -132,7 +132,7 @@ class DumpFormatTest {
         byte[] cut = Arrays.copyOf(whole, length);
         assertThatThrownBy(() -> read(cut), "cut at %d", length)
             .isInstanceOf(IOException.class)
-            .hasMessageMatching("it (is cut off in line|is no dump|is empty).*");
+            .hasMessageMatching("it (is truncated at line|is not a dump|is empty).*");
       }
     }
   }
@@ -150,11 +150,11 @@ class DumpFormatTest {
   @Test
   void what_is_no_whole_dump_is_named_for_what_it_is() {
     assertRefused(GOLDEN.replaceFirst(".*/pipe.*\n", "").getBytes(UTF_8), "has 11 lines");
-    assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it stands behind the end");
+    assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it follows the end marker");
     assertRefused(GOLDEN.replace("\"version\":1", "\"version\":2").getBytes(UTF_8), "upgrade");
     assertRefused(GOLDEN.getBytes(UTF_16), "UTF-16");
     assertRefused("CURVEFSB\0\0".getBytes(UTF_8), "curvefs restore");
-    assertRefused("{\"Setting\": {}}\n".getBytes(UTF_8), "is no dump");
+    assertRefused("{\"Setting\": {}}\n".getBytes(UTF_8), "is not a dump");
   }
 
   @Test
@@ -162,20 +162,20 @@ class DumpFormatTest {
     DumpEntry file = node("/f", inode(FileType.REGULAR).setLength(200));
     assertRefused(write(List.of()), "the root directory is missing");
     assertRefused(write(List.of(file)), "the root directory is missing");
-    assertRefused(write(List.of(ROOT, file, file)), "line 4: its name comes twice");
+    assertRefused(write(List.of(ROOT, file, file)), "line 4: its name is duplicated");
     for (String path : List.of("f", "//f", "/f/", "/..", "/a\0", "/", "")) {
-      assertRefused(write(List.of(ROOT, node(path, inode(FileType.FIFO)))), "its path is none");
+      assertRefused(write(List.of(ROOT, node(path, inode(FileType.FIFO)))), "its path is invalid");
     }
     assertRefused(
         write(List.of(ROOT, file, node("/f/g", inode(FileType.FIFO)))), "follow its directory");
     assertRefused(
-        write(List.of(ROOT, file, new DumpEntry.Link(path("/g"), path("/f")))), "no further name");
+        write(List.of(ROOT, file, new DumpEntry.Link(path("/g"), path("/f")))),
+        "no further hard link");
     assertRefused(write(List.of(ROOT, extents("/f", piece(0, 0, SLICE)))), "line of its file");
     assertRefused(
         write(List.of(ROOT, file, extents("/f", piece(0, 0, SLICE), piece(0, 99, SLICE)))),
         "overlap");
-    assertRefused(
-        write(List.of(ROOT, file, extents("/f", piece(0, 101, SLICE)))), "behind the end");
+    assertRefused(write(List.of(ROOT, file, extents("/f", piece(0, 101, SLICE)))), "past the end");
   }
 
   @Test

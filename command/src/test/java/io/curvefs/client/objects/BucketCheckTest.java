@@ -33,7 +33,8 @@ class BucketCheckTest extends AskedCluster {
     mount.namespace.names().link(large, root, name("link"));
     InodeId removed = write(deep, "removed", random(2, 300));
     write(root, "whole", random(3, 300));
-    assertThat(curvefs("fsck", fileSystem).out()).contains("3 files need 4 objects", "is sound");
+    assertThat(curvefs("fsck", fileSystem).out())
+        .contains("3 files need 4 objects", "is consistent");
     String missing = keysOf(large).get(1);
     String cut = keysOf(removed).get(0);
     vfs.unlink(deep, name("removed"));

@@ -259,7 +259,7 @@ class BucketSweepTest extends AskedCluster {
                   }
                 });
         assertThatThrownBy(() -> delete(failing))
-            .hasMessageContaining(refusal == Refusal.TIMED_OUT ? "no answer" : "earlier version");
+            .hasMessageContaining(refusal == Refusal.TIMED_OUT ? "timed out" : "older version");
       }
     }
     assertThat(stored()).containsExactly(lost);

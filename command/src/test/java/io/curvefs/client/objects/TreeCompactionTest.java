@@ -161,7 +161,7 @@ class TreeCompactionTest extends AskedCluster {
     Said said = curvefs("compact", fileSystem);
 
     assertThat(said.exit()).isEqualTo(1);
-    assertThat(said.out()).contains("/broken, from offset 0 on");
+    assertThat(said.out()).contains("/broken, at offset 0");
     assertThat(keysOf(broken)).hasSize(4);
     assertThat(keysOf(file)).hasSize(1);
   }

@@ -296,7 +296,8 @@ class WritebackRecoveryTest extends WritebackFixture {
       objects.heal();
       awaitThat("a failed commit", () -> staged().failures() > 0);
       assertThatThrownBy(() -> mount.namespace.freshAttributes(file))
-          .hasMessageContaining("another cluster answers at " + cluster.addresses().get(0));
+          .hasMessageContaining(
+              "a different cluster now responds at " + cluster.addresses().get(0));
       assertThat(staged().bytes()).isEqualTo(5_000_000);
     } finally {
       cluster.stop(server);

@@ -37,7 +37,7 @@ class KnownVolumesTest {
   void a_device_that_writes_late_is_refused_with_the_command_that_helps() throws IOException {
     assertThatThrownBy(() -> KnownVolumes.requireRest(device(), resting(180)))
         .isInstanceOf(DeviceRefusedException.class)
-        .hasMessageStartingWith("block:///dev/nbd0 holds writes back for up to 3600 s")
+        .hasMessageStartingWith("block:///dev/nbd0 can delay writes for up to 3600 s")
         .hasMessageContainingAll("--timeout 120", "curvefs fs set fast --quarantine 5400");
     KnownVolumes.requireRest(device(), resting(5400));
   }

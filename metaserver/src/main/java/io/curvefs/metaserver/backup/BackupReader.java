@@ -27,12 +27,13 @@ public final class BackupReader {
     byte[] start = in.readNBytes(BackupFormat.FILE_HEADER_BYTES);
     position = start.length;
     if (start.length < BackupFormat.FILE_HEADER_BYTES || !BackupFormat.hasMagic(start)) {
-      throw new IOException(name + " is no file of 'curvefs backup'");
+      throw new IOException(name + " is not a backup written by 'curvefs backup'");
     }
     int version = BackupFormat.versionOf(start);
     if (version != BackupFormat.VERSION) {
       throw new IOException(
-          "%s is a backup of format %d, and this curvefs reads format %d: take the one that wrote it, or a newer one"
+          ("%s is a backup in format %d, but this curvefs reads format %d: use the version"
+                  + " that wrote it, or a newer one")
               .formatted(name, version, BackupFormat.VERSION));
     }
     BackupRecord first = read();
@@ -102,13 +103,16 @@ public final class BackupReader {
     position += found.length;
     if (found.length < count) {
       throw new IOException(
-          name + " is cut off after " + position + " bytes: take another backup, or copy it again");
+          name
+              + " is truncated after "
+              + position
+              + " bytes: use another backup, or copy it again");
     }
     return found;
   }
 
   private IOException damaged() {
     return new IOException(
-        name + " is damaged before byte " + position + ": take another backup, or copy it again");
+        name + " is damaged before byte " + position + ": use another backup, or copy it again");
   }
 }

@@ -89,7 +89,7 @@ public final class BackupService implements AutoCloseable {
         }
         case KIND_NOT_SET ->
             throw new RefusedException(
-                Refusal.BAD_REQUEST, "this metaserver does not know the request: upgrade it");
+                Refusal.BAD_REQUEST, "this metaserver does not support the request: upgrade it");
       };
     } catch (RefusedException | NotLeaderException e) {
       return CompletableFuture.failedFuture(e);
@@ -126,7 +126,7 @@ public final class BackupService implements AutoCloseable {
   private static RefusedException gone(GroupId group) {
     return new RefusedException(
         Refusal.WRONG_STATE,
-        "group " + group + " could not wait for the backup any longer: back up again");
+        "group " + group + " timed out waiting for the backup: run the backup again");
   }
 
   private void end(Cut cut) {
@@ -138,7 +138,7 @@ public final class BackupService implements AutoCloseable {
   private void look() {
     for (Cut cut : cuts.values()) {
       if (cut.isLate()) {
-        log.warn("the backup of group {} is given up: nobody has asked for it lately", cut.group);
+        log.warn("backup of group {} abandoned: its client has stopped reading", cut.group);
         end(cut);
       }
     }

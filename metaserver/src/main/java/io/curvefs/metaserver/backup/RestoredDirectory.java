@@ -98,7 +98,8 @@ public final class RestoredDirectory {
     if (Disk.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
       throw new IOException(
           root
-              + " is not empty: restore into a new directory, and keep the old one until all is well");
+              + " is not empty: restore into a new directory, and keep the old one until the"
+              + " restore is verified");
     }
   }
 
@@ -150,7 +151,7 @@ public final class RestoredDirectory {
       throw new IOException(
           "'curvefs restore' into "
               + root
-              + " has not ended: empty the directory, and restore again");
+              + " did not finish: empty the directory and restore again");
     }
     Path restored = root.resolve(RESTORED);
     if (!Files.exists(restored)) {
@@ -161,7 +162,7 @@ public final class RestoredDirectory {
       properties.load(reader);
     }
     if (!FORMAT_VERSION.equals(properties.getProperty(FORMAT))) {
-      throw new IOException(restored + " was made by a newer curvefs: start that one");
+      throw new IOException(restored + " was written by a newer curvefs: start that version");
     }
     long term = Long.parseLong(properties.getProperty(TERM));
     List<HostPort> members = List.copyOf(servers.values());

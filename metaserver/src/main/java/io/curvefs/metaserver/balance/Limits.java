@@ -50,7 +50,10 @@ public record Limits(
     }
     if (lostAfter.compareTo(silentAfter) < 0) {
       throw new IllegalArgumentException(
-          "a server cannot be lost after " + lostAfter + " and silent only after " + silentAfter);
+          "the lost-server timeout "
+              + lostAfter
+              + " must not be shorter than the heartbeat timeout "
+              + silentAfter);
     }
     if (!(idleOperationsPerSecond > 0 && leaderGainMin > 0 && replicaGainMin > 0)) {
       throw new IllegalArgumentException("idle operations/s and least gains must be above 0");

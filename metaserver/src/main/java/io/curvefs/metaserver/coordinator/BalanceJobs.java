@@ -81,8 +81,8 @@ public final class BalanceJobs extends Jobs {
     if (!tables.isFormed() || !hasHeard(reign, tables)) {
       return;
     }
-    Steps.attempt("servers that are to go", () -> leaving.forgetEmpty(reign, tables));
-    Steps.attempt("lost servers of an earlier version", () -> letBe(reign, tables));
+    Steps.attempt("removing drained servers", () -> leaving.forgetEmpty(reign, tables));
+    Steps.attempt("skipping lost servers of an older version", () -> letBe(reign, tables));
     boolean onCommand = reign.balance().isRunning();
     boolean byItself =
         !tables.cluster().hasBalancingPaused()
@@ -217,7 +217,7 @@ public final class BalanceJobs extends Jobs {
   private CompletableFuture<CoordinateReply> handle(
       Coordinator.Reign reign, CoordinatorTables tables, BalanceRequest request) {
     if (!hasHeard(reign, tables)) {
-      return busy("the coordinator has just changed its leader: try again");
+      return busy("the coordinator's leader has just changed: try again");
     }
     return switch (request.getKind()) {
       case SHOW -> CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
@@ -231,7 +231,7 @@ public final class BalanceJobs extends Jobs {
       case LEAD ->
           lead(reign, tables, new GroupId(request.getGroup()), new ServerId(request.getServer()));
       case UNRECOGNIZED ->
-          RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
+          RefusalReply.refused(Refusal.BAD_REQUEST, "this metaserver does not support the request");
     };
   }
 
@@ -239,7 +239,8 @@ public final class BalanceJobs extends Jobs {
       Coordinator.Reign reign, CoordinatorTables tables, boolean paused) {
     Set<Integer> old = tables.without(ServerFeatures.BALANCE);
     if (!old.isEmpty()) {
-      return refused("metaservers of an earlier version could not read that: update " + old);
+      return refused(
+          "some metaservers run an older version that does not support this: upgrade " + old);
     }
     SetBalancing.Builder set = SetBalancing.newBuilder().setPaused(paused);
     return coordinator
@@ -258,7 +259,12 @@ public final class BalanceJobs extends Jobs {
     }
     if (!group.members().contains(to)) {
       return refused(
-          "server " + to + " is no member of group " + id + ": " + group.members() + " are");
+          "server "
+              + to
+              + " is not a member of group "
+              + id
+              + ": its members are "
+              + group.members());
     }
     ServerId from = group.leader();
     if (from == null) { // perhaps only until its new leader has reported
@@ -269,7 +275,8 @@ public final class BalanceJobs extends Jobs {
     }
     if (tables.without(ServerFeatures.BALANCE).contains(from.value())) {
       return refused(
-          "server %s leads group %s, and its version cannot hand it over: update it"
+          ("server %s leads group %s, and its version does not support leader transfer:"
+                  + " upgrade it")
               .formatted(from, id));
     }
     CompletableFuture<?> outcome = reign.balance().leading(id, to); // asked again

@@ -55,10 +55,9 @@ record CacheClusters(Coordinator coordinator) {
         tables -> {
           if (tables.cacheCluster(name) == null && tables.cacheClusters().size() >= CLUSTERS_MAX) {
             throw bad(
-                "there are "
+                "the limit of "
                     + CLUSTERS_MAX
-                    + " memcached clusters, the most there may be: remove one first with"
-                    + " 'curvefs cachecluster remove'");
+                    + " memcached clusters is reached: remove one first with 'curvefs cachecluster remove'");
           }
           return coordinator.change(
               reign,
@@ -70,7 +69,9 @@ record CacheClusters(Coordinator coordinator) {
   private static RefusedException nameTaken(String name) {
     return new RefusedException(
         Refusal.NAME_TAKEN,
-        "there is a memcached cluster '" + name + "' with other servers: --replace gives it these");
+        "memcached cluster '"
+            + name
+            + "' already exists with different servers: use --replace to change them");
   }
 
   private static CacheCluster checked(PutCacheClusterRequest request) throws RefusedException {
@@ -78,22 +79,23 @@ record CacheClusters(Coordinator coordinator) {
       throw bad(
           "'"
               + request.getName()
-              + "' cannot be a memcached cluster's name: use 1 to 63 lower-case letters, digits"
+              + "' is not a valid memcached cluster name: use 1 to 63 lower-case letters, digits"
               + " and inner hyphens");
     }
     List<CacheServer> servers = request.getServersList();
     if (servers.isEmpty() || servers.size() > SERVERS_MAX) {
-      throw bad("a memcached cluster has 1 to " + SERVERS_MAX + " servers, not " + servers.size());
+      throw bad(
+          "a memcached cluster must have 1 to " + SERVERS_MAX + " servers, not " + servers.size());
     }
     if (servers.stream().distinct().count() < servers.size()) {
-      throw bad("a server is named twice: name each once");
+      throw bad("a server is listed twice: list each once");
     }
     for (CacheServer server : servers) {
       if (!HOST.matcher(server.getHost()).matches()
           || server.getPort() < 1
           || server.getPort() > 65535) {
         throw bad(
-            "'%s:%s' cannot be a server's address: give HOST:PORT with a port of 1 to 65535"
+            "'%s:%s' is not a valid server address: use HOST:PORT with a port from 1 to 65535"
                 .formatted(server.getHost(), server.getPort()));
       }
     }
@@ -126,8 +128,7 @@ record CacheClusters(Coordinator coordinator) {
                     Refusal.WRONG_STATE,
                     "memcached cluster '"
                         + name
-                        + "' was changed meanwhile: look at it again with 'curvefs cachecluster"
-                        + " list'"));
+                        + "' was changed concurrently: check it with 'curvefs cachecluster list'"));
   }
 
   CompletableFuture<CoordinateReply> bind(
@@ -158,8 +159,8 @@ record CacheClusters(Coordinator coordinator) {
     List<String> names = tables.cacheClusters().stream().map(CacheCluster::getName).toList();
     String known =
         names.isEmpty()
-            ? "there is none yet, register one with 'curvefs cachecluster add'"
-            : "there are: " + String.join(", ", names);
+            ? "none is registered yet; add one with 'curvefs cachecluster add'"
+            : "registered clusters: " + String.join(", ", names);
     return new RefusedException(
         Refusal.NO_SUCH_CACHE_CLUSTER, "no memcached cluster '" + name + "': " + known);
   }

@@ -74,7 +74,7 @@ record ClusterLimits(Coordinator coordinator) {
     if (!tables.without(ServerFeatures.CARE).isEmpty()) {
       throw new RefusedException(
           Refusal.WRONG_STATE,
-          "limits can be set once all metaservers have this version: upgrade "
+          "limits can be set only when all metaservers run this version: upgrade "
               + tables.without(ServerFeatures.CARE)
               + " first");
     }
@@ -85,25 +85,23 @@ record ClusterLimits(Coordinator coordinator) {
     if (limits.hasLostAfterSeconds()
         && (lostAfter < LOST_AFTER_SECONDS_MIN || lostAfter > LOST_AFTER_SECONDS_MAX)) {
       throw bad(
-          "a metaserver that is silent is waited for at least a minute, at most ten years: not "
+          "--lost-after must be between one minute and ten years, not "
               + Integer.toUnsignedString(lostAfter)
               + " seconds");
     }
     if (limits.hasReplicas() && !REPLICAS.contains(limits.getReplicas())) {
       throw bad(
-          "a raft group has 1, 3 or 5 replicas, not "
+          "a Raft group must have 1, 3 or 5 replicas, not "
               + Integer.toUnsignedString(limits.getReplicas()));
     }
     int percent = limits.getDiskPercentMax();
     if (limits.hasDiskPercentMax() && (percent < 1 || percent > 100)) {
-      throw bad(
-          "a metaserver may use 1 to 100 percent of its disk, not "
-              + Integer.toUnsignedString(percent));
+      throw bad("--disk-max must be 1 to 100 percent, not " + Integer.toUnsignedString(percent));
     }
     long bytes = limits.getMoveBytesPerSecond();
     if (limits.hasMoveBytesPerSecond() && bytes != 0 && bytes < MOVE_BYTES_MIN) {
       throw bad(
-          "replicas are copied with at least 1 MiB/s, or without a limit, not with "
+          "--move-rate must be at least 1 MiB/s, or unlimited, not "
               + Long.toUnsignedString(bytes)
               + " bytes/s");
     }

@@ -95,7 +95,7 @@ public final class Coordinator {
 
   /** Called by who has seen that this server leads. */
   RaftGroup<CoordinatorOutcome> raft() {
-    return Objects.requireNonNull(raft, "the coordinator has no replica here");
+    return Objects.requireNonNull(raft, "this server has no replica of the coordinator");
   }
 
   @Nullable Reign reign() {
@@ -156,7 +156,7 @@ public final class Coordinator {
               CoordinatorTables tables = tables();
               return tables.isFormed()
                   ? CompletableFuture.completedFuture(tables)
-                  : RefusalReply.refused(Refusal.BUSY, "the cluster is being formed");
+                  : RefusalReply.refused(Refusal.BUSY, "the cluster is still starting up");
             });
   }
 

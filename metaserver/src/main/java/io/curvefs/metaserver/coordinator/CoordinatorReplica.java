@@ -81,7 +81,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       case OPEN_PARTITIONS -> GrowthChanges.open(change.getOpenPartitions(), tables, rows);
       case PUT_TOKEN -> putToken(change.getPutToken(), tables, rows);
       case KIND_NOT_SET ->
-          throw new IllegalStateException("a change of a newer version is in the log");
+          throw new IllegalStateException("the log contains a change written by a newer version");
     };
   }
 

@@ -125,7 +125,7 @@ public final class CoordinatorService {
       case BALANCE -> balance.handle(reign, request.getBalance());
       case BALANCE_LIMITS -> limits.handle(reign, request.getBalanceLimits());
       case KIND_NOT_SET ->
-          RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
+          RefusalReply.refused(Refusal.BAD_REQUEST, "this metaserver does not support the request");
     };
   }
 
@@ -187,7 +187,10 @@ public final class CoordinatorService {
     if (seconds < 0 || seconds > TRASH_SECONDS_MAX) {
       throw new RefusedException(
           Refusal.BAD_REQUEST,
-          "what is removed is kept for 0 to " + TRASH_SECONDS_MAX + " seconds, not " + seconds);
+          "the trash retention period must be 0 to "
+              + TRASH_SECONDS_MAX
+              + " seconds, not "
+              + seconds);
     }
   }
 
@@ -310,7 +313,7 @@ public final class CoordinatorService {
     if (!theirs.isEmpty() && !theirs.equals(ours)) {
       throw new RefusedException(
           Refusal.OTHER_CLUSTER,
-          "its data directory belongs to cluster " + theirs + ", this is cluster " + ours);
+          "its data directory belongs to cluster " + theirs + ", but this is cluster " + ours);
     }
     Membership.requireMember(tables, beat.getServer());
     reign.reports().add(beat);

@@ -42,7 +42,7 @@ final class CoordinatorTables {
   Cluster cluster() {
     Cluster cluster = view.get(Keys.cluster(), Cluster.parser());
     if (cluster == null) {
-      throw new IllegalStateException("the cluster is not formed yet");
+      throw new IllegalStateException("the cluster is still starting up");
     }
     return cluster;
   }
@@ -161,8 +161,8 @@ final class CoordinatorTables {
     List<String> names = fileSystems().stream().map(FileSystem::getName).toList();
     String known =
         names.isEmpty()
-            ? "there is none yet, create one with 'curvefs fs create'"
-            : "there are: " + String.join(", ", names);
+            ? "none exists yet; create one with 'curvefs fs create'"
+            : "existing file systems: " + String.join(", ", names);
     return new RefusedException(
         Refusal.NO_SUCH_FILE_SYSTEM, "no file system '" + name + "': " + known);
   }

@@ -111,7 +111,7 @@ public final class FileSystemJobs extends Jobs {
       form(reign);
       return;
     }
-    Steps.attempt("more raft groups", () -> growth.formGroups(reign));
+    Steps.attempt("adding Raft groups", () -> growth.formGroups(reign));
     for (FileSystem fileSystem : tables.fileSystems()) {
       long begun = System.nanoTime();
       Long rest = restsUntil.get(fileSystem.getId());
@@ -155,7 +155,7 @@ public final class FileSystemJobs extends Jobs {
         reign,
         CoordinatorChange.newBuilder()
             .setActivateFileSystem(ActivateFileSystem.newBuilder().setId(fileSystem.getId())));
-    log.info("file system '{}' is there", fileSystem.getName());
+    log.info("file system '{}' created", fileSystem.getName());
   }
 
   private void removeSome(Coordinator.Reign reign, FileSystem fileSystem) throws IOException {
@@ -195,7 +195,7 @@ public final class FileSystemJobs extends Jobs {
         return;
       }
     }
-    log.info("file system '{}' is gone", fileSystem.getName());
+    log.info("file system '{}' deleted", fileSystem.getName());
   }
 
   /** Deletes some of its objects, if it owns any; returns whether none is left. */
@@ -216,14 +216,15 @@ public final class FileSystemJobs extends Jobs {
           Refusal.BAD_REQUEST,
           "'"
               + request.getName()
-              + "' cannot be a file system's name: use 1 to 63 lower-case letters, digits and"
+              + "' is not a valid file system name: use 1 to 63 lower-case letters, digits and"
               + " inner hyphens");
     }
     CoordinatorService.requireTrash(request.getTrashSeconds());
     CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
     if (request.hasVolumeStorage() && request.hasObjectStore()) {
       throw new RefusedException(
-          Refusal.BAD_REQUEST, "a file system has a bucket or volumes, not both: name one");
+          Refusal.BAD_REQUEST,
+          "a file system uses either a bucket or volumes, not both: specify one");
     }
     FileSystem existing = tables.fileSystem(request.getName());
     if (existing != null) {
@@ -269,7 +270,7 @@ public final class FileSystemJobs extends Jobs {
       if (other.getUuid().equals(uuid)) {
         throw new RefusedException(
             Refusal.IN_USE,
-            "file system '%s' has the uuid %s already: use that one"
+            "file system '%s' already has the UUID %s: use that one"
                 .formatted(other.getName(), uuid));
       }
     }
@@ -356,7 +357,7 @@ public final class FileSystemJobs extends Jobs {
     if (!address.equals(name) && (parked == null || !address.equals(parked.address(name)))) {
       throw new RefusedException(
           Refusal.WRONG_STATE,
-          "file system '" + name + "' was changed meanwhile: see 'curvefs fs list'");
+          "file system '" + name + "' was changed concurrently: see 'curvefs fs list'");
     }
     return fileSystem;
   }
@@ -426,7 +427,7 @@ public final class FileSystemJobs extends Jobs {
 
   private static RefusedException nameTaken(String name) {
     return new RefusedException(
-        Refusal.NAME_TAKEN, "there is a file system '" + name + "' already: choose another name");
+        Refusal.NAME_TAKEN, "file system '" + name + "' already exists: choose another name");
   }
 
   private static FileSystem wanted(CreateFsRequest request, List<GroupInfo> groups) {
@@ -491,8 +492,8 @@ public final class FileSystemJobs extends Jobs {
     List<String> where = sessions.stream().map(s -> s.getHost() + ":" + s.getMountPoint()).toList();
     return new RefusedException(
         Refusal.MOUNTED,
-        ("file system '%s' is mounted (%s): unmount it first; a client that died is"
-                + " forgotten after %s s")
+        ("file system '%s' is mounted (%s): unmount it first; the session of a dead"
+                + " client expires after %s s")
             .formatted(name, String.join(", ", where), Coordinator.LEASE.toSeconds()));
   }
 

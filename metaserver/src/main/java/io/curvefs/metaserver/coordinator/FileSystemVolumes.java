@@ -65,7 +65,7 @@ record FileSystemVolumes(Coordinator coordinator) {
         tables -> {
           if (tables.groups().stream().noneMatch(group -> group.getId() == ask.getGroup())) {
             return RefusalReply.refused(
-                Refusal.BAD_REQUEST, "there is no raft group " + ask.getGroup());
+                Refusal.BAD_REQUEST, "there is no Raft group " + ask.getGroup());
           }
           WriteSet trial = new WriteSet(coordinator.raft().rows());
           CoordinatorOutcome expected =
@@ -180,8 +180,8 @@ record FileSystemVolumes(Coordinator coordinator) {
         "file system '"
             + fileSystem.getName()
             + (fileSystem.hasVolumeStorage()
-                ? "' is being deleted: it takes no more volumes, nor space on them"
-                : "' keeps its data in a bucket: it has no volumes, and can get none. Create another"
-                    + " with 'curvefs fs create --volume'"));
+                ? "' is being deleted: volumes and space can no longer be added"
+                : "' stores its data in a bucket and cannot have volumes: create another file"
+                    + " system with 'curvefs fs create --volume'"));
   }
 }

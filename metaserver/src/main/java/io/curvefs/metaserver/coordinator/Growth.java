@@ -46,7 +46,7 @@ record Growth(Coordinator coordinator, Steps steps) {
     }
     if (form.getGroupsCount() > 0) {
       steps.propose(reign, CoordinatorChange.newBuilder().setFormGroups(form));
-      log.info("formed {} more raft groups, the last is {}", form.getGroupsCount(), last);
+      log.info("created {} more Raft groups, up to group {}", form.getGroupsCount(), last);
     }
   }
 
@@ -100,7 +100,7 @@ record Growth(Coordinator coordinator, Steps steps) {
     }
     steps.propose(reign, CoordinatorChange.newBuilder().setAddPartitions(add));
     log.info(
-        "file system '{}' has partitions in {} more raft groups",
+        "file system '{}' has partitions in {} more Raft groups",
         fileSystem.getName(),
         add.getGroupsCount());
     return true;
@@ -124,7 +124,7 @@ record Growth(Coordinator coordinator, Steps steps) {
                   OpenPartitions.newBuilder()
                       .setFileSystem(fileSystem.getId())
                       .setPartitions(fileSystem.getPartitionGroupsCount())));
-      log.info("new directories of '{}' go to all raft groups", fileSystem.getName());
+      log.info("new directories of '{}' are now spread over all Raft groups", fileSystem.getName());
     }
   }
 }

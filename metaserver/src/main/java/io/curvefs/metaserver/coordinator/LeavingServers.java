@@ -81,7 +81,7 @@ public final class LeavingServers {
         tables -> {
           if (!BalanceJobs.hasHeard(reign, tables)) {
             return RefusalReply.refused(
-                Refusal.BUSY, "the coordinator has just changed its leader: try again");
+                Refusal.BUSY, "the coordinator's leader has just changed: try again");
           }
           int id = request.getId();
           boolean isLeaving = tables.cluster().getLeavingServersList().contains(id);
@@ -91,7 +91,7 @@ public final class LeavingServers {
           if (request.getLost() && answers(reign, tables, id)) {
             return RefusalReply.refused(
                 Refusal.WRONG_STATE,
-                "metaserver %s answers, it is not lost: 'curvefs cluster remove %s'"
+                "metaserver %s is responding, so it is not lost: use 'curvefs cluster remove %s'"
                     .formatted(id, id));
           }
           if (tables.server(id) == null || replicas(tables, id) == 0) {
@@ -116,8 +116,8 @@ public final class LeavingServers {
     if (!older.isEmpty()) {
       return RefusalReply.refused(
           Refusal.WRONG_STATE,
-          ("the cluster can empty a metaserver once all have this version: upgrade %s"
-                  + " first, or wait until a lost one has been silent for %s minutes")
+          ("a metaserver can be drained only when all run this version: upgrade %s first,"
+                  + " or wait until a lost one has been unresponsive for %s minutes")
               .formatted(older, ClusterLimits.policy(tables).lostAfter().toMinutes()));
     }
     ClusterPicture picture = reign.reports().picture(tables, List.of());
@@ -151,7 +151,7 @@ public final class LeavingServers {
                 outcome.getKind() == CoordinatorOutcome.Kind.DONE
                     ? told(reign, coordinator.tables(), id)
                     : RefusalReply.refused(
-                        Refusal.NO_MEMBER, "there is no metaserver " + id + " any more"));
+                        Refusal.NO_MEMBER, "metaserver " + id + " is no longer in the cluster"));
   }
 
   private CompletableFuture<CoordinateReply> told(

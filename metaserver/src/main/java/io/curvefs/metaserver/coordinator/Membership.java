@@ -50,7 +50,7 @@ record Membership(Coordinator coordinator) {
     if (!older.isEmpty()) {
       throw new RefusedException(
           Refusal.WRONG_STATE,
-          what + " once all metaservers have this version: upgrade " + older + " first");
+          what + " only when all metaservers run this version: upgrade " + older + " first");
     }
   }
 
@@ -77,14 +77,14 @@ record Membership(Coordinator coordinator) {
             "--id "
                 + id
                 + (owner == null
-                    ? " was that of another metaserver"
-                    : " is that of the metaserver at " + LeaderClient.address(owner))
-                + ": give one that no metaserver of the cluster has ever had");
+                    ? " was used by another metaserver"
+                    : " is in use by the metaserver at " + LeaderClient.address(owner))
+                + ": choose an ID that has never been used in this cluster");
       }
       case IN_USE ->
           new RefusedException(
               Refusal.IN_USE,
-              "metaserver %s has replicas of raft groups (%s): its groups have to move first"
+              "metaserver %s still has replicas of Raft groups (%s): they must be moved first"
                   .formatted(id, outcome.getDetail()));
       default ->
           new RefusedException(
@@ -113,8 +113,8 @@ record Membership(Coordinator coordinator) {
               + server.getId()
               + (isRemoved
                   ? " was removed from the cluster"
-                  : " of this data directory is not of the cluster")
-              + ": to use its host again, start it with --join, a new --id and an empty --data-dir");
+                  : " of this data directory is not a member of the cluster")
+              + ": to reuse its host, start it with --join, a new --id and an empty --data-dir");
     }
   }
 }

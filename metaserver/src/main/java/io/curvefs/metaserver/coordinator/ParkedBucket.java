@@ -73,7 +73,8 @@ public record ParkedBucket(Reason reason, String token, String bucket) {
   public String explain(String fileSystem) {
     return switch (reason) {
       case RELEASED ->
-          "file system '%s' has released its objects: 'curvefs load' its dump, here or in another cluster"
+          ("file system '%s' has released its objects: run 'curvefs load' on its dump, here"
+                  + " or in another cluster")
               .formatted(fileSystem);
       case LOADING ->
           "file system '%s' is not loaded yet: wait for 'curvefs load', or run it again"

@@ -26,7 +26,7 @@ final class Permits {
         && request.hasOpenSession()
         && !request.getOpenSession().getSession().getReadOnly()) {
       throw new RefusedException(
-          Refusal.EROFS, Grants.name(grant) + " only reads: mount with '-o ro'");
+          Refusal.EROFS, Grants.name(grant) + " is read-only: mount with '-o ro'");
     }
   }
 

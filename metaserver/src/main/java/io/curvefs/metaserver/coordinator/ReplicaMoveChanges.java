@@ -58,27 +58,27 @@ final class ReplicaMoveChanges {
     int add = begin.getAdd();
     int remove = begin.getRemove();
     if (members.isEmpty()) {
-      return "there is no raft group " + begin.getGroup();
+      return "there is no Raft group " + begin.getGroup();
     }
     String whose = "only metaservers " + text(members) + " have a replica of it";
     if (add == 0 && remove == 0) {
-      return "no metaserver is named";
+      return "no metaserver was specified";
     }
     if (add != 0 && tables.server(add) == null) {
       return "there is no metaserver " + add + ": 'curvefs cluster' lists them";
     }
     if (members.contains(add)) {
-      return "metaserver " + add + " has a replica of raft group " + begin.getGroup() + " already";
+      return "metaserver " + add + " already has a replica of Raft group " + begin.getGroup();
     }
     if (remove != 0 && !members.contains(remove)) {
-      return "metaserver %s has no replica of raft group %s: %s"
+      return "metaserver %s has no replica of Raft group %s: %s"
           .formatted(remove, begin.getGroup(), whose);
     }
     if (remove != 0 && tables.server(remove) == null) {
-      return "metaserver " + remove + " has never been heard of: start it once";
+      return "metaserver " + remove + " has never registered: start it once";
     }
     if (add == 0 && members.size() == 1) {
-      return "raft group " + begin.getGroup() + " has no other replica";
+      return "Raft group " + begin.getGroup() + " has no other replica";
     }
     return tables.runningMoves().stream()
         .filter(move -> move.getGroup() == begin.getGroup() || (add != 0 && move.getAdd() == add))
@@ -88,13 +88,13 @@ final class ReplicaMoveChanges {
   }
 
   private static String underWay(ReplicaMove move) {
-    return "a replica of raft group "
+    return "a replica of Raft group "
         + move.getGroup()
-        + " is on its way"
+        + " is already moving"
         + (move.getRemove() == 0 ? "" : " from metaserver " + move.getRemove())
         + (move.getAdd() == 0 ? "" : " to metaserver " + move.getAdd())
-        + ", and each group has one move at a time, and so has the server that gets it: wait for its"
-        + " end";
+        + "; each group and each destination server handles one move at a time: wait until"
+        + " it has finished";
   }
 
   private static String text(List<Integer> servers) {

@@ -138,7 +138,7 @@ public final class ReplicaMoves extends Jobs {
       throw new RefusedException(Refusal.WRONG_STATE, outcome.getDetail());
     }
     ReplicaMove move = Objects.requireNonNull(coordinator.tables().move(group));
-    log.info("{} begins", text(move));
+    log.info("{} has started", text(move));
     wake();
     return move;
   }
@@ -176,7 +176,7 @@ public final class ReplicaMoves extends Jobs {
 
   private void tellNobodyLeads() {
     RefusedException busy =
-        new RefusedException(Refusal.BUSY, "the next leader of the coordinator goes on with it");
+        new RefusedException(Refusal.BUSY, "the coordinator's next leader continues the move");
     waiting.values().forEach(end -> end.completeExceptionally(busy));
     waiting.clear();
   }
@@ -223,7 +223,7 @@ public final class ReplicaMoves extends Jobs {
         && !isLate
         && !reign.reports().hasReplica(move.getAdd(), move.getGroup())) {
       course.answer = null;
-      course.problem = "metaserver " + move.getAdd() + " has not begun with it";
+      course.problem = "metaserver " + move.getAdd() + " has not created the new replica yet";
       return; // raft would wait longer than that takes
     }
     CoordinatorTables tables = coordinator.tables();
@@ -280,7 +280,7 @@ public final class ReplicaMoves extends Jobs {
       end(
           reign,
           move,
-          "not possible within "
+          "no progress for "
               + STANDSTILL_MAX.toMinutes()
               + " minutes"
               + (course.problem.isEmpty() ? "" : ": " + course.problem));
@@ -298,11 +298,11 @@ public final class ReplicaMoves extends Jobs {
     Steps.await(
         coordinator.propose(reign, CoordinatorChange.newBuilder().setEndMove(end)),
         Deadline.in(PROPOSAL_MAX));
-    log.info("{} {}", text(move), problem.isEmpty() ? "is done" : "is undone: " + problem);
+    log.info("{} {}", text(move), problem.isEmpty() ? "is done" : "was rolled back: " + problem);
   }
 
   private static String text(ReplicaMove move) {
-    return "the move of a replica of raft group "
+    return "the move of a replica of Raft group "
         + move.getGroup()
         + (move.getRemove() == 0 ? "" : " from metaserver " + move.getRemove())
         + (move.getAdd() == 0 ? "" : " to metaserver " + move.getAdd());

@@ -46,7 +46,7 @@ public final class ServerWatch extends Jobs {
   void work() {
     Coordinator.Reign reign = coordinator.reign();
     if (reign != null) {
-      Steps.attempt("watching the servers", () -> look(reign.reports()));
+      Steps.attempt("monitoring the servers", () -> look(reign.reports()));
     }
   }
 
@@ -66,11 +66,12 @@ public final class ServerWatch extends Jobs {
       if (isSilent(server)) {
         if (away.add(id)) {
           lost.accept(
-              "%s is lost: not heard of for %d s. Start it again; 'curvefs cluster' shows what is at risk"
+              ("%s is down: no heartbeat for %d s. Restart it; 'curvefs cluster' shows what is"
+                      + " at risk")
                   .formatted(name, server.silentFor().toSeconds()));
         }
       } else if (reports.areOf(server.id()) && away.remove(id)) {
-        returned.accept(name + " has returned");
+        returned.accept(name + " is up again");
       }
     }
   }

@@ -81,7 +81,7 @@ public final class SessionJobs extends Jobs {
     coordinator.tables().sessions().stream()
         .filter(known -> known.getId() == session.value())
         .forEach(known -> reign.lost().add(known.getFileSystem()));
-    log.info("session {} has not been heard of for {}: it is over", session, Coordinator.LEASE);
+    log.info("session {} expired: no heartbeat for {}", session, Coordinator.LEASE);
     steps.propose(
         reign,
         CoordinatorChange.newBuilder()
@@ -114,7 +114,10 @@ public final class SessionJobs extends Jobs {
       try {
         Steps.await(answer.getValue(), deadline);
       } catch (RefusedException e) {
-        log.info("group {} will hear of its sessions later: {}", answer.getKey(), e.getMessage());
+        log.info(
+            "cannot notify group {} of expired sessions, will retry: {}",
+            answer.getKey(),
+            e.getMessage());
         silent.add(answer.getKey());
       }
     }

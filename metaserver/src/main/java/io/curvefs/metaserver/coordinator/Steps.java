@@ -44,9 +44,9 @@ record Steps(Coordinator coordinator, GroupPort groups, WallClock clock) {
       work.run();
       return true;
     } catch (RefusedException e) {
-      log.info("{}: the coordinator will go on later: {}", what, e.getMessage());
+      log.info("{}: the coordinator will retry later: {}", what, e.getMessage());
     } catch (IOException | RuntimeException e) {
-      log.warn("{}: the coordinator's work is held up; it will be tried again", what, e);
+      log.warn("{}: coordinator task failed and will be retried", what, e);
     }
     return false;
   }
@@ -92,9 +92,9 @@ record Steps(Coordinator coordinator, GroupPort groups, WallClock clock) {
       if (RefusalReply.unwrap(e) instanceof IOException refused) {
         throw refused;
       }
-      throw new RefusedException(Refusal.BUSY, "the leader changes");
+      throw new RefusedException(Refusal.BUSY, "a leader change is in progress");
     } catch (TimeoutException e) {
-      throw new RefusedException(Refusal.TIMED_OUT, "no answer in time");
+      throw new RefusedException(Refusal.TIMED_OUT, "the request timed out");
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new RefusedException(Refusal.BUSY, "the metaserver is stopping");

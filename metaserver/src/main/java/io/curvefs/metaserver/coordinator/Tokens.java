@@ -52,7 +52,8 @@ final class Tokens {
     if (known == null) {
       throw new RefusedException(
           Refusal.WRONG_STATE,
-          "this cluster is open to all, and has no tokens: 'curvefs cluster close' closes it");
+          "authentication is disabled on this cluster, so it has no tokens: enable it with"
+              + " 'curvefs cluster enable-auth'");
     }
     return known;
   }
@@ -63,7 +64,7 @@ final class Tokens {
     if (wanted.getGrant().getId() == 0 || wanted.getNote().length() > NOTE_CHARS_MAX) {
       throw new RefusedException(
           Refusal.EINVAL,
-          "a token needs an id, and its note may have " + NOTE_CHARS_MAX + " characters");
+          "a token needs an ID, and its note can have at most " + NOTE_CHARS_MAX + " characters");
     }
     return coordinator.read(
         tables -> {
@@ -130,7 +131,7 @@ final class Tokens {
                               Refusal.ENOENT,
                               "no token "
                                   + Token.idText(id)
-                                  + ": 'curvefs cluster token list' shows those there are"));
+                                  + ": 'curvefs cluster token list' shows the existing tokens"));
           return put(reign, signer, token.toBuilder().setRevoked(true))
               .thenApply(done -> CoordinateReply.getDefaultInstance());
         });

@@ -64,7 +64,7 @@ final class VolumeRules {
    */
   static @Nullable String problem(VolumeStorage wanted, List<FileSystem> others) {
     if (wanted.getVolumesCount() == 0) {
-      return "a file system on volumes needs one at least: name it with --volume";
+      return "a file system on volumes needs at least one: specify it with --volume";
     }
     String quarantine = quarantineProblem(wanted.getQuarantineSeconds());
     if (quarantine != null) {
@@ -72,9 +72,9 @@ final class VolumeRules {
     }
     if (wanted.getVolumesList().stream()
         .noneMatch(volume -> volume.getPoolSet().equals(wanted.getPoolSet()))) {
-      return "no volume is in pool set '"
+      return "no volume is in the default pool set '"
           + wanted.getPoolSet()
-          + "', where files go by default: name a volume's";
+          + "': use the pool set of one of the volumes";
     }
     return new Check(Map.of(), others).problem(wanted.getVolumesList());
   }
@@ -82,7 +82,7 @@ final class VolumeRules {
   private static @Nullable String quarantineProblem(int seconds) {
     return seconds >= QUARANTINE_SECONDS_MIN && seconds <= QUARANTINE_SECONDS_MAX
         ? null
-        : "freed blocks can rest for %s to %s seconds, not %s: give another --quarantine"
+        : "the quarantine must be %s to %s seconds, not %s: change --quarantine"
             .formatted(
                 QUARANTINE_SECONDS_MIN, QUARANTINE_SECONDS_MAX, Integer.toUnsignedString(seconds));
   }
@@ -95,10 +95,9 @@ final class VolumeRules {
   static @Nullable String quarantineProblem(VolumeStorage storage, int wanted) {
     int before = storage.getQuarantineSeconds();
     if (wanted > 0 && wanted < before) {
-      return "freed blocks rest for "
+      return "the quarantine is "
           + before
-          + " seconds, and mounts count on it: a longer --quarantine can be given, a shorter one"
-          + " cannot";
+          + " seconds, and mounts rely on it: --quarantine can be increased but not reduced";
     }
     return wanted == 0 ? null : quarantineProblem(wanted);
   }
@@ -152,9 +151,9 @@ final class VolumeRules {
       }
       List<Volume> all = merged(List.copyOf(own.values()), wanted);
       if (all.size() > VOLUMES_MAX) {
-        return "a file system has at most "
+        return "a file system can have at most "
             + VOLUMES_MAX
-            + " volumes: expand those it has instead, with 'curvefs volume expand'";
+            + " volumes: enlarge the existing ones with 'curvefs volume expand'";
       }
       return twice(all);
     }
@@ -164,19 +163,19 @@ final class VolumeRules {
       if (!URI.matcher(volume.getUri()).matches()) {
         return "'"
             + uri
-            + "' cannot be a volume's URI: it has 1 to 1024 visible characters of ASCII, no comma";
+            + "' is not a valid volume URI: use 1 to 1024 printable ASCII characters and no comma";
       }
       if (volume.getUuid().isEmpty()) {
-        return "volume " + uri + " has no uuid: format it first";
+        return "volume " + uri + " has no UUID: format it first";
       }
       if (!FileSystemJobs.NAME.matcher(volume.getPoolSet()).matches()) {
         return "'"
             + volume.getPoolSet()
-            + "' cannot be a pool set's name: use 1 to 63 lower-case letters, digits and inner"
-            + " hyphens";
+            + "' is not a valid pool set name: use 1 to 63 lower-case letters, digits and"
+            + " inner hyphens";
       }
       if (volume.getBlocks() < 1 || volume.getBlocks() > BLOCKS_MAX) {
-        return ("volume %s cannot have %s blocks of 4 KiB, but 1 to %s: take a device of"
+        return ("volume %s has %s blocks of 4 KiB, but must have 1 to %s: use a device of"
                 + " another size")
             .formatted(uri, Long.toUnsignedString(volume.getBlocks()), BLOCKS_MAX);
       }
@@ -194,17 +193,17 @@ final class VolumeRules {
           + " cannot have the number "
           + Integer.toUnsignedString(number)
           + (highest >= NUMBER_MAX
-              ? ": none is left, expand a volume instead"
-              : ": no number is used twice, and the next is "
+              ? ": no volume number is left; expand a volume instead"
+              : ": numbers are never reused, and the next is "
                   + (highest + 1)
-                  + " (others may have added a volume meanwhile: try it again)");
+                  + " (a volume may have been added concurrently: try again)");
     }
 
     private @Nullable String usedElsewhere(Volume added) {
       for (FileSystem other : others) {
         for (Volume used : other.getVolumeStorage().getVolumesList()) {
           if (used.getUuid().equals(added.getUuid())) {
-            return "volume %s is volume %s of file system '%s' (%s): name another one"
+            return "volume %s is already volume %s of file system '%s' (%s): use another device"
                 .formatted(
                     VolumeUri.shown(added.getUri()),
                     used.getNumber(),
@@ -219,17 +218,17 @@ final class VolumeRules {
     private static @Nullable String unlike(Volume before, Volume after) {
       String which = "volume " + before.getNumber() + " (" + VolumeUri.shown(before.getUri()) + ")";
       if (!before.getUuid().equals(after.getUuid())) {
-        return ("%s has the uuid %s, and what is there now has %s: let its URI lead to the"
-                + " right device; if that was formatted anew, its data is lost")
+        return ("%s has the UUID %s, but the device there now has %s: point its URI at the right"
+                + " device; if that device was reformatted, its data is lost")
             .formatted(which, before.getUuid(), after.getUuid());
       }
       if (after.getBlocks() < before.getBlocks()) {
-        return ("%s has %s blocks of 4 KiB and cannot shrink to %s: give its device the old"
-                + " size back")
+        return ("%s has %s blocks of 4 KiB and cannot shrink to %s: restore the device's"
+                + " previous size")
             .formatted(which, before.getBlocks(), after.getBlocks());
       }
       if (!before.getPoolSet().equals(after.getPoolSet())) {
-        return "%s is in pool set '%s' and stays there: do not name '%s'"
+        return "%s is in pool set '%s' and cannot be moved to '%s'"
             .formatted(which, before.getPoolSet(), after.getPoolSet());
       }
       return null;
@@ -241,14 +240,13 @@ final class VolumeRules {
       for (Volume volume : all) {
         Volume sameUri = byUri.put(volume.getUri(), volume);
         if (sameUri != null) {
-          return ("%s would be volume %s and volume %s: name each device once; one that has"
-                  + " grown is told with 'curvefs volume expand'")
+          return ("%s would be both volume %s and volume %s: list each device once; for an"
+                  + " enlarged device, use 'curvefs volume expand'")
               .formatted(VolumeUri.shown(volume.getUri()), sameUri.getNumber(), volume.getNumber());
         }
         Volume sameUuid = byUuid.put(volume.getUuid(), volume);
         if (sameUuid != null) {
-          return ("%s is the same volume as %s (number %s), under another URI: name each"
-                  + " device once")
+          return "%s is the same volume as %s (number %s) under another URI: list each device once"
               .formatted(
                   VolumeUri.shown(volume.getUri()),
                   VolumeUri.shown(sameUuid.getUri()),

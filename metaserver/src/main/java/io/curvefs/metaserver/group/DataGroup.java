@@ -125,7 +125,7 @@ public final class DataGroup {
                 leadership == leader
                     ? proposeFree(leader, time, mutation)
                     : RefusalReply.failed(
-                        new RefusedException(Refusal.BUSY, "the group has another leader by now")))
+                        new RefusedException(Refusal.BUSY, "the group's leader has changed")))
         .whenComplete((outcome, failure) -> change.end());
   }
 

@@ -105,7 +105,7 @@ public final class Leadership {
   }
 
   private void silent(SessionId session) {
-    log.warn("group {}: changes had to wait for session {}, which does not answer", group, session);
+    log.warn("group {}: writes were delayed by unresponsive session {}", group, session);
     opens.doubt(session);
   }
 

@@ -67,7 +67,7 @@ final class Checks {
           Refusal.ENOENT,
           "inode "
               + inode.getId()
-              + " is another file since the metadata was put back from a copy");
+              + " refers to a different file since the metadata was restored from a backup");
     }
   }
 

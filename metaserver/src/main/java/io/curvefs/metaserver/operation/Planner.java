@@ -49,7 +49,8 @@ public final class Planner {
       case RESTORE -> RestoreOperation.plan(request.getRestore(), surroundings);
       case EMPTY_TRASH -> EmptyTrashOperation.plan(request.getEmptyTrash());
       case KIND_NOT_SET ->
-          throw new RefusedException(Refusal.BAD_REQUEST, "an operation this server does not know");
+          throw new RefusedException(
+              Refusal.BAD_REQUEST, "this metaserver does not support the operation");
     };
   }
 }

@@ -190,7 +190,7 @@ final class RenameOperation {
         throw new RefusedException(Refusal.EINVAL);
       }
       if (depth == DEPTH_MAX) {
-        throw new IllegalStateException("no way from directory " + newParent + " to the root");
+        throw new IllegalStateException("no path from directory " + newParent + " to the root");
       }
       at = Checks.id(Checks.inode(surroundings, at).getParent());
     }

@@ -43,7 +43,7 @@ final class ReserveOperation {
             .orElse("");
     if (volumes.getVolumesList().stream()
         .noneMatch(volume -> volume.getPoolSet().equals(poolSet))) {
-      throw new RefusedException(Refusal.ENOSPC, "no volume is of the pool set '" + poolSet + "'");
+      throw new RefusedException(Refusal.ENOSPC, "no volume is in pool set '" + poolSet + "'");
     }
     List<BlockRange> taken =
         surroundings.takeBlocks(poolSet, VolumeSet.of(reserve.getVolumesList()), want(reserve));

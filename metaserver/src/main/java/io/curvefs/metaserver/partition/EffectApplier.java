@@ -96,7 +96,7 @@ final class EffectApplier {
         // Holding the lock is all there is to it.
       }
       case KIND_NOT_SET ->
-          throw new IllegalStateException("an effect of a newer version is in the log");
+          throw new IllegalStateException("the log contains an effect written by a newer version");
     }
   }
 }

@@ -57,7 +57,8 @@ public final class RowScans {
     if (rows.scan(Keys.partitions(fileSystem), null, 1).isEmpty()) {
       throw new RefusedException(
           Refusal.NO_SUCH_FILE_SYSTEM,
-          "a raft group has nothing of the file system: 'curvefs fs list' shows whether it was deleted");
+          "a Raft group has no data of this file system: 'curvefs fs list' shows whether"
+              + " it was deleted");
     }
     return new RowScans(rows, fileSystem);
   }

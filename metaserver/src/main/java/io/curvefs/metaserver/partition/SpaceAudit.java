@@ -198,7 +198,7 @@ public final class SpaceAudit {
     Inode inode = file.inode == 0 ? null : namespace.inode(new InodeId(file.inode));
     if (inode != null && inode.getAllocated() != file.blocks * VolumeLayout.BLOCK_BYTES) {
       problem(
-          "inode %d has %d blocks, but says that it has %d bytes"
+          "inode %d has %d blocks, but records %d allocated bytes"
               .formatted(file.inode, file.blocks, inode.getAllocated()));
     }
   }
@@ -211,7 +211,7 @@ public final class SpaceAudit {
           if (inode.getAllocated() != 0
               && namespace.chunkRows(new InodeId(inode.getId()), 0, 1).isEmpty()) {
             problem(
-                "inode %d has no blocks, but says that it has %d bytes"
+                "inode %d has no blocks, but records %d allocated bytes"
                     .formatted(inode.getId(), inode.getAllocated()));
           }
         });
@@ -284,7 +284,7 @@ public final class SpaceAudit {
               "block %s %s"
                   .formatted(
                       new BlockRange(address + bit, 1),
-                      set ? "is in use by nobody" : "is in use, but its bit is clear"));
+                      set ? "is allocated but has no owner" : "is in use, but its bit is clear"));
         }
       }
     }

@@ -51,7 +51,7 @@ final class FormerLog implements AutoCloseable {
       return former.copy(group, store);
     } catch (RocksDBException e) {
       throw new LostLogException(
-          "cannot read the raft log " + directory + ": " + e.getMessage(), e);
+          "cannot read the Raft log " + directory + ": " + e.getMessage(), e);
     }
   }
 

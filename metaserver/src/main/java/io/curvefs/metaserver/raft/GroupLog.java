@@ -89,7 +89,7 @@ final class GroupLog implements LogStorage {
       }
       return true;
     } catch (IOException e) {
-      log.error("a raft log cannot be read", e);
+      log.error("cannot read a Raft log", e);
       return false;
     }
   }
@@ -131,9 +131,9 @@ final class GroupLog implements LogStorage {
       if (content != null) {
         return CODEC.decoder().decode(content);
       }
-      log.error("entry {} of raft log {} is missing", index, number);
+      log.error("entry {} of Raft log {} is missing", index, number);
     } catch (IOException e) {
-      log.error("entry {} of raft log {} cannot be read", index, number, e);
+      log.error("cannot read entry {} of Raft log {}", index, number, e);
     }
     return null;
   }
@@ -192,7 +192,7 @@ final class GroupLog implements LogStorage {
       change.make();
       return true;
     } catch (IOException e) {
-      log.error("raft log {} cannot be written", number, e);
+      log.error("cannot write Raft log {}", number, e);
       return false;
     }
   }

@@ -256,7 +256,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       save(store, writer);
       done.run(Status.OK());
     } catch (IOException e) {
-      log.error("group {}: no snapshot", group, e);
+      log.error("group {}: cannot create a snapshot", group, e);
       // Not EIO, which would end the group here: the log has all, and the next one may succeed.
       done.run(new Status(RaftError.EINTERNAL, "%s", e.toString()));
     }
@@ -295,14 +295,14 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   @Override
   public void onLeaderStart(long newTerm) {
     if (newTerm == ledTerm()) {
-      log.info("group {}: still leader, for nobody has taken the lead over in time", group);
+      log.info("group {}: leader transfer timed out; this server is still the leader", group);
       CompletableFuture<Boolean> ended = endHandOver();
       if (ended != null) {
         ended.complete(false);
       }
       return;
     }
-    log.info("group {}: leader from term {} on", group, newTerm);
+    log.info("group {}: became leader in term {}", group, newTerm);
     newestTerm = newTerm;
     lead(newTerm);
   }
@@ -323,13 +323,13 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     boolean isNew = leader.getTerm() != newestTerm;
     newestTerm = leader.getTerm();
     if (ledTerm() >= 0) {
-      log.info("group {}: has handed the lead over to {}", group, leader.getLeaderId());
+      log.info("group {}: transferred leadership to {}", group, leader.getLeaderId());
       lead(-1);
     } else if (isNew) {
-      log.info("group {}: {} leads from term {} on", group, leader.getLeaderId(), newestTerm);
+      log.info("group {}: following leader {} in term {}", group, leader.getLeaderId(), newestTerm);
     } else if (silentTerm == newestTerm && heardAgainTerm != newestTerm) {
       heardAgainTerm = newestTerm;
-      log.info("group {}: its leader {} is heard again", group, leader.getLeaderId());
+      log.info("group {}: contact with leader {} restored", group, leader.getLeaderId());
     }
   }
 
@@ -338,7 +338,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     if (leader.getStatus().getRaftError() == RaftError.ERAFTTIMEDOUT && silentTerm != newestTerm) {
       silentTerm = newestTerm;
       log.info(
-          "group {}: its leader {} is silent; a majority has to elect another",
+          "group {}: lost contact with leader {}; a majority must elect a new one",
           group,
           leader.getLeaderId());
     }
@@ -354,7 +354,6 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     fatal.accept(
         "group "
             + group
-            + " has stopped, see the log: look for a full or failing disk, then start the server"
-            + " again");
+            + " has stopped, see the log: check for a full or failing disk, then restart the server");
   }
 }

@@ -40,7 +40,7 @@ record LogLink(GroupId group, Path directory, LogStore store) {
     if (content == null) {
       if (hasRows) {
         throw new LostLogException(
-            "group " + group + " has rows, but its log " + directory + " is gone");
+            "group " + group + " has data, but its log " + directory + " is missing");
       }
       return begin();
     }
@@ -49,7 +49,7 @@ record LogLink(GroupId group, Path directory, LogStore store) {
     LogHead head = store.head(number);
     if (head == null || !head.group().equals(group)) {
       throw new LostLogException(
-          "%s names log %s, which is not in %s: put both back from the same copy"
+          "%s refers to log %s, which is not in %s: restore both from the same backup"
               .formatted(directory, number, store.directory()));
     }
     removeFormer();
@@ -76,7 +76,7 @@ record LogLink(GroupId group, Path directory, LogStore store) {
     for (int unfinished : store.of(group)) {
       store.delete(unfinished);
     }
-    log.info("group {}: its log goes from {} to {}", group, directory, store.directory());
+    log.info("group {}: migrating its log from {} to {}", group, directory, store.directory());
     try {
       int number = FormerLog.copy(directory, group, store);
       write(number);
@@ -88,7 +88,8 @@ record LogLink(GroupId group, Path directory, LogStore store) {
           e.getMessage()
               + ". The log of group "
               + group
-              + " is copied there before the old one is deleted: make room on that disk if it is full",
+              + " is copied there before the old one is deleted: free up space on that disk if"
+              + " it is full",
           e);
     }
   }

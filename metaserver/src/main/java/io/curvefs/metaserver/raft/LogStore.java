@@ -145,7 +145,7 @@ final class LogStore implements AutoCloseable {
         }
       }
     } catch (RocksDBException e) {
-      throw new IOException("cannot open the raft logs in " + directory + ": " + e.getMessage(), e);
+      throw new IOException("cannot open the Raft logs in " + directory + ": " + e.getMessage(), e);
     }
   }
 
@@ -156,7 +156,7 @@ final class LogStore implements AutoCloseable {
     } else if (Stream.of(FORMAT, FORMAT_ONE_HOST, FORMAT_CLOSED)
         .noneMatch(known -> Arrays.equals(format, known))) {
       throw new IOException(
-          "the raft logs in " + directory + " were written by a newer curvefs: start that one");
+          "the Raft logs in " + directory + " were written by a newer curvefs: start that version");
     }
     try (RocksIterator rows = db.newIterator(reading)) {
       rows.seek(LogKeys.head(1));
@@ -199,11 +199,11 @@ final class LogStore implements AutoCloseable {
     closing.readLock().lock();
     try {
       if (closed) {
-        throw new IOException("the raft logs in " + directory + " are closed");
+        throw new IOException("the Raft logs in " + directory + " are closed");
       }
       return use.in(db);
     } catch (RocksDBException e) {
-      throw new IOException("the raft logs in " + directory + ": " + e.getMessage(), e);
+      throw new IOException("the Raft logs in " + directory + ": " + e.getMessage(), e);
     } finally {
       closing.readLock().unlock();
     }
@@ -321,7 +321,7 @@ final class LogStore implements AutoCloseable {
   private void changeHead(int number, long first, long from, long to) throws IOException {
     LogHead old = heads.get(number);
     if (old == null) {
-      throw new IOException("the raft logs in " + directory + " have no log " + number);
+      throw new IOException("the Raft logs in " + directory + " have no log " + number);
     }
     LogHead head = new LogHead(old.group(), first);
     write(
@@ -353,7 +353,7 @@ final class LogStore implements AutoCloseable {
                   return NOTHING;
                 });
           } catch (IOException e) {
-            log.warn("files of a log that was cut off stay for now", e);
+            log.warn("cannot delete the files of a truncated log yet", e);
           }
         });
   }

@@ -78,9 +78,9 @@ final class LogWatch {
       log.late = isLate && log.isLed.getAsBoolean() ? log.late + 1 : 0;
       if (log.late == LOOKS) {
         fatal.accept(
-            ("the disk of %s has not taken an entry for %s s, so that other servers"
-                    + " have to lead: look for a dead disk in the kernel's log (dmesg), then"
-                    + " start the server again")
+            ("the disk of %s has not completed a log write for %s s, so other servers must"
+                    + " take over as leaders: check the kernel log (dmesg) for a failed disk, then"
+                    + " restart the server")
                 .formatted(log.directory, WRITE_MAX.toSeconds()));
       }
     }

@@ -54,7 +54,7 @@ final class Proposal<O> implements Closure {
     if (error == RaftError.EBUSY) {
       fail(
           new RefusedException(
-              Refusal.BUSY, "the group's queue is full, or its lead is being handed over"));
+              Refusal.BUSY, "the group's queue is full, or a leader transfer is in progress"));
     } else {
       fail(new NotLeaderException(null));
     }

@@ -134,7 +134,7 @@ public final class RaftGroup<O> implements AutoCloseable {
     long term = ledTerm();
     Status begun = node.transferLeadershipTo(RaftHost.peer(member));
     if (!begun.isOk()) {
-      log.info("group {}: cannot hand the lead over to {}: {}", id, member, begun.getErrorMsg());
+      log.info("group {}: cannot transfer leadership to {}: {}", id, member, begun.getErrorMsg());
       return CompletableFuture.completedFuture(false);
     }
     return machine.handedOver(term);
@@ -271,7 +271,7 @@ public final class RaftGroup<O> implements AutoCloseable {
             changed.completeExceptionally(
                 new RefusedException(
                     Refusal.WRONG_STATE,
-                    "the new member does not take what group %s has: does its server run? (%s)"
+                    "the new member cannot catch up with group %s: check that its server is running (%s)"
                         .formatted(id, status.getErrorMsg())));
           } else {
             changed.completeExceptionally(new NotLeaderException(null));

@@ -137,7 +137,7 @@ public final class RaftHost implements AutoCloseable {
     this.rpcServer = RaftRpcServerFactory.createRaftRpcServer(peer(listen).getEndpoint());
     AddressedRpcFactory.guard(rpcServer, guard);
     if (!listening(rpcServer)) {
-      throw new IOException("cannot listen for raft on " + listen + ": is it in use?");
+      throw new IOException("cannot listen for Raft on " + listen + ": is the port in use?");
     }
     try {
       this.logStore = LogStore.open(logs);
@@ -260,7 +260,7 @@ public final class RaftHost implements AutoCloseable {
       throw new IOException(
           "group "
               + id
-              + " does not start, perhaps because its files are damaged: see the log; "
+              + " cannot start, possibly because its files are damaged: see the log; "
               + bringBack(directory),
           e);
     }
@@ -305,9 +305,9 @@ public final class RaftHost implements AutoCloseable {
   }
 
   private static String bringBack(Path group) {
-    return "if the other servers run, move "
+    return "if the other servers are running, move "
         + group
-        + " away and start this one again, and they bring it back";
+        + " aside and restart this one; they will rebuild it";
   }
 
   /** Returns when the address can be listened on again, and after {@value #RELEASE_SECONDS} s. */

@@ -102,7 +102,9 @@ final class Compactor {
     }
     long reserved = work.reserve();
     if (!work.leadership.unsettled(reserved)) {
-      log.info("group {}: no compaction while the fate of earlier ones is open", work.group.id());
+      log.info(
+          "group {}: compaction postponed until the outcome of earlier compactions is known",
+          work.group.id());
       return;
     }
     boolean mayComeIntoUse = false;
@@ -172,7 +174,7 @@ final class Compactor {
           touched.inode(),
           touched.index(),
           chunk.getExtentsCount(),
-          replaced ? "became" : "have changed meanwhile, so they do not become",
+          replaced ? "became" : "changed concurrently and were not compacted to",
           after.size());
     }
 

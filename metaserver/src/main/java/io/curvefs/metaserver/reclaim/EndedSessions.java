@@ -51,7 +51,7 @@ record EndedSessions(
                 .setExpireSession(
                     Slots.expiry(session.value(), recoverable.getAsBoolean(), clock.now())));
         leadership.forget(session);
-        log.info("group {}: session {} is over", group.id(), session);
+        log.info("group {}: session {} has ended", group.id(), session);
       }
     }
     purge(group, leadership);
@@ -77,7 +77,7 @@ record EndedSessions(
     try {
       return isLive.apply(session).get(SECONDS_MAX, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
-      throw new RefusedException(Refusal.BUSY, "the coordinator does not answer: " + e);
+      throw new RefusedException(Refusal.BUSY, "the coordinator does not respond: " + e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new RefusedException(Refusal.BUSY, "the metaserver is stopping");

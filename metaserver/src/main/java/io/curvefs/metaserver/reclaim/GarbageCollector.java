@@ -108,9 +108,9 @@ final class GarbageCollector {
       passedOver.put(line, steps.get(deletion.tried - 1).row.key());
       throw new ObjectStoreException(
           deletion.refusal.kind(),
-          "the bucket of file system '"
+          "cannot delete unreferenced objects in the bucket of file system '"
               + fileSystem.getName()
-              + "' keeps objects that nothing refers to (are they locked?): "
+              + "' (is object lock enabled?): "
               + deletion.refusal.getMessage(),
           deletion.refusal);
     }

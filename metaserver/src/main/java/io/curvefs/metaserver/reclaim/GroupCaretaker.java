@@ -227,7 +227,10 @@ public final class GroupCaretaker implements AutoCloseable {
     work.whenComplete(
         (done, failure) -> {
           if (failure != null) {
-            log.debug("group {}: block groups later: {}", group.id(), failure.toString());
+            log.debug(
+                "group {}: block group maintenance will be retried: {}",
+                group.id(),
+                failure.toString());
           }
         });
   }
@@ -257,12 +260,10 @@ public final class GroupCaretaker implements AutoCloseable {
     try {
       work.run();
     } catch (RefusedException e) {
-      log.debug("group {}: background work will go on later: {}", group.id(), e.getMessage());
+      log.debug("group {}: background work will resume later: {}", group.id(), e.getMessage());
     } catch (IOException | RuntimeException e) {
       log.warn(
-          "group {}: background work is held up and will be tried again: {}",
-          group.id(),
-          e.toString());
+          "group {}: background work failed and will be retried: {}", group.id(), e.toString());
     }
   }
 

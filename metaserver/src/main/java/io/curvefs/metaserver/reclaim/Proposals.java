@@ -49,7 +49,7 @@ final class Proposals {
       return answer.get(SECONDS_MAX, TimeUnit.SECONDS);
     } catch (ExecutionException | TimeoutException e) {
       throw new RefusedException(
-          Refusal.BUSY, "group " + group + " does not answer: " + e.getMessage());
+          Refusal.BUSY, "group " + group + " does not respond: " + e.getMessage());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new RefusedException(Refusal.BUSY, "the metaserver is stopping");

@@ -38,13 +38,15 @@ record BucketMatch(FileSystem fileSystem, String place, ObjectStore store) {
       List<ListPage.Item> others = store.list("", null, 1).objects();
       throw new IOException(
           place
-              + " has nothing of file system '"
+              + " has no objects of file system '"
               + fileSystem.getName()
               + "' ("
               + marker
               + "), "
-              + (others.isEmpty() ? "it is empty" : "only others', such as " + others.get(0).key())
-              + ": name the bucket that has its objects");
+              + (others.isEmpty()
+                  ? "it is empty"
+                  : "only other objects, such as " + others.get(0).key())
+              + ": specify the bucket that has its objects");
     }
     try (ObjectStore old = S3ObjectStore.open(before, OLD_STORE)) {
       boolean answers = !keys(old, marker).isEmpty();
@@ -67,8 +69,8 @@ record BucketMatch(FileSystem fileSystem, String place, ObjectStore store) {
           && key.compareTo(last) <= 0
           && !keys(old, key).isEmpty()) { // else it was deleted meanwhile
         throw new IOException(
-            ("%s has a copy of file system '%s' that lacks objects, such as %s:"
-                    + " complete it while nothing is mounted, then ask again")
+            ("%s has an incomplete copy of file system '%s' (%s is missing, for example):"
+                    + " complete the copy while nothing is mounted, then try again")
                 .formatted(place, fileSystem.getName(), key));
       }
     }

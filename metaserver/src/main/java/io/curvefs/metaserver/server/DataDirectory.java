@@ -224,7 +224,7 @@ final class DataDirectory implements AutoCloseable {
     }
     if (lock == null) {
       throw new IOException(
-          "another metaserver is running on " + root + ": stop it, or give --data-dir another one");
+          "another metaserver is running on " + root + ": stop it, or use a different --data-dir");
     }
   }
 
@@ -268,7 +268,8 @@ final class DataDirectory implements AutoCloseable {
       Files.move(groups, aside);
     }
     log.warn(
-        "{} was begun as server {} of {}, without any file system; it begins anew as server {} of {}",
+        "{} was initialized as server {} of {} but has no file system; reinitializing it"
+            + " as server {} of {}",
         root,
         identity.getProperty(ID),
         identity.getProperty(PEERS, "a cluster that it has not joined"),
@@ -280,7 +281,7 @@ final class DataDirectory implements AutoCloseable {
     String owner = identity.getProperty(ID, "");
     if (!owner.equals(id.toString())) {
       throw new IOException(
-          "%s belongs to server %s, not %s: give --id %s, or the --data-dir of server %s"
+          "%s belongs to server %s, not %s: pass --id %s, or the --data-dir of server %s"
               .formatted(root, owner, id, owner, id));
     }
   }
@@ -301,7 +302,11 @@ final class DataDirectory implements AutoCloseable {
       identity.store(writer, "Which server and cluster this directory belongs to");
     } catch (IOException e) {
       throw new IOException(
-          "cannot write " + next + " (" + e.getMessage() + "): make room there if the disk is full",
+          "cannot write "
+              + next
+              + " ("
+              + e.getMessage()
+              + "): free up space there if the disk is full",
           e);
     }
     Disk.force(next);

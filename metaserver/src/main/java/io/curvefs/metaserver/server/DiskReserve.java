@@ -40,8 +40,8 @@ final class DiskReserve {
     }
     if (free < BYTES && before >= BYTES) {
       log.error(
-          "only {} MiB are free where --data-dir is: nothing new is created until it is 1 GiB again;"
-              + " enlarge the disk, or remove files",
+          "only {} MiB are free on the disk of --data-dir: nothing new can be created"
+              + " until 1 GiB is free; enlarge the disk, or remove files",
           free >> 20);
     }
   }

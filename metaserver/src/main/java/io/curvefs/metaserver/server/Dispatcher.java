@@ -108,7 +108,8 @@ record Dispatcher(
         SteerRequest steer = (SteerRequest) request;
         yield hinted(new GroupId(steer.getGroup()), handOver.handle(steer));
       }
-      case ENTER, KEY -> RefusalReply.refused(Refusal.BAD_REQUEST, "that is for the door");
+      case ENTER, KEY ->
+          RefusalReply.refused(Refusal.BAD_REQUEST, "authentication requests are not handled here");
       case STATS ->
           unreachable
               .apply(((ServerStatsRequest) request).getProbeServersList())
@@ -132,9 +133,9 @@ record Dispatcher(
     HelloReply self = hello.apply(HelloRequest.getDefaultInstance());
     return new RefusedException(
         Refusal.BUSY,
-        "another cluster answers at "
+        "a different cluster now responds at "
             + LeaderClient.address(self.getServer())
-            + " than before: is the disk of that metaserver's --data-dir mounted?");
+            + ": is the disk of that metaserver's --data-dir mounted?");
   }
 
   private <T extends MessageLite> CompletableFuture<T> inGroup(

@@ -66,7 +66,8 @@ record Doorkeeper(
   private static RefusedException closed() {
     return new RefusedException(
         Refusal.NO_TOKEN,
-        "this cluster is closed: it answers those who have a token ('curvefs cluster token create'), and no version that knows none");
+        "authentication required: create a token ('curvefs cluster token create'), and"
+            + " upgrade clients that do not support tokens");
   }
 
   private final class Visitor implements Visit {
@@ -128,7 +129,7 @@ record Doorkeeper(
         case MUTATE -> {
           MutateRequest mutate = (MutateRequest) request;
           if (grant.getReadOnly() && !mutate.hasSetLock()) { // readers lock too
-            throw new RefusedException(Refusal.EROFS, Grants.name(grant) + " only reads");
+            throw new RefusedException(Refusal.EROFS, Grants.name(grant) + " is read-only");
           }
           yield at(mutate.getTarget(), method, request, deadline);
         }
@@ -217,13 +218,14 @@ record Doorkeeper(
       }
       if (Stream.of(InetAddress.getAllByName(named.host())).noneMatch(this::isFrom)) {
         log.warn(
-            "{} asks for the key as metaserver {}, which --peers has at {}: it needs a token",
+            "{} requested the cluster key as metaserver {}, but --peers lists that server at"
+                + " {}: it needs a token",
             from.getHostAddress(),
             server,
             named);
         throw closed();
       }
-      log.info("metaserver {} at {} gets the cluster's key", server, from.getHostAddress());
+      log.info("sending the cluster key to metaserver {} at {}", server, from.getHostAddress());
       return KeyReply.newBuilder().setKept(keys.forOthers()).build();
     }
 

@@ -85,8 +85,9 @@ record Entrance(
         && !reply.getRaftTag().isEmpty()
         && !reply.getRaftTag().equals(directory.raftTag())) {
       log.error(
-          "metaserver {} was first started with other --peers than this one, so they share no raft"
-              + " group. Of the one that was wrong, move the data directory aside, and start it again",
+          "metaserver {} was first started with different --peers than this one, so they"
+              + " share no Raft group. On the misconfigured server, move the data directory"
+              + " aside and restart it",
           other.getId());
     }
   }
@@ -110,8 +111,8 @@ record Entrance(
         && (directory.clusterUuid().isEmpty()
             || there.get().getClusterUuid().equals(directory.clusterUuid()))) {
       throw new IOException(
-          ("metaserver %s still runs at %s: stop it there first, or give this one"
-                  + " another --id and --join")
+          ("metaserver %s is still running at %s: stop it there first, or start this one"
+                  + " with another --id and --join")
               .formatted(id, old));
     }
   }
@@ -123,14 +124,14 @@ record Entrance(
     if (!theirs.isEmpty() && !ours.isEmpty() && !theirs.equals(ours)) {
       throw new RefusedException(
           Refusal.OTHER_CLUSTER,
-          "this data directory belongs to cluster %s, but %s is of cluster %s%s"
+          "this data directory belongs to cluster %s, but %s belongs to cluster %s%s"
               .formatted(ours, address, theirs, ServerBeats.OTHER_CLUSTER_REMEDY));
     }
     // In a cluster that runs, servers may have moved to where others were.
     if (ours.isEmpty() && reply.getServer().getId() != expected.getId()) {
       throw new RefusedException(
           Refusal.OTHER_CLUSTER,
-          "--peers says that server %s is at %s, but server %s answers there"
+          "--peers says that server %s is at %s, but server %s responds there"
               .formatted(expected.getId(), address, reply.getServer().getId()));
     }
   }
@@ -140,8 +141,8 @@ record Entrance(
       throw new IOException(
           "metaserver "
               + other.getServer().getId()
-              + " is of an older version, which cannot follow this one to another address: upgrade"
-              + " all metaservers first, each where it is");
+              + " runs an older version that does not support address changes: first upgrade all"
+              + " metaservers at their current addresses");
     }
   }
 
@@ -160,8 +161,8 @@ record Entrance(
             .orElseThrow(
                 () ->
                     new IOException(
-                        ("the cluster of --peers runs, and has no metaserver %s: add it"
-                                + " with --join %s instead of --peers")
+                        ("the cluster in --peers is already running and has no metaserver %s: add it with"
+                                + " --join %s instead of --peers")
                             .formatted(id, LeaderClient.address(other.getServer()))));
     Optional<HostPort> old = oldAddress(List.of(known));
     if (old.isPresent()) {
@@ -220,15 +221,15 @@ record Entrance(
    */
   private static IOException older(String at) {
     return new IOException(
-        "the cluster cannot take a server in, for a metaserver"
+        "cannot join the cluster because a metaserver"
             + at
-            + " is of an older version: upgrade all of them first");
+            + " runs an older version: upgrade all of them first");
   }
 
   static IOException nobodyAt(List<HostPort> join) {
     return new IOException(
-        "no metaserver of a cluster answers at --join "
+        "no metaserver responds at --join "
             + String.join(",", join.stream().map(HostPort::toString).toList())
-            + ": name one that runs, 'curvefs cluster' shows them");
+            + ": specify a running one; 'curvefs cluster' lists them");
   }
 }

@@ -32,17 +32,16 @@ public final class EstablishedData {
     Optional<String> unmounted = unmounted(dataDirectory, fstab, mounts);
     if (unmounted.isPresent()) {
       throw new IOException(
-          "%s is not mounted, though /etc/fstab names it, and --data-dir %s lies there: mount it"
+          "%s is listed in /etc/fstab but not mounted, and --data-dir %s is on it: mount it"
               .formatted(unmounted.get(), dataDirectory));
     }
     if (!isThere) {
       throw new IOException(
-          ("--data-dir %s %s, but --established says that this server's cluster has data there: is its"
-                  + " disk mounted? Only for a new cluster, or a new disk, start once with"
-                  + " --established=false")
+          ("--data-dir %s %s, but --established requires existing cluster data: is its disk"
+                  + " mounted? Only for a new cluster or a new disk, start once with --established=false")
               .formatted(
                   dataDirectory,
-                  Files.exists(dataDirectory) ? "holds nothing of a cluster" : "is missing"));
+                  Files.exists(dataDirectory) ? "holds no cluster data" : "is missing"));
     }
   }
 

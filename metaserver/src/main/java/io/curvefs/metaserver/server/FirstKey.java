@@ -75,7 +75,8 @@ record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
   /** No cluster is formed without all of {@code --peers} anyway. */
   private void awaitFirst() throws IOException {
     String why =
-        "metaserver %s waits for metaserver %s at %s, which makes the key of a new cluster: start it"
+        ("metaserver %s is waiting for metaserver %s at %s, which generates the key of a"
+                + " new cluster: start it")
             .formatted(config.id(), first(), config.peers().get(first()));
     RpcServer telling =
         RpcServer.start(
@@ -88,7 +89,7 @@ record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
       while (!isSettledSoon()) {
         if (reminder.hasPassed()) {
           log.warn(
-              "{}. If the cluster is not new, give this one an admin's token with --token-file",
+              "{}. If the cluster is not new, pass this server an admin token with --token-file",
               why);
           reminder = Deadline.in(REMIND);
         }
@@ -179,7 +180,8 @@ record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
         boolean isFinal = RefusalReply.isOfToken(e) || e.refusal() == Refusal.NOT_GRANTED;
         if (isFinal && !hasKey && (first().equals(config.id()) || closed.contains(maker))) {
           throw new IOException(
-              "this metaserver needs an admin's token to enter its cluster (--token-file): "
+              "this metaserver needs an admin token to authenticate with its cluster"
+                  + " (--token-file): "
                   + e.getMessage(),
               e);
         }

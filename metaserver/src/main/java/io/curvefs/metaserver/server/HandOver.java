@@ -91,7 +91,7 @@ final class HandOver {
       case KIND_NOT_SET ->
           RefusalReply.refused(
               Refusal.BAD_REQUEST,
-              "metaserver " + self.getId() + " does not know the request: upgrade it");
+              "metaserver " + self.getId() + " does not support the request: upgrade it");
     };
   }
 
@@ -130,7 +130,7 @@ final class HandOver {
         .thenCompose(
             answered -> {
               List<ServerInfo> able = new ArrayList<>();
-              RefusedException problem = refused("nobody else can lead group " + group.id());
+              RefusedException problem = refused("no other server can lead group " + group.id());
               for (Map.Entry<ServerInfo, CompletableFuture<@Nullable HelloReply>> one :
                   asked.entrySet()) {
                 RefusedException obstacle = obstacle(group, one.getKey(), one.getValue().join());
@@ -168,10 +168,10 @@ final class HandOver {
       RaftGroup<?> group, ServerInfo server, @Nullable HelloReply hello) {
     String name = "server " + server.getId();
     if (hello == null) {
-      return refused(name + " does not answer");
+      return refused(name + " does not respond");
     }
     if (hello.getEnding()) {
-      return refused(name + " is being stopped");
+      return refused(name + " is shutting down");
     }
     if (hello.getReplicasCount() == 0) {
       return null; // of an earlier version: it may be behind
@@ -183,7 +183,7 @@ final class HandOver {
             ? null
             : new RefusedException(
                 Refusal.BUSY,
-                "%s lacks %s entries of group %s: it is catching up"
+                "%s is %s entries behind in group %s: it is catching up"
                     .formatted(name, lacks, group.id()));
       }
     }
@@ -237,13 +237,16 @@ final class HandOver {
             .orTimeout(Math.max(0, rest.toMillis()), TimeUnit.MILLISECONDS)
             .join();
       } catch (RuntimeException e) {
-        log.warn("other servers have not taken over all groups in {}: they will elect", END_MAX);
+        log.warn(
+            "leadership of some groups was not transferred within {}: the other servers will"
+                + " hold an election",
+            END_MAX);
         return;
       }
       left -= (int) some.stream().filter(CompletableFuture::join).count();
     }
     log.info(
-        "handed over {} of {} groups in {} ms",
+        "transferred leadership of {} of {} groups in {} ms",
         led.size() - left,
         led.size(),
         Duration.ofNanos(System.nanoTime() - begun).toMillis());

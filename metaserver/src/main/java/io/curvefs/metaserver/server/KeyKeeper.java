@@ -122,7 +122,9 @@ final class KeyKeeper {
     if (kept.hasKey() && !kept.getKey().equals(step.getKey())) {
       throw new RefusedException(
           Refusal.WRONG_STATE,
-          "metaserver " + config.id() + " has another key: is somebody else closing the cluster?");
+          "metaserver "
+              + config.id()
+              + " has a different cluster key: is 'curvefs cluster enable-auth' running elsewhere?");
     }
     if (step.getClosureValue() > kept.getClosureValue()) {
       Tls next = Tls.of(new ClusterKey(step.getKey())); // what is no key is not kept
@@ -145,11 +147,14 @@ final class KeyKeeper {
     switch (closure()) {
       case CLOSURE_OPEN ->
           log.warn(
-              "this cluster is open: whoever reaches its ports gets its files and the keys of its buckets. 'curvefs cluster close' closes it while it runs");
+              "authentication is disabled: anyone who can reach this cluster's ports can"
+                  + " access its files and bucket credentials. 'curvefs cluster enable-auth' enables"
+                  + " it without downtime");
       case CLOSURE_KEYED, CLOSURE_CLOSING ->
-          log.warn("this cluster is open until 'curvefs cluster close' has run to its end");
+          log.warn(
+              "authentication is not enforced until 'curvefs cluster enable-auth' has finished");
       case CLOSURE_CLOSED, UNRECOGNIZED ->
-          log.info("this cluster is closed: it answers those who have a token");
+          log.info("authentication is enabled: clients need a token");
     }
   }
 
@@ -163,11 +168,11 @@ final class KeyKeeper {
     for (Path place : List.of(file, config.dataDirectory().resolve("admin.token"))) {
       try {
         Grant grant = keepOwnToken(key, place);
-        log.info("an admin's token is in {}", place);
+        log.info("an admin token is in {}", place);
         return grant;
       } catch (IOException e) {
         log.warn(
-            "no token can be kept in {} ({}): name another place with --token-file",
+            "cannot save a token in {} ({}): choose another file with --token-file",
             place,
             e.toString());
       }
@@ -211,7 +216,7 @@ final class KeyKeeper {
             .map(Token::grant)
             .toList();
     if (ours.isEmpty()) {
-      throw refusal("the token was not made by this cluster");
+      throw refusal("the token was not issued by this cluster");
     }
     Grant best =
         ours.stream().filter(grant -> problem(grant) == null).findFirst().orElse(ours.get(0));
@@ -231,13 +236,14 @@ final class KeyKeeper {
       return " was revoked";
     }
     return Grants.hasExpired(grant, clock.now().getSeconds())
-        ? " has expired, at " + Instant.ofEpochSecond(grant.getExpires())
+        ? " has expired (at " + Instant.ofEpochSecond(grant.getExpires()) + ")"
         : null;
   }
 
   private static RefusedException refusal(String why) {
     return new RefusedException(
-        Refusal.BAD_TOKEN, why + ": an admin makes another with 'curvefs cluster token create'");
+        Refusal.BAD_TOKEN,
+        why + ": an admin can create a new one with 'curvefs cluster token create'");
   }
 
   /** They stay revoked here, also while no coordinator answers. */

@@ -69,7 +69,7 @@ final class KnownServers {
     }
     if (known != null && !LeaderClient.address(known).equals(LeaderClient.address(server))) {
       log.info(
-          "server {} is at {} now, not at {}",
+          "server {} is now at {} (was {})",
           server.getId(),
           LeaderClient.address(server),
           LeaderClient.address(known));
@@ -111,7 +111,7 @@ final class KnownServers {
     try {
       directory.remember(servers.values());
     } catch (IOException e) {
-      log.warn("the addresses of the other servers are not kept: {}", e.getMessage());
+      log.warn("cannot save the addresses of the other servers: {}", e.getMessage());
     }
   }
 

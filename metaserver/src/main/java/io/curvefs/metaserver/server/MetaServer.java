@@ -343,17 +343,18 @@ public final class MetaServer implements AutoCloseable {
     caretaker.start();
     beats.start(opened(scheduler("beat", 1)));
     this.handOver = handOver;
-    FaultPoint.armed().ifPresent(where -> log.warn("this metaserver is to die at {}", where));
+    FaultPoint.armed()
+        .ifPresent(where -> log.warn("fault injection: this metaserver will crash at {}", where));
     log.info("metaserver {} listens on {}", config.id(), config.listen());
   }
 
   /** Earlier versions took two: such clusters go on. */
   private static void judgeTwo(boolean isFormed) throws IOException {
     String why =
-        "--peers names two metaservers: when either is down nothing can be read or written, so two are"
-            + " less safe than one";
+        "--peers lists two metaservers: if either is down, nothing can be read or"
+            + " written, so two are less available than one";
     if (!isFormed) {
-      throw new IOException(why + ". Name one, or three, which survive the loss of one");
+      throw new IOException(why + ". Use one, or three to survive the loss of one");
     }
     log.warn("{}. Three would survive the loss of one", why);
   }
@@ -371,7 +372,7 @@ public final class MetaServer implements AutoCloseable {
       directory.joined(cluster);
       directory.used();
       RestoredDirectory.adopted(config.dataDirectory());
-      log.info("this metaserver begins from a backup of cluster {}", cluster);
+      log.info("this metaserver is starting from a backup of cluster {}", cluster);
     }
   }
 

@@ -51,22 +51,23 @@ public record MetaServerConfig(
     join = List.copyOf(join);
     if (listen.port() == 0 || listen.port() == 65535) {
       throw new IllegalArgumentException(
-          "--listen " + listen + ": the port and the one after it are needed, choose 1..65534");
+          "--listen " + listen + ": this port and the next one are both used, so choose 1..65534");
     }
     HostPort own = peers.get(id);
     if (own == null) {
-      throw new IllegalArgumentException("--peers must name this server too: " + id + "=" + listen);
+      throw new IllegalArgumentException("--peers must include this server: " + id + "=" + listen);
     }
     if (own.port() != listen.port()) {
       throw new IllegalArgumentException(
-          "--peers says server " + id + " is at " + own + ", --listen says " + listen);
+          "--peers says server " + id + " is at " + own + ", but --listen says " + listen);
     }
     if (!join.isEmpty()) {
       requireReachable(id, own, peers.size());
     }
     if (!ZONE.matcher(zone).matches()) {
       throw new IllegalArgumentException(
-          "--zone must be at most 32 letters a to z, digits and . _ : / - without blanks, not '"
+          "--zone must be at most 32 characters from a to z, digits and . _ : / - without"
+              + " spaces, not '"
               + zone
               + "'");
     }
@@ -79,12 +80,13 @@ public record MetaServerConfig(
   private static void requireReachable(ServerId id, HostPort own, int peers) {
     if (peers > 1) {
       throw new IllegalArgumentException(
-          "give --peers to the first metaservers of a cluster, or --join to one that is added later,"
-              + " not both");
+          "use --peers for the initial metaservers of a cluster, or --join for one that is"
+              + " added later, not both");
     }
     if (ANY_HOST.contains(own.host())) {
       throw new IllegalArgumentException(
-          "--listen %s does not say where others find this metaserver: add --peers %s=HOST:%s"
+          ("--listen %s is not an address that other servers can connect to: add --peers"
+                  + " %s=HOST:%s")
               .formatted(own, id, own.port()));
     }
   }
@@ -101,7 +103,7 @@ public record MetaServerConfig(
       try {
         ServerId id = new ServerId(Integer.parseInt(part.substring(0, Math.max(0, equals)).trim()));
         if (peers.put(id, HostPort.parse(part.substring(equals + 1).trim())) != null) {
-          throw new IllegalArgumentException("server " + id + " is named twice");
+          throw new IllegalArgumentException("server " + id + " is listed twice");
         }
       } catch (IllegalArgumentException e) {
         throw new IllegalArgumentException(

@@ -82,7 +82,7 @@ record MovingReplicas(
     groups.stop(group);
     if (isOut(group)) {
       groups.forget(group);
-      log.info("the replica of group {} has left this server", group);
+      log.info("the replica of group {} was removed from this server", group);
     } else {
       groups.ensure(group, List.of()); // its log knows the members
     }
@@ -101,7 +101,7 @@ record MovingReplicas(
           .join()
           .getHasRemoved();
     } catch (CompletionException e) {
-      log.debug("group {} does not say who its members are", group, e);
+      log.debug("cannot query the members of group {}", group, e);
       return false;
     }
   }

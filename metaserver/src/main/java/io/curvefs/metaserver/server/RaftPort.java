@@ -43,8 +43,8 @@ final class RaftPort {
       socket.connect(new InetSocketAddress(address.host(), address.port()), CONNECT_MILLIS_MAX);
       return null;
     } catch (IOException e) {
-      return ("metaserver %s cannot be reached at %s, where raft groups talk to it: does it"
-              + " run, and is that port open?")
+      return ("metaserver %s cannot be reached at its Raft port %s: is it running, and is that"
+              + " port open?")
           .formatted(server.getId(), address);
     }
   }

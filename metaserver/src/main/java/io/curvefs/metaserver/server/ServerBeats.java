@@ -43,8 +43,8 @@ final class ServerBeats implements LiveSessions {
 
   /** Whoever empties a data directory loses what is in it: nothing here may suggest that. */
   static final String OTHER_CLUSTER_REMEDY =
-      ": is the disk of each server's --data-dir mounted? Otherwise give --peers those of its own"
-          + " cluster";
+      ": is the disk of each server's --data-dir mounted? If so, set --peers to the"
+          + " servers of its own cluster";
 
   private final ServerInfo self;
   private final DataDirectory directory;
@@ -129,9 +129,11 @@ final class ServerBeats implements LiveSessions {
         fatal.accept(String.valueOf(refused.getMessage()));
       } else if (RefusalReply.isOfToken(cause) && keys.key() == null) {
         log.error(
-            "other metaservers are closed, and this one has no key. If theirs is this cluster, start this one with an empty --data-dir and an admin's --token-file");
+            "the other metaservers require authentication, and this one has no cluster key."
+                + " If it belongs to their cluster, start it with an empty --data-dir and an admin"
+                + " token in --token-file");
       } else {
-        log.debug("the coordinator does not answer: {}", String.valueOf(cause));
+        log.debug("the coordinator does not respond: {}", String.valueOf(cause));
       }
     }
   }

@@ -129,7 +129,7 @@ final class Mutations {
 
     CompletableFuture<MutateReply> attempt() {
       if (deadline.hasPassed()) {
-        return RefusalReply.refused(Refusal.BUSY, "out of time");
+        return RefusalReply.refused(Refusal.BUSY, "the request timed out");
       }
       Leadership leadership = group.leadership();
       if (leadership == null) {
@@ -275,7 +275,7 @@ final class Mutations {
     private void runAcrossGroups(Leadership leadership, CompletableFuture<Outcome> done) {
       try {
         if (deadline.hasPassed()) { // the client has asked again meanwhile
-          throw new RefusedException(Refusal.BUSY, "out of time");
+          throw new RefusedException(Refusal.BUSY, "the request timed out");
         }
         done.complete(transactions.run(group, leadership, request, id, deadline));
       } catch (RefusedException | NotLeaderException | RuntimeException e) {

@@ -122,7 +122,7 @@ record Reads(
       return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     if (deadline.hasPassed()) {
-      return RefusalReply.refused(Refusal.BUSY, "a change across groups is under way");
+      return RefusalReply.refused(Refusal.BUSY, "a cross-group transaction is in progress");
     }
     CompletableFuture<@Nullable Void> pause = new CompletableFuture<>();
     timer.schedule(() -> pause.complete(null), LOCKED_PAUSE_MICROS, TimeUnit.MICROSECONDS);
@@ -194,7 +194,8 @@ record Reads(
       }
       case GET_SHARED -> RowScans.of(group.rows(), fileSystem).shared(request.getGetShared());
       case OPEN, GET_SPACE, CHECK_SPACE, GET_DISCARDS, GET_LOST_REPLY, KIND_NOT_SET ->
-          throw new RefusedException(Refusal.BAD_REQUEST, "a read this server does not know");
+          throw new RefusedException(
+              Refusal.BAD_REQUEST, "this metaserver does not support the read request");
     };
   }
 

@@ -328,7 +328,8 @@ public final class FreeSpace {
       if (space.isFree(range)) {
         release(fileSystem, List.of(range));
       } else {
-        log.error("file system {}: blocks {} are in use; they were dealt out", fileSystem, range);
+        log.error(
+            "file system {}: blocks {} are in use; they were already allocated", fileSystem, range);
       }
     }
   }

@@ -58,9 +58,9 @@ public final class StoreResources implements AutoCloseable {
       }
     } catch (IOException e) {
       throw new UncheckedIOException(
-          "RocksDB's library, 16 MiB, cannot be unpacked into "
+          "cannot unpack the RocksDB library (16 MiB) into "
               + System.getProperty("java.io.tmpdir")
-              + ": make room there, or set CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR",
+              + ": free up space there, or set CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR",
           e);
     }
     RocksDB.loadLibrary(); // finds it loaded

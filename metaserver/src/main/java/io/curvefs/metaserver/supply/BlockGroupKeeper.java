@@ -83,7 +83,7 @@ public final class BlockGroupKeeper {
     List<CompletableFuture<?>> all = new ArrayList<>();
     unknown.forEach(
         (poolSet, addresses) -> {
-          log.info("group {}: takes {} block groups again", group.id(), addresses.size());
+          log.info("group {}: reclaiming {} block groups", group.id(), addresses.size());
           all.add(
               source
                   .assign(
@@ -147,7 +147,7 @@ public final class BlockGroupKeeper {
     if (release.getAddressesCount() == 0) {
       return CompletableFuture.completedFuture(null);
     }
-    log.info("group {}: gives back {} block groups", group.id(), release.getAddressesCount());
+    log.info("group {}: releasing {} block groups", group.id(), release.getAddressesCount());
     return source.release(release.build());
   }
 }

@@ -344,7 +344,7 @@ public final class Loans {
 
     private CompletableFuture<Answer> hold(GroupId lender, Loan loan) {
       log.debug(
-          "group {}: borrows {} ranges of group {}", group.id(), loan.getRangesCount(), lender);
+          "group {}: borrowing {} ranges from group {}", group.id(), loan.getRangesCount(), lender);
       BorrowBlocks borrow =
           BorrowBlocks.newBuilder()
               .setFileSystem(fileSystem)
@@ -411,7 +411,7 @@ public final class Loans {
     }
 
     private CompletableFuture<@Nullable Void> end(int lender, List<BlockRange> ranges) {
-      log.debug("group {}: returns {} ranges to group {}", group.id(), ranges.size(), lender);
+      log.debug("group {}: returning {} ranges to group {}", group.id(), ranges.size(), lender);
       EndLoans.Builder end =
           EndLoans.newBuilder()
               .setFileSystem(fileSystem)
@@ -461,7 +461,7 @@ public final class Loans {
         return nothing();
       }
       log.info(
-          "group {}: {} ranges that group {} has lent did not arrive; they are returned",
+          "group {}: {} ranges lent by group {} did not arrive; returning them",
           group.id(),
           lost.size(),
           lender);

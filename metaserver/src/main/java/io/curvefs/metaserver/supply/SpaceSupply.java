@@ -100,7 +100,8 @@ public final class SpaceSupply {
           .ask(1)
           .exceptionally(
               failure -> {
-                log.debug("group {}: no block groups now: {}", group.id(), failure.toString());
+                log.debug(
+                    "group {}: cannot get block groups now: {}", group.id(), failure.toString());
                 return false;
               });
     }
@@ -208,7 +209,7 @@ public final class SpaceSupply {
     }
     HoldBlockGroups.Builder hold =
         HoldBlockGroups.newBuilder().setFileSystem(fileSystem).addAllGroups(given);
-    log.debug("group {}: {} block groups more", group.id(), given.size());
+    log.debug("group {}: received {} more block groups", group.id(), given.size());
     return group
         .proposeNow(leadership, LogEntry.newBuilder().setHoldBlockGroups(hold))
         .thenApply(outcome -> outcome.getKind() == Outcome.Kind.APPLIED);

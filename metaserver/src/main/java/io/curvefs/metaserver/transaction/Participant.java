@@ -77,7 +77,7 @@ public final class Participant {
       case RENEW_LOANS -> loan(Lending.renew(group, leadership, request.getRenewLoans()));
       case END_LOANS -> propose(group, leadership, entry.setEndLoans(request.getEndLoans()));
       case KIND_NOT_SET ->
-          RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
+          RefusalReply.refused(Refusal.BAD_REQUEST, "this metaserver does not support the request");
     };
   }
 

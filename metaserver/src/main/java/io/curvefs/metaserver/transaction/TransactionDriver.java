@@ -92,7 +92,8 @@ public final class TransactionDriver {
 
   private void pause(int attempt, Deadline deadline) throws RefusedException {
     if (deadline.hasPassed()) {
-      throw new RefusedException(Refusal.BUSY, "other changes of the same names are under way");
+      throw new RefusedException(
+          Refusal.BUSY, "concurrent changes to the same directory entries are in progress");
     }
     try {
       TimeUnit.MILLISECONDS.sleep(

@@ -17,7 +17,7 @@ final class Waiting {
       return answer(answer);
     } catch (NotLeaderException e) {
       throw new RefusedException(
-          Refusal.BUSY, "a group changes its leader, or the metaserver is stopping");
+          Refusal.BUSY, "a leader change is in progress, or the metaserver is stopping");
     }
   }
 

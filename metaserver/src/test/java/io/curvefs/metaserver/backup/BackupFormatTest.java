@@ -84,7 +84,9 @@ class BackupFormatTest {
           .isInstanceOf(IOException.class)
           .hasMessageContaining("night.backup")
           .hasMessageContaining(
-              length < BackupFormat.FILE_HEADER_BYTES ? "no file of 'curvefs backup'" : "cut off");
+              length < BackupFormat.FILE_HEADER_BYTES
+                  ? "not a backup written by 'curvefs backup'"
+                  : "truncated");
     }
   }
 
@@ -108,7 +110,7 @@ class BackupFormatTest {
     byte[] newer = backup();
     newer[BackupFormat.FILE_HEADER_BYTES - 1] = 2;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup of format 2")
+        .hasMessageContaining("night.backup is a backup in format 2")
         .hasMessageContaining("newer one");
   }
 }

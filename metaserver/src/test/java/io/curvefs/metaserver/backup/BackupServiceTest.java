@@ -94,7 +94,7 @@ class BackupServiceTest {
     after.get(SECONDS_MAX, TimeUnit.SECONDS);
     assertThat(isFrozen(2)).isFalse();
     ask(request(7).setDone(BackupDone.getDefaultInstance()));
-    assertThatThrownBy(() -> isFrozen(1)).hasMessageContaining("could not wait");
+    assertThatThrownBy(() -> isFrozen(1)).hasMessageContaining("timed out waiting");
   }
 
   @Test
@@ -106,6 +106,6 @@ class BackupServiceTest {
     clock.addAndGet(BackupService.HELD_MAX.toNanos() + 1);
     waiting.get(SECONDS_MAX, TimeUnit.SECONDS);
     assertThatThrownBy(() -> ask(request(7).setGoOn(BackupGoOn.getDefaultInstance())))
-        .hasMessageContaining("could not wait");
+        .hasMessageContaining("timed out waiting");
   }
 }

@@ -278,7 +278,7 @@ class BalanceJobsTest {
     assertThat(asked).containsExactly(5);
     assertThatThrownBy(() -> ask(lead(9, 3))).hasMessageContaining("there is no group 9");
     assertThatThrownBy(() -> ask(lead(5, 4)))
-        .hasMessageContaining("server 4 is no member of group 5: [1, 2, 3] are");
+        .hasMessageContaining("server 4 is not a member of group 5: its members are [1, 2, 3]");
     unmovable.add(2);
     assertThatThrownBy(() -> ask(lead(2, 3))).hasMessageContaining("it is catching up");
   }
@@ -288,7 +288,7 @@ class BalanceJobsTest {
     register(1, 0);
     pass(10 * MINUTE);
     assertThat(asked).isEmpty();
-    assertThatThrownBy(() -> ask(lead(5, 3))).hasMessageContaining("update it");
+    assertThatThrownBy(() -> ask(lead(5, 3))).hasMessageContaining("upgrade it");
     assertThatThrownBy(() -> ask(BalanceRequest.Kind.PAUSE)).hasMessageContaining("update [1]");
     assertThatThrownBy(() -> limits(BalanceLimits.newBuilder().setReplicas(5)))
         .hasMessageContaining("upgrade [1] first");

@@ -92,8 +92,10 @@ class CacheClustersTest extends CoordinatorFixture {
     assertThatThrownBy(() -> bind("a", "c")).hasMessageContainingAll("'c'", "cachecluster add");
     assertThatThrownBy(() -> create("b", "c")).hasMessageContainingAll("'c'", "cachecluster add");
     put("c", false, "one");
-    assertThatThrownBy(() -> bind("a", "d")).hasMessageContainingAll("'d'", "there are: c");
-    assertThatThrownBy(() -> bind("b", "c")).hasMessageContainingAll("'b'", "there are: a");
+    assertThatThrownBy(() -> bind("a", "d"))
+        .hasMessageContainingAll("'d'", "registered clusters: c");
+    assertThatThrownBy(() -> bind("b", "c"))
+        .hasMessageContainingAll("'b'", "registered clusters: a");
     assertThatThrownBy(() -> put("c", false, "two")).hasMessageContaining("--replace");
     assertThatThrownBy(() -> put("C", false, "one")).hasMessageContainingAll("'C'", "lower-case");
     assertThatThrownBy(() -> put("d", false)).hasMessageContaining("1 to 128 servers, not 0");

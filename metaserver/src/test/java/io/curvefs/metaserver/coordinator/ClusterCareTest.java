@@ -326,7 +326,7 @@ class ClusterCareTest {
         .hasMessageContaining("--join");
     register(5);
     pass(3);
-    assertThatThrownBy(() -> empty(server4().setLost(true))).hasMessageContaining("answers");
+    assertThatThrownBy(() -> empty(server4().setLost(true))).hasMessageContaining("is responding");
     assertThat(empty(server4()).getReplicas()).isEqualTo(GROUPS + 1);
     empty(server4().setKeep(true));
     pass(3 * MINUTE);

@@ -119,7 +119,8 @@ class CoordinatorJobsTest extends CoordinatorFixture {
     setTrash("a", 60);
     assertThat(routing("a").getFileSystem().getTrashSeconds()).isEqualTo(60);
     assertThatThrownBy(() -> setTrash("a", -1)).hasMessageContaining("not -1");
-    assertThatThrownBy(() -> setTrash("b", 1)).hasMessageContainingAll("'b'", "there are: a");
+    assertThatThrownBy(() -> setTrash("b", 1))
+        .hasMessageContainingAll("'b'", "existing file systems: a");
     setTrash("a", 0);
     assertThat(routing("a").getFileSystem().getTrashSeconds()).isZero();
   }

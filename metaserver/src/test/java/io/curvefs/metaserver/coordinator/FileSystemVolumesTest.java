@@ -136,14 +136,14 @@ class FileSystemVolumesTest extends CoordinatorFixture {
     assertThatThrownBy(() -> putVolumes("s3", volume(1, 4)))
         .hasMessageContainingAll("'s3'", "curvefs fs create --volume");
     assertThatThrownBy(() -> putVolumes("w", volume(1, 4)))
-        .hasMessageContaining("there are: s3, v");
+        .hasMessageContaining("existing file systems: s3, v");
     assertThatThrownBy(() -> putVolumes("v", volume(1, 3)))
         .hasMessageContaining("shrink")
         .extracting(refused -> ((RefusedException) refused.getCause()).refusal())
         .isEqualTo(Refusal.BAD_VOLUME);
     assertThatThrownBy(() -> assign(s3, 1, 1)).hasMessageContaining("'s3'");
     assertThatThrownBy(() -> assign(99, 1, 1)).hasMessageContaining("no file system 99");
-    assertThatThrownBy(() -> assign(id, 9, 1)).hasMessageContaining("no raft group 9");
+    assertThatThrownBy(() -> assign(id, 9, 1)).hasMessageContaining("no Raft group 9");
     assertThatThrownBy(() -> blockGroups(99, 0, 0)).hasMessageContaining("no file system 99");
   }
 }

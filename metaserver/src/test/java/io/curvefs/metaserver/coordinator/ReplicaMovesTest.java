@@ -201,13 +201,13 @@ class ReplicaMovesTest {
     groups = change -> refuse(Refusal.BUSY, "it is changing its members");
     begin(1, 2, 4);
     assertThatThrownBy(() -> begin(1, 1, 5)).hasMessageContaining("from metaserver 2 to");
-    assertThatThrownBy(() -> begin(2, 1, 4)).hasMessageContaining("wait for its end");
+    assertThatThrownBy(() -> begin(2, 1, 4)).hasMessageContaining("wait until it has finished");
     assertThat(begin(2, 2, 5).getState()).isEqualTo(ReplicaMove.State.RUNNING);
   }
 
   @Test
   void what_cannot_be_moved_is_named() {
-    assertThatThrownBy(() -> begin(7, 1, 4)).hasMessageContaining("no raft group 7");
+    assertThatThrownBy(() -> begin(7, 1, 4)).hasMessageContaining("no Raft group 7");
     assertThatThrownBy(() -> begin(1, 1, 9)).hasMessageContaining("no metaserver 9");
     assertThatThrownBy(() -> begin(1, 1, 2)).hasMessageContaining("2 has a replica");
     assertThatThrownBy(() -> begin(1, 5, 4)).hasMessageContaining("only metaservers 1, 2, 3 have");

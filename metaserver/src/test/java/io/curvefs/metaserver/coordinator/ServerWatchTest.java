@@ -25,8 +25,8 @@ import org.junit.jupiter.api.io.TempDir;
 /** The coordinator on a real log; the beats of three metaservers, and the time, are made up. */
 @Timeout(120)
 class ServerWatchTest {
-  private static final String LOST = "server 3 on host3 is lost: not heard of for 10 s";
-  private static final String RETURNED = "server 3 on host3 has returned";
+  private static final String LOST = "server 3 on host3 is down: no heartbeat for 10 s";
+  private static final String RETURNED = "server 3 on host3 is up again";
 
   @TempDir private Path directory;
   private final AtomicLong nanoTime = new AtomicLong();

@@ -196,10 +196,10 @@ class VolumeChangesTest {
     create("eval", volume(1, GROUP).setUuid("other").setUri("nbd://h/eval"));
 
     assertThat(refused(volume(1, 3 * GROUP - 1)))
-        .contains("volume 1", "shrink", "give its device the old size back");
+        .contains("volume 1", "shrink", "restore the device's previous size");
     assertThat(refused(volume(1, 3 * GROUP).setUuid("x"))).contains("uuid u1", "right device");
     assertThat(refused(volume(1, 3 * GROUP).setPoolSet("ssd"))).contains("'default'", "'ssd'");
-    assertThat(refused(volume(2, GROUP))).contains("number 2", "the next is 4", "try it again");
+    assertThat(refused(volume(2, GROUP))).contains("number 2", "the next is 4", "try again");
     assertThat(refused(volume(0, GROUP))).contains("number 0", "the next is 4");
     assertThat(refused(volume(32768, GROUP))).contains("number 32768");
     assertThat(refused(volume(4, GROUP), volume(4, GROUP))).contains("number 4");
@@ -208,9 +208,9 @@ class VolumeChangesTest {
     assertThat(refused(volume(4, GROUP).setUuid("u1"))).contains("(number 1)", "another URI");
     assertThat(refused(volume(4, GROUP), volume(5, GROUP).setUuid("u4"))).contains("(number 4)");
     assertThat(refused(volume(4, GROUP).setUuid("other"))).contains("'eval'", "nbd://h/eval");
-    assertThat(refused(volume(4, GROUP).setUuid(""))).contains("no uuid");
-    assertThat(refused(volume(4, 0))).contains("cannot have 0 blocks");
-    assertThat(refused(volume(4, -1))).contains("take a device of another size");
+    assertThat(refused(volume(4, GROUP).setUuid(""))).contains("no UUID");
+    assertThat(refused(volume(4, 0))).contains("has 0 blocks");
+    assertThat(refused(volume(4, -1))).contains("use a device of another size");
     assertThat(refused(volume(4, GROUP).setPoolSet("S"))).contains("'S'", "lower-case");
     assertThat(refused(volume(4, GROUP).setUri("a,b"))).contains("no comma");
     assertThat(refused(volume(4, GROUP).setUri("iscsi://u%secret@h/t/0").setUuid("u1")))
@@ -220,7 +220,7 @@ class VolumeChangesTest {
         IntStream.rangeClosed(4, 1026).mapToObj(n -> volume(n, 1)).toArray(Volume.Builder[]::new);
     assertThat(refused(many)).contains("at most 1024", "curvefs volume expand");
     put(volume(32767, GROUP));
-    assertThat(refused(volume(32767 + 1, GROUP))).contains("none is left");
+    assertThat(refused(volume(32767 + 1, GROUP))).contains("no volume number is left");
   }
 
   @Test
@@ -246,8 +246,8 @@ class VolumeChangesTest {
     assertThat(rest(180).getKind()).isEqualTo(Kind.DONE);
     assertThat(quarantine()).isEqualTo(180);
     put(volume(1, 4 * GROUP));
-    assertThat(rest(179).getDetail()).contains("180 seconds", "a shorter one cannot");
-    assertThat(rest(Integer.MAX_VALUE).getDetail()).contains("give another --quarantine");
+    assertThat(rest(179).getDetail()).contains("180 seconds", "not reduced");
+    assertThat(rest(Integer.MAX_VALUE).getDetail()).contains("change --quarantine");
     assertThat(quarantine()).isEqualTo(180);
   }
 

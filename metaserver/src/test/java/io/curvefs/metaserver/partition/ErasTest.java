@@ -78,12 +78,12 @@ class ErasTest {
     Inode meant = create(forgotten);
     create(restored);
     assertThatThrownBy(() -> commit(restored, bytes(meant).setBorn(meant.getBorn())))
-        .hasMessageContaining("put back from a copy")
+        .hasMessageContaining("restored from a backup")
         .isInstanceOfSatisfying(
             RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.ENOENT));
     SetAttributes.Builder empty =
         SetAttributes.newBuilder().setInode(meant.getId()).setLength(0).setBorn(meant.getBorn());
     assertThatThrownBy(() -> restored.execute(MutateRequest.newBuilder().setSetAttributes(empty)))
-        .hasMessageContaining("put back from a copy");
+        .hasMessageContaining("restored from a backup");
   }
 }

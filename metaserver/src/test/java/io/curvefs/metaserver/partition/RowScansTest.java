@@ -133,6 +133,6 @@ class RowScansTest {
   void a_group_without_the_file_system_does_not_say_that_it_has_no_files() {
     put(set -> {});
     assertThatThrownBy(() -> RowScans.of(rows, OTHER))
-        .hasMessageContaining("nothing of the file system");
+        .hasMessageContaining("no data of this file system");
   }
 }

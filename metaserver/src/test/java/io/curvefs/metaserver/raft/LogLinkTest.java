@@ -164,11 +164,11 @@ class LogLinkTest {
   void rows_without_their_log_are_refused() throws Exception {
     assertThatThrownBy(() -> link().follow(true))
         .hasMessageContaining("its log")
-        .hasMessageContaining("is gone");
+        .hasMessageContaining("is missing");
     link().follow(false);
     store.close();
     store = LogStore.open(root.resolve("others"));
     assertThatThrownBy(() -> link().follow(true))
-        .hasMessageContaining("put both back from the same copy");
+        .hasMessageContaining("restore both from the same backup");
   }
 }

@@ -394,7 +394,7 @@ class RaftGroupTest {
     while (stopped.isEmpty()) { // whoever starts the process again has the group back
       LockSupport.parkNanos(100_000);
     }
-    assertThat(stopped).singleElement().asString().contains("start the server again");
+    assertThat(stopped).singleElement().asString().contains("restart the server");
   }
 
   private static Set<HostPort> move(
@@ -514,7 +514,7 @@ class RaftGroupTest {
                     .group
                     .replaceMember(nobody, null, () -> CompletableFuture.completedFuture(false))
                     .get(60, TimeUnit.SECONDS))
-        .hasMessageContaining("does its server run?");
+        .hasMessageContaining("check that its server is running");
     assertThat(leader.group.members().get(60, TimeUnit.SECONDS)).containsExactlyElementsOf(members);
     leader.group.propose(add(5), leader.term.get()).get(60, TimeUnit.SECONDS);
   }

@@ -57,7 +57,7 @@ class RaftHostTest {
         new ServerSocket(address.port(), 1, InetAddress.getByName(address.host()))) {
       assertThatThrownBy(this::start)
           .isInstanceOf(IOException.class)
-          .hasMessage("cannot listen for raft on " + address + ": is it in use?");
+          .hasMessage("cannot listen for Raft on " + address + ": is the port in use?");
       assertThat(taken.isBound()).isTrue();
     }
   }

@@ -261,7 +261,7 @@ class CompactorTest {
     Set<String> left = inUse();
     locked.add(all.stream().filter(key -> !left.contains(key)).findFirst().orElseThrow());
     truncate(0);
-    assertThatThrownBy(this::collect).hasMessageContaining("locked");
+    assertThatThrownBy(this::collect).hasMessageContaining("object lock");
     assertThat(bucket.keys()).containsAll(locked).doesNotContainAnyElementsOf(left);
     locked.clear();
     collect();

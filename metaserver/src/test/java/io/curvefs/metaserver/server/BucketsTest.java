@@ -47,7 +47,7 @@ class BucketsTest {
           .isEqualTo(train.getObjectStore());
       ObjectStoreConfig next = at(server.endpoint(), "copy");
       assertThatThrownBy(() -> buckets.recognise(train, next))
-          .hasMessageContainingAll("/copy", "nothing of file system 'train'", "it is empty");
+          .hasMessageContainingAll("/copy", "no objects of file system 'train'", "it is empty");
 
       List<ByteBuffer> body = List.of(ByteBuffer.allocate(7));
       ObjectStore old = buckets.of(train);
@@ -63,7 +63,7 @@ class BucketsTest {
       old.putAndWait(block, body);
       copy.putAndWait(ObjectKeys.marker(UUID), body);
       assertThatThrownBy(() -> buckets.recognise(train, next))
-          .hasMessageContainingAll("lacks objects", block);
+          .hasMessageContainingAll("incomplete copy", block);
       copy.putAndWait(block, body);
       assertThat(buckets.recognise(train, next)).isEqualTo(next);
     }

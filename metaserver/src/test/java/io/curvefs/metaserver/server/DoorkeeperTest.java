@@ -241,11 +241,11 @@ class DoorkeeperTest {
 
     Map.of(
             new Token(forged.build()),
-            "not made by this cluster",
+            "not issued by this cluster",
             expired,
-            "has expired, at 2001-09-09T01:46:40Z",
+            "has expired (at 2001-09-09T01:46:40Z",
             foreign,
-            "of another cluster")
+            "belongs to a different cluster")
         .forEach(
             (token, why) ->
                 assertThatThrownBy(
@@ -389,7 +389,7 @@ class DoorkeeperTest {
                     reader,
                     CoordinateRequest.newBuilder()
                         .setCloseSession(CloseSessionRequest.newBuilder().setSession(writer))))
-        .hasMessageContaining("it is for reading everything");
+        .hasMessageContaining("is only for reading everything");
   }
 
   @Test
@@ -403,7 +403,7 @@ class DoorkeeperTest {
     try (RpcServer other = RpcServer.start(servers.address(2), 1, Door.openTo(eager))) {
       assertThatThrownBy(
               () -> servers.call(servers.client(token("ours", false)), 2, RpcMethod.HELLO, HELLO))
-          .hasMessageContaining(other.port() + " does not answer with TLS");
+          .hasMessageContaining(other.port() + " does not use TLS");
     }
     assertThat(heard).hasValue(0);
   }

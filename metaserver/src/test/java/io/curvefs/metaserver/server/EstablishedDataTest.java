@@ -41,9 +41,9 @@ class EstablishedDataTest {
     assertThatThrownBy(this::require).hasMessageContainingAll(data.toString(), "is missing");
     Files.createDirectories(data.resolve("lost+found"));
     assertThatThrownBy(this::require)
-        .hasMessageContainingAll(data.toString(), "holds nothing", "--established=false");
+        .hasMessageContainingAll(data.toString(), "holds no cluster data", "--established=false");
     Files.writeString(data.resolve("identity.properties"), "server.id=1\n");
-    assertThatThrownBy(this::require).hasMessageContaining("holds nothing");
+    assertThatThrownBy(this::require).hasMessageContaining("holds no cluster data");
     formCluster();
     assertThatCode(this::require).doesNotThrowAnyException();
   }
@@ -53,7 +53,8 @@ class EstablishedDataTest {
     formCluster(); // by a start that nothing kept from it
     String point = disk.toString().replace(" ", "\\040");
     Files.writeString(fstab, "UUID=1 / ext4\nUUID=2\t" + point + "/  xfs defaults 0 2\n");
-    assertThatThrownBy(this::require).hasMessageContainingAll(disk + " is not mounted", "mount it");
+    assertThatThrownBy(this::require)
+        .hasMessageContainingAll(disk + " is listed in /etc/fstab but not mounted", "mount it");
     Files.writeString(mounts, "/dev/sda1 / ext4 rw 0 0\n/dev/sdb1 " + point + " xfs rw 0 0\n");
     assertThatCode(this::require).doesNotThrowAnyException();
   }

@@ -58,7 +58,7 @@ class FirstKeyTest {
       waits.await();
       assertThatThrownBy(
               () -> servers.call(servers.client(Passport.none()), 3, RpcMethod.HELLO, HELLO))
-          .hasMessageContaining("waits for metaserver 1");
+          .hasMessageContaining("is waiting for metaserver 1");
       servers.start(1);
       servers.start(2);
       third.get();
@@ -82,7 +82,7 @@ class FirstKeyTest {
       servers.stop(2);
       Disk.deleteTree(servers.data(2));
       Path kept = Files.move(servers.tokenFile(2), directory.resolve("kept"));
-      assertThatThrownBy(() -> servers.start(2)).hasMessageContaining("needs an admin's token");
+      assertThatThrownBy(() -> servers.start(2)).hasMessageContaining("needs an admin token");
       Files.move(kept, servers.tokenFile(2));
       servers.start(2);
       assertThat(servers.refusal(admin, 2, RpcMethod.HELLO, HELLO)).isNull();
@@ -97,7 +97,7 @@ class FirstKeyTest {
       RpcClient admin = servers.admin(1);
       Token reader = servers.create(admin, Grant.newBuilder().setId(1).setReadOnly(true));
       Files.writeString(servers.tokenFile(2), reader.text());
-      assertThatThrownBy(() -> servers.start(2)).hasMessageContaining("needs an admin's token");
+      assertThatThrownBy(() -> servers.start(2)).hasMessageContaining("needs an admin token");
 
       Files.writeString(
           servers.tokenFile(2), servers.create(admin, Grant.newBuilder().setId(2)).text());
@@ -152,7 +152,7 @@ class FirstKeyTest {
       assertThat(servers.refusal(anybody, 1, RpcMethod.HELLO, HELLO)).isNull();
       assertThat(servers.refusal(anybody, 2, RpcMethod.HELLO, HELLO)).isNull();
       assertThatThrownBy(() -> servers.ask(anybody, listTokens()))
-          .hasMessageContaining("'curvefs cluster close'");
+          .hasMessageContaining("'curvefs cluster enable-auth'");
     }
   }
 }

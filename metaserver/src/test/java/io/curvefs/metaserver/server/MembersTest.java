@@ -160,7 +160,7 @@ class MembersTest {
     running.put(4, join(4, "server-4", addresses.get(1)));
     awaitAllAtTheirAddresses(4);
     assertThatThrownBy(() -> join(4, "other", addresses.get(2)))
-        .hasMessageContaining("--id 4 is that of the metaserver at " + addresses.get(4));
+        .hasMessageContaining("--id 4 is in use by the metaserver at " + addresses.get(4));
 
     stop(4);
     stop(1);

@@ -139,7 +139,7 @@ class MetaServerTest {
       data.joined("some");
       data.used();
     }
-    assertThatThrownBy(() -> DataDirectory.open(alone(2))).hasMessageContaining("give --id 1");
+    assertThatThrownBy(() -> DataDirectory.open(alone(2))).hasMessageContaining("pass --id 1");
     DataDirectory.open(config).close();
   }
 
@@ -176,14 +176,14 @@ class MetaServerTest {
   void a_disk_that_takes_nothing_is_named() throws IOException {
     Path next = Files.createDirectory(directory.resolve("identity.properties.new"));
     assertThatThrownBy(() -> DataDirectory.open(alone(1)))
-        .hasMessageContainingAll("cannot write " + next, "make room");
+        .hasMessageContainingAll("cannot write " + next, "free up space");
   }
 
   @Test
   void two_metaservers_are_no_new_cluster_but_an_old_one_goes_on() throws IOException {
     MetaServerConfig two =
         config(1, Map.of(new ServerId(1), address(), new ServerId(2), address()));
-    assertThatThrownBy(() -> start(two)).hasMessageContaining("Name one, or three");
+    assertThatThrownBy(() -> start(two)).hasMessageContaining("Use one, or three");
     try (DataDirectory data = DataDirectory.open(two)) {
       data.joined("some");
       Files.createDirectories(data.group(new GroupId(0)));

@@ -32,7 +32,7 @@ public record DeviceOptions(
     if (timeout.compareTo(Duration.ofSeconds(1)) < 0
         || timeout.compareTo(Duration.ofHours(1)) > 0) {
       throw new IllegalArgumentException(
-          "the bound of a volume's operations is 1 second to 1 hour, not " + timeout);
+          "the volume I/O timeout must be 1 second to 1 hour, not " + timeout);
     }
     if (connectionsMax < 1 || connectionsMax > 64) {
       throw new IllegalArgumentException("1 to 64 connections, not " + connectionsMax);

@@ -44,11 +44,12 @@ public record DeviceRange(long offset, long length) {
           device.name()
               + " has "
               + device.size()
-              + " bytes: nothing at "
+              + " bytes, so "
               + offset
               + "+"
               + length
-              + ". If it was enlarged, this host does not see that yet: rescan the device here.");
+              + " is out of range. If it was enlarged, this host does not see that yet: rescan"
+              + " the device here.");
     }
     return this;
   }

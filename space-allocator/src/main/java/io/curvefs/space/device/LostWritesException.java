@@ -10,7 +10,7 @@ public final class LostWritesException extends IOException {
   public LostWritesException(String device) {
     super(
         device
-            + ": writes that were not flushed yet may be lost (the connection to its server broke, or"
-            + " a flush failed). Write them again.");
+            + ": unflushed writes may be lost (the connection to its server broke, or a flush"
+            + " failed). Write them again.");
   }
 }

@@ -24,8 +24,8 @@ public final class Rest {
     if (late.compareTo(MAX.dividedBy(2)) > 0) {
       throw new DeviceRefusedException(
           device.name()
-              + " never gives a write up: it could reach blocks that are another file's by then. Map"
-              + " the volume with a time-out: curve-nbd map --no-exclusive --timeout 120 …");
+              + " never times out a write, so a late write could overwrite another file's"
+              + " blocks. Map the volume with a timeout: curve-nbd map --no-exclusive --timeout 120 …");
     }
     return late.plus(late.dividedBy(2));
   }
@@ -41,9 +41,10 @@ public final class Rest {
     Duration min = min(device);
     if (rest.compareTo(min) < 0) {
       throw new DeviceRefusedException(
-          ("%s holds writes back for up to %d s, and freed space rests for %d s only: a late write would"
-                  + " damage another file. Map the volume on every host with --timeout %d (curve-nbd map"
-                  + " --no-exclusive --timeout %d …), or let freed space rest longer: '%s %d'.")
+          ("%s can delay writes for up to %d s, but freed space is quarantined for only %d"
+                  + " s: a late write could corrupt another file. Map the volume on every host with"
+                  + " --timeout %d (curve-nbd map --no-exclusive --timeout %d …), or increase the"
+                  + " quarantine: '%s %d'.")
               .formatted(
                   device.name(),
                   device.lateWritesMax().toSeconds(),

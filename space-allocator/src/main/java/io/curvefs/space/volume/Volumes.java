@@ -22,7 +22,8 @@ public final class Volumes {
   private static final Logger LOG = LoggerFactory.getLogger(Volumes.class);
 
   private static final String REMEDY =
-      ". It is left alone. Look whether this is the right device, and have its address lead to it.";
+      ". It was not modified. Check that this is the right device and that the address"
+          + " leads to it.";
 
   /** What format may destroy. */
   public enum Overwrite {
@@ -132,14 +133,15 @@ public final class Volumes {
           device.name()
               + " has "
               + device.size()
-              + " bytes, and its header says "
+              + " bytes, but its header says "
               + header.deviceBytes()
-              + ". If it was expanded, this host does not see that yet: rescan the device here. If it"
-              + " has shrunk, give it its old size back; data behind the end cannot be read.");
+              + ". If it was expanded, this host does not see that yet: rescan the device here."
+              + " If it has shrunk, restore its previous size; data past the end cannot be read.");
     }
     if (copies.repair(device, header)) {
       LOG.warn(
-          "{}: one of the two headers was damaged or old, and has been repaired", device.name());
+          "{}: one of the two headers was damaged or outdated, and has been repaired",
+          device.name());
     }
     return header;
   }
@@ -151,11 +153,11 @@ public final class Volumes {
       throw new VolumeRefusedException(
           Reason.NEWER_FORMAT,
           device.name()
-              + " has a header of format "
+              + " has a header in format "
               + copies.newerVersion()
-              + "; this program knows up to "
+              + ", but this version supports up to "
               + HeaderFormat.VERSION
-              + ". Use a newer one.");
+              + ". Upgrade curvefs.");
     }
     VolumeHeader header = copies.newest();
     if (header == null) {
@@ -177,11 +179,11 @@ public final class Volumes {
             device.name()
                 + " should be "
                 + expected
-                + ", but its two headers are both damaged. Look whether something else writes to"
-                + " the device; restore its first MiB from a copy.")
+                + ", but both of its headers are damaged. Check whether something else writes to"
+                + " the device; restore its first MiB from a backup.")
         : new VolumeRefusedException(
             Reason.NOT_FORMATTED,
-            device.name() + " has no header of a volume, and should be " + expected + REMEDY);
+            device.name() + " has no volume header, but should be " + expected + REMEDY);
   }
 
   /**

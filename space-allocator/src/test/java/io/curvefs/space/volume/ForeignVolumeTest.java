@@ -144,7 +144,7 @@ class ForeignVolumeTest {
       Path blank = SparseFile.withSize(directory.resolve("blank"), BYTES);
       put(blank);
       server.restart();
-      refusesEverything("no header");
+      refusesEverything("no volume header");
       assertThat(SparseFile.allocated(blank)).isZero();
     }
   }

@@ -65,7 +65,7 @@ class VolumesTest {
     Volumes.wipe(device);
     assertThat(device.entries()).endsWith(new Entry.Flushed());
     assertThat(Volumes.look(device)).isEmpty();
-    refused(Reason.NOT_FORMATTED, () -> Volumes.check(device, EXPECTED), "no header");
+    refused(Reason.NOT_FORMATTED, () -> Volumes.check(device, EXPECTED), "no volume header");
     Volumes.wipe(device);
     Volumes.format(device, HEADER, Overwrite.REFUSED);
   }
@@ -135,7 +135,7 @@ class VolumesTest {
     refused(
         Reason.NOT_FORMATTED,
         () -> Volumes.check(device, EXPECTED),
-        "no header",
+        "no volume header",
         EXPECTED.toString(),
         "right device");
     format();
@@ -158,7 +158,7 @@ class VolumesTest {
     format();
     memory.resize(HEADER.deviceBytes() - BLOCK);
     device.refreshSize();
-    refused(Reason.SHRUNK, () -> Volumes.check(device, EXPECTED), "shrunk", "old size");
+    refused(Reason.SHRUNK, () -> Volumes.check(device, EXPECTED), "shrunk", "previous size");
   }
 
   @Test
@@ -195,7 +195,8 @@ class VolumesTest {
     format();
     damage(0);
     damage(512 << 10);
-    refused(Reason.DAMAGED, () -> Volumes.check(device, EXPECTED), "both damaged");
+    refused(
+        Reason.DAMAGED, () -> Volumes.check(device, EXPECTED), "both of its headers are damaged");
     refused(Reason.LOOKS_USED, () -> Volumes.format(device, HEADER, Overwrite.REFUSED), "--force");
   }
 

@@ -61,7 +61,7 @@ public final class RecognisedDevice implements BlockDevice {
       // The operation has a bound of its own, and whoever asked for it counts on one: his right to
       // write may have run out, also while this host was suspended.
       throw new DeviceTimeoutException(
-          device.name() + ": it took too long to see that it is still the same device");
+          device.name() + ": timed out verifying that it is still the same device");
     }
     T result;
     try {

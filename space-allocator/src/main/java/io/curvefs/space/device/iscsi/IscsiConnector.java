@@ -97,9 +97,9 @@ public final class IscsiConnector implements Connector {
 
   @Override
   public String remedy() {
-    return "Look whether the target runs, can be reached from here, and admits the initiator "
+    return "Check that the target is running, is reachable from here, and accepts the initiator "
         + initiator
-        + " (with user and password, if it wants them).";
+        + " (with user and password, if it requires them).";
   }
 
   @Override
@@ -142,7 +142,7 @@ public final class IscsiConnector implements Connector {
         questions.ask(
             id -> library.iscsi_readcapacity16_task(context, unit, session.callback(), id));
     if (capacity == 0) {
-      throw new DeviceRefusedException(name() + " does not say its size (READ CAPACITY 16).");
+      throw new DeviceRefusedException(name() + " does not report its size (READ CAPACITY 16).");
     }
     int blockBytes = NativeMemory.getInt(capacity + CAPACITY_BLOCK_BYTES);
     if (blockBytes <= 0 || BlockDevice.BLOCK_BYTES % blockBytes != 0) {
@@ -265,7 +265,7 @@ public final class IscsiConnector implements Connector {
         }
         long left = deadlineNanos - System.nanoTime();
         if (left <= 0) {
-          throw new IOException("the target does not answer");
+          throw new IOException("the target does not respond");
         }
         session.service(poller.await(session.descriptor(), session.events(), left));
       }

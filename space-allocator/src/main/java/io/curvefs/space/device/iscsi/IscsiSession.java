@@ -66,7 +66,7 @@ final class IscsiSession {
     this.library = library;
     this.context = library.iscsi_create_context(initiator);
     if (context == 0) {
-      throw new IOException("libiscsi made no context for " + initiator);
+      throw new IOException("libiscsi could not create a context for " + initiator);
     }
   }
 
@@ -81,7 +81,7 @@ final class IscsiSession {
 
   String error() {
     String error = library.iscsi_get_error(context);
-    return error == null ? "libiscsi does not say why" : error.strip();
+    return error == null ? "libiscsi reported no reason" : error.strip();
   }
 
   int descriptor() {

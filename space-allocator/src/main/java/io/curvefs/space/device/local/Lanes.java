@@ -29,7 +29,7 @@ final class Lanes {
   }
 
   /** For messages about calls that do not end. */
-  static final String REMEDY = "Look for a dead disk or file server in the kernel's log (dmesg).";
+  static final String REMEDY = "Check the kernel log (dmesg) for a failed disk or file server.";
 
   private static final int LANES = 64;
   private static final long IDLE_SECONDS = 10;
@@ -87,7 +87,7 @@ final class Lanes {
                 try {
                   if (leaseNanos.getAsLong() - expiry > 0) {
                     // This process or host may have slept: the blocks may be somebody else's.
-                    throw timeout(what + " did not begin", nanosMax);
+                    throw timeout(what + " did not start", nanosMax);
                   }
                   return call.run();
                 } finally {
@@ -100,7 +100,9 @@ final class Lanes {
           long left = deadline - System.nanoTime();
           if (!started) {
             if (!free.tryAcquire(left, TimeUnit.NANOSECONDS)) {
-              throw timeout(what + " found " + LANES + " operations stuck before it", nanosMax);
+              throw timeout(
+                  what + " was queued behind " + LANES + " stuck operations and did not start",
+                  nanosMax);
             }
             threads.execute(task);
             started = true;
@@ -110,7 +112,7 @@ final class Lanes {
           interrupted = true;
         } catch (TimeoutException e) {
           leftBehind.add(task);
-          throw timeout(what + " did not end", nanosMax);
+          throw timeout(what + " did not complete", nanosMax);
         } catch (ExecutionException e) {
           throw seenByCaller(e);
         }
@@ -150,7 +152,7 @@ final class Lanes {
             null);
     leftBehind.add(task);
     threads.execute(task);
-    return timeout(what + " did not end", timeoutNanos);
+    return timeout(what + " did not complete", timeoutNanos);
   }
 
   /** How long a call may take. */

@@ -251,7 +251,7 @@ public final class LocalDevice implements BlockDevice {
         }
       }
       if (syncs.get() > 1) {
-        throw new IOException(name + ": an earlier flush has not ended yet. " + Lanes.REMEDY);
+        throw new IOException(name + ": an earlier flush has not completed yet. " + Lanes.REMEDY);
       }
       return true;
     } finally {
@@ -310,7 +310,7 @@ public final class LocalDevice implements BlockDevice {
       LIBC.close(descriptor);
     } else {
       // Its number must not go to another file while a system call may still use it.
-      LOG.warn("{} stays open: operations on it do not end", name);
+      LOG.warn("{} stays open: operations on it are stuck", name);
     }
   }
 }

@@ -65,7 +65,7 @@ enum LocalKind {
       int mode = (Integer) Files.getAttribute(path, "unix:mode");
       if ((mode & TYPE_MASK) != type) {
         throw new IOException(
-            name + ": " + path + " is no " + words + ". " + other(mode & TYPE_MASK, path));
+            name + ": " + path + " is not a " + words + ". " + other(mode & TYPE_MASK, path));
       }
     } catch (NoSuchFileException e) {
       throw new IOException(name + ": there is no " + path + ". " + whenMissing(path), e);
@@ -93,10 +93,10 @@ enum LocalKind {
 
   private static String other(int type, Path path) {
     if (type == FILE.type) {
-      return "Say file://" + path;
+      return "Use file://" + path;
     }
     if (type == BLOCK.type) {
-      return "Say block://" + path;
+      return "Use block://" + path;
     }
     return "A volume is a plain file (file:///path) or a block device (block:///dev/name).";
   }
@@ -112,9 +112,10 @@ enum LocalKind {
         switch (errno) {
           case Errno.EACCES, Errno.EPERM ->
               "Run as a user who may read and write " + path + " (see 'ls -lL " + path + "').";
-          case Errno.EROFS -> "It can only be read; a volume must be written too.";
+          case Errno.EROFS -> "It is read-only; a volume must be writable.";
           case Errno.EBUSY ->
-              "It is mounted, held by another program (see 'lsblk'), or named twice: name another.";
+              "It is mounted, held by another program (see 'lsblk'), or listed twice: use"
+                  + " another device.";
           case Errno.ENXIO -> "There is no device behind it: map the volume first.";
           case Errno.EINVAL ->
               direct

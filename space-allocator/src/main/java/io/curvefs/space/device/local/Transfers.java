@@ -97,10 +97,10 @@ final class Transfers {
   private IOException failure(boolean write, long offset, int errno) {
     String what = device + (write ? ": writing at " : ": reading at ") + offset;
     if (errno == 0) {
-      return new IOException(what + ": the device has become shorter");
+      return new IOException(what + ": the device has shrunk");
     }
     String remedy =
-        errno == Errno.ENOSPC ? ". Make room on the file system that holds the file." : "";
+        errno == Errno.ENOSPC ? ". Free up space on the file system that holds the file." : "";
     return new IOException(what + ": " + Errno.text(errno) + remedy);
   }
 }

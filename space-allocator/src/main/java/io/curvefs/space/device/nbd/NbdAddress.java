@@ -35,7 +35,7 @@ public record NbdAddress(String host, int port, @Nullable String socket, String 
       String query = uri.getRawQuery();
       if (query == null || !query.startsWith(SOCKET) || query.length() == SOCKET.length()) {
         throw new IllegalArgumentException(
-            uri + " names no socket: nbd+unix:///export?socket=/path/of/socket");
+            uri + " has no socket: use nbd+unix:///export?socket=/path/of/socket");
       }
       String socket = decode(query.substring(SOCKET.length()));
       return new NbdAddress("", 0, socket, export);
@@ -43,7 +43,7 @@ public record NbdAddress(String host, int port, @Nullable String socket, String 
     // Not URI.getHost, which knows no names with an underscore.
     Matcher server = SERVER.matcher(uri.getRawAuthority() == null ? "" : uri.getRawAuthority());
     if (!server.matches()) {
-      throw new IllegalArgumentException(uri + " names no host: nbd://host:10809/export");
+      throw new IllegalArgumentException(uri + " has no host: use nbd://host:10809/export");
     }
     String port = server.group(3);
     return new NbdAddress(

@@ -45,8 +45,8 @@ public final class NbdConnector implements Connector {
 
   @Override
   public String remedy() {
-    return "Look whether the NBD server runs, offers this export, and can be reached from here"
-        + " (nbdinfo '"
+    return "Check that the NBD server is running, offers this export, and is reachable from"
+        + " here (nbdinfo '"
         + name
         + "').";
   }
@@ -82,11 +82,11 @@ public final class NbdConnector implements Connector {
     try (Poller poller = new Poller()) {
       while (functions.nbd_aio_is_ready(handle) != 1) {
         if (functions.nbd_aio_is_dead(handle) == 1 || functions.nbd_aio_is_closed(handle) == 1) {
-          throw new ConnectionLostException("the server ended the connection");
+          throw new ConnectionLostException("the server closed the connection");
         }
         long left = deadlineNanos - System.nanoTime();
         if (left <= 0) {
-          throw new IOException("the server does not answer");
+          throw new IOException("the server does not respond");
         }
         int events = NbdWire.events(functions, handle);
         NbdWire.service(
@@ -105,13 +105,13 @@ public final class NbdConnector implements Connector {
     if (functions.nbd_can_flush(handle) != 1) {
       throw new DeviceRefusedException(
           name
-              + " does not support flush, so nothing on it would ever be known to be durable."
-              + " Turn flush on at the server (nbd-server: flush = true).");
+              + " does not support flush, so writes could never be confirmed as durable. Enable"
+              + " flush on the server (nbd-server: flush = true).");
     }
     long blockMin = functions.nbd_get_block_size(handle, LibNbd.SIZE_MINIMUM);
     if (blockMin > BlockDevice.BLOCK_BYTES) {
       throw new DeviceRefusedException(
-          name + " wants blocks of " + blockMin + " bytes, and a volume has blocks of 4096.");
+          name + " requires blocks of " + blockMin + " bytes, but a volume uses blocks of 4096.");
     }
     long size = functions.nbd_get_size(handle);
     check(size);

@@ -90,7 +90,7 @@ final class NbdLibrary {
   /** What the last function of this thread failed with. */
   String error() {
     String error = functions.nbd_get_error();
-    return error == null ? "libnbd does not say why" : error;
+    return error == null ? "libnbd reported no reason" : error;
   }
 
   long read(long handle, long address, long length, long offset) {

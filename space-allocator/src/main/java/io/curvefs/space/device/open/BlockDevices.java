@@ -62,8 +62,8 @@ public final class BlockDevices {
       if (device.size() == 0 && text.startsWith("block:")) {
         throw new IOException(
             device.name()
-                + " has no bytes: nothing is mapped there. Map the volume on this host first; 'lsblk'"
-                + " lists its block devices.");
+                + " has size 0: nothing is mapped there. Map the volume on this host first;"
+                + " 'lsblk' lists its block devices.");
       }
       throw new IOException(
           device.name()
@@ -98,7 +98,7 @@ public final class BlockDevices {
           RemoteDevice.open(new NbdConnector(text, NbdAddress.parse(uri)), options);
       default ->
           throw new IllegalArgumentException(
-              "'" + text + "' is no volume that can be opened. It must be one of: " + FORMS);
+              "'" + text + "' is not a supported volume URI. It must be one of: " + FORMS);
     };
   }
 
@@ -111,7 +111,8 @@ public final class BlockDevices {
       return uri;
     } catch (URISyntaxException e) {
       throw new IllegalArgumentException(
-          "'" + text + "' is no URI (" + e.getReason() + "). It must be one of: " + FORMS, e);
+          "'" + text + "' is not a valid URI (" + e.getReason() + "). It must be one of: " + FORMS,
+          e);
     }
   }
 

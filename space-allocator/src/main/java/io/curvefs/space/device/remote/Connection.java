@@ -165,13 +165,13 @@ final class Connection {
   private void carry(Command command, long deadlineNanos) throws IOException {
     refuseWhenLost();
     if (System.nanoTime() - deadlineNanos > 0) {
-      throw new ServerBusyException("it is too late to begin");
+      throw new ServerBusyException("the deadline passed before the operation started");
     }
     if (command.isVoid()) {
       throw new DeviceTimeoutException(
           name
-              + ": a write was given up, for this host was suspended meanwhile: what it was for may be"
-              + " another file's now. Write the file again.");
+              + ": a write was aborted because this host was suspended, and its blocks may now"
+              + " belong to another file. Write the file again.");
     }
     if (waiters.isEmpty()) {
       movedNanos = System.nanoTime();
@@ -261,8 +261,8 @@ final class Connection {
         if (left <= 0) {
           markLost(
               silence <= 0
-                  ? "no answer for " + TimeUnit.NANOSECONDS.toMillis(silenceNanosMax) + " ms"
-                  : "an operation took too long");
+                  ? "no response for " + TimeUnit.NANOSECONDS.toMillis(silenceNanosMax) + " ms"
+                  : "an operation timed out");
         } else if (led) {
           try {
             waiter.turn.awaitNanos(left);
@@ -300,7 +300,7 @@ final class Connection {
     }
     if (waiters.values().stream().anyMatch(waiter -> waiter.command.isVoid())) {
       // The rest of it must not go; what the kernel has taken already may.
-      markLost("a write took too long, or this host was suspended meanwhile");
+      markLost("a write timed out, or this host was suspended");
       return false;
     }
     try {

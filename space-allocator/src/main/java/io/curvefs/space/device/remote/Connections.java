@@ -159,7 +159,7 @@ final class Connections {
 
   private List<Connection> connect(long deadlineNanos) throws IOException {
     if (!TimedLock.acquire(connecting, deadlineNanos)) {
-      throw new IOException("connecting took too long");
+      throw new IOException("connecting timed out");
     }
     try {
       List<Connection> present = alive;
@@ -212,7 +212,7 @@ final class Connections {
         made.add(connectOnce(deadline));
       }
     } catch (IOException e) {
-      LOG.info("{}: {} connections, and no more: {}", connector.name(), made.size(), e.toString());
+      LOG.info("{}: limited to {} connections: {}", connector.name(), made.size(), e.toString());
     }
   }
 
@@ -230,7 +230,7 @@ final class Connections {
       made.recognise(deadline);
       return made;
     } catch (IOException | RuntimeException e) {
-      made.lose("it leads to another device");
+      made.lose("the address now leads to a different device");
       throw e;
     }
   }
@@ -247,7 +247,7 @@ final class Connections {
   synchronized void lost(Connection connection, String reason) {
     connection.lose(reason);
     if (alive.contains(connection)) {
-      LOG.warn("{}: connection lost ({}), connecting anew", connector.name(), reason);
+      LOG.warn("{}: connection lost ({}), reconnecting", connector.name(), reason);
       durability.lost();
       giveUp("another connection was lost: " + reason);
     }
@@ -257,7 +257,7 @@ final class Connections {
    * Ends all connections, to make them anew when needed. The server is not suspected of anything.
    */
   synchronized void renew() {
-    giveUp("to be made anew");
+    giveUp("reconnecting");
   }
 
   private static Thread thread(Runnable work) {

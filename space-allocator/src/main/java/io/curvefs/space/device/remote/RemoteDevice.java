@@ -88,7 +88,7 @@ public final class RemoteDevice implements BlockDevice {
     long deadline = deadline();
     flush();
     if (!TimedLock.acquire(renewal.writeLock(), deadline)) {
-      throw timeout("operations under way did not end");
+      throw timeout("operations in flight did not complete");
     }
     try {
       flushDurably(deadline); // past the turns: another's flush may wait for the lock
@@ -245,7 +245,7 @@ public final class RemoteDevice implements BlockDevice {
   /** Repeats an attempt until it was carried out, refused, or the deadline has passed. */
   private void repeat(long deadline, Attempt attempt) throws IOException {
     if (!TimedLock.acquire(renewal.readLock(), deadline)) {
-      throw timeout("its size is being looked at");
+      throw timeout("its size is being checked");
     }
     try {
       long pause = 0;
@@ -273,7 +273,7 @@ public final class RemoteDevice implements BlockDevice {
   private DeviceTimeoutException timeout(String reason) {
     return new DeviceTimeoutException(
         name()
-            + " did not answer within "
+            + " did not respond within "
             + TimeUnit.NANOSECONDS.toSeconds(timeoutNanos)
             + " s: "
             + reason

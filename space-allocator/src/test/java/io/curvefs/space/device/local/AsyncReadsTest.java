@@ -65,7 +65,7 @@ class AsyncReadsTest {
     AsyncReads reads = new AsyncReads(descriptor, lanes);
     assertThatThrownBy(() -> reads.read(into, 4096, 0))
         .isInstanceOf(DeviceTimeoutException.class)
-        .hasMessageContaining("a read did not end");
+        .hasMessageContaining("a read did not complete");
     while (!lanes.isSettled()) {
       Thread.onSpinWait();
     }

@@ -71,6 +71,6 @@ class FileDeviceTest extends BlockDeviceContract {
     SparseFile.withSize(image(), BYTES / 2);
     assertThatThrownBy(() -> Blocks.read(device, BYTES / 2, 4096))
         .isInstanceOf(IOException.class)
-        .hasMessageContaining("shorter");
+        .hasMessageContaining("shrunk");
   }
 }

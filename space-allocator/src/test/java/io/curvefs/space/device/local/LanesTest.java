@@ -42,7 +42,7 @@ class LanesTest {
   void a_call_that_hangs_is_left_behind_and_others_go_on() throws IOException {
     assertThatThrownBy(this::hang)
         .isInstanceOf(DeviceTimeoutException.class)
-        .hasMessageContainingAll("block:///dev/dead", "a read did not end", "dmesg");
+        .hasMessageContainingAll("block:///dev/dead", "a read did not complete", "dmesg");
     assertThat(lanes.run("a read", () -> "alive")).isEqualTo("alive");
     assertThat(lanes.isSettled()).isFalse();
     dead.countDown();
@@ -92,7 +92,7 @@ class LanesTest {
     AtomicBoolean written = new AtomicBoolean();
     assertThatThrownBy(() -> slept.run("a write", () -> written.getAndSet(true)))
         .isInstanceOf(IOException.class)
-        .hasMessageContaining("a write did not begin");
+        .hasMessageContaining("a write did not start");
     assertThat(written).isFalse();
     assertThat(slept.end()).isTrue();
   }

@@ -142,7 +142,7 @@ class NbdMappingTest {
     }
     servedBy("curve-nbd", "map", "cbd:pool//vol_user_", "--timeout", "0");
     try (BlockDevice device = open()) {
-      assertThatThrownBy(() -> Rest.min(device)).hasMessageContaining("never gives a write up");
+      assertThatThrownBy(() -> Rest.min(device)).hasMessageContaining("never times out a write");
     }
   }
 }

@@ -58,7 +58,7 @@ class BlockDevicesTest {
     assertThatThrownBy(() -> BlockDevices.open(uri, OPTIONS))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageMatching(
-            "(?s).*(It must be one of|absolute path|names no|is not iscsi://|'\\?direct').*");
+            "(?s).*(It must be one of|absolute path|has no|is not iscsi://|'\\?direct').*");
   }
 
   @Test
@@ -93,13 +93,13 @@ class BlockDevicesTest {
 
   @Test
   void a_directory_is_no_volume() {
-    refused("file://" + directory, "is no plain file");
+    refused("file://" + directory, "is not a plain file");
   }
 
   @Test
   void a_file_is_no_block_device_and_the_message_says_what_to_write_instead() throws IOException {
     Path image = SparseFile.withSize(directory.resolve("image"), 4 << 20);
-    refused("block://" + image, "is no block device", "Say file://" + image);
+    refused("block://" + image, "is not a block device", "Use file://" + image);
   }
 
   @Test
@@ -116,8 +116,11 @@ class BlockDevicesTest {
   @Test
   void an_nbd_server_that_is_not_there_is_named_with_what_to_look_at() {
     String uri = "nbd://127.0.0.1:" + FreePorts.one() + "/volume";
-    refused(uri, uri, "refused", "NBD server runs");
-    refused("nbd+unix:///?socket=" + directory.resolve("none"), "No such file", "NBD server runs");
+    refused(uri, uri, "refused", "NBD server is running");
+    refused(
+        "nbd+unix:///?socket=" + directory.resolve("none"),
+        "No such file",
+        "NBD server is running");
   }
 
   @Test
@@ -182,14 +185,17 @@ class BlockDevicesTest {
   @Test
   void a_target_that_is_not_there_is_named_with_what_to_look_at() {
     String uri = "iscsi://127.0.0.1:" + FreePorts.one() + "/iqn.2026-01.test:none/1";
-    refused(uri, uri, "target runs", "iqn.2026-01.io.curvefs:");
+    refused(uri, uri, "target is running", "iqn.2026-01.io.curvefs:");
   }
 
   @Test
   void a_target_is_asked_for_the_right_unit_user_and_permission() throws IOException {
     Path image = SparseFile.withSize(directory.resolve("image"), 64 << 20);
     try (TgtServer target = new TgtServer(directory, image)) {
-      refused(target.uri().replace("test:volume", "test:other"), "cannot be opened", "target runs");
+      refused(
+          target.uri().replace("test:volume", "test:other"),
+          "cannot be opened",
+          "target is running");
       refused(target.uri().replaceFirst("1$", "7"), "cannot be opened");
       target.unit("readonly=1");
       refused(target.uri(), "write-protected");

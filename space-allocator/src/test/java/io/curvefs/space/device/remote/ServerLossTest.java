@@ -164,7 +164,7 @@ class ServerLossTest {
       long begin = System.nanoTime();
       assertThatThrownBy(() -> Blocks.read(device, 0, BLOCK))
           .isInstanceOf(DeviceTimeoutException.class)
-          .hasMessageContainingAll(device.name(), "Look whether");
+          .hasMessageContainingAll(device.name(), "Check that");
       assertThatThrownBy(device::flush).isInstanceOf(IOException.class);
       assertThat(System.nanoTime() - begin).isLessThan(TimeUnit.SECONDS.toNanos(30));
       assertThat(device.epoch()).as("a flush failed").isOne();
