@@ -25,7 +25,7 @@ archive_classes() {
   gunzip -c bin/classes.gz > "$build/classes/list"
   "$java" -Xshare:dump -XX:SharedClassListFile="$build/classes/list" -XX:SharedArchiveFile="$archive" \
     -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$PWD/$build/*" > "$build/classes/log" 2>&1 \
-    || { rm -f "$archive"; echo "No archive of classes was made ($PWD/$build/classes/log says why): all works, and starts slower." >&2; }
+    || { rm -f "$archive"; echo "cannot create the class data archive (see $PWD/$build/classes/log): everything works, but starts more slowly" >&2; }
   rm "$build/classes/list"
 }
 

@@ -1,6 +1,6 @@
 ---
 # Source: curvefs-csi/templates/rbac.yaml
-# What the provisioner and the resizer need. The driver itself never asks Kubernetes.
+# Permissions for the provisioner and the resizer. The driver itself never calls the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -71,8 +71,8 @@ subjects:
 
 ---
 # Source: curvefs-csi/templates/mounter.yaml
-# The mount processes of a node run in this pod, and end with it. So nothing replaces it unasked: it has no probe, and
-# takes a new version only when it is deleted. Drain the node first.
+# The mount processes of a node run in this pod and stop with it. It is therefore never replaced automatically: it has no probe, and
+# is upgraded only when it is deleted. Drain the node first.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -95,7 +95,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       terminationGracePeriodSeconds: 120
-      # Mounts go on while the pods' network is restarted, and bear the node's name among a cluster's clients.
+      # Mounts survive a restart of the pod network, and 'curvefs clients' lists them under the node's name.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       nodeSelector: {"kubernetes.io/os":"linux"}
@@ -203,7 +203,7 @@ spec:
       priorityClassName: system-cluster-critical
       nodeSelector: {"kubernetes.io/os":"linux"}
       tolerations: []
-      # The socket is for the driver's user alone, so the sidecars have the same.
+      # Only the driver's user can use the socket, so the sidecars run as that user.
       securityContext: {runAsUser: 0}
       containers:
         - name: driver
@@ -243,6 +243,6 @@ spec:
   attachRequired: false
   # The kubelet would change the owner of every file at each start of a pod.
   fsGroupPolicy: None
-  # Each repetition replaces a mount that has died.
+  # Each republish call replaces a mount that has died.
   requiresRepublish: true
   volumeLifecycleModes: [Persistent]

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: curvefs-csi
-description: Directories of CurveFS file systems as volumes of Kubernetes
+description: CSI driver that provides CurveFS directories as Kubernetes volumes
 type: application
 version: 0.1.0

@@ -1,19 +1,19 @@
-# docs/operating/kubernetes.md explains the parts.
+# docs/operating/kubernetes.md describes the components.
 
 # Required: the metaservers of the one cluster that this release serves, as HOST:PORT.
 metaservers: []
-# Required: what deploy/Dockerfile builds, as REGISTRY/curvefs:TAG.
+# Required: the image built from deploy/Dockerfile, as REGISTRY/curvefs:TAG.
 image: ""
 imagePullSecrets: []
 
 # A release for a second cluster needs another name, and another mounter.stateDir.
 driverName: csi.curvefs.io
 kubeletDir: /var/lib/kubelet
-# The secret in the release's namespace whose key "token" the storage class uses; empty for an open cluster.
+# The secret in the release's namespace whose key "token" the storage class uses; empty if authentication is disabled.
 tokenSecret: curvefs-token
 
 storageClass:
-  # Empty: no storage class is made.
+  # If empty, no storage class is created.
   fileSystem: ""
   name: curvefs
   reclaimPolicy: Delete
@@ -36,12 +36,12 @@ node:
     requests: {cpu: 10m, memory: 192Mi}
 
 mounter:
-  # Directories of the node: the disk cache of all its mounts; their logs and write-back journals.
+  # Host directories: the disk cache shared by all mounts, and their logs and write-back journals.
   cacheDir: /var/cache/curvefs
   stateDir: /var/lib/curvefs-csi
-  # Of all mounts; those of a volume prevail.
+  # Options for all mounts; a volume's own options take precedence.
   mountOptions: []
-  # All mounts of the node count here, up to 1 GiB each. At a memory limit the kernel may kill them all.
+  # Covers all mounts on the node, up to 1 GiB each. With a memory limit, the kernel may kill all of them at once.
   resources:
     requests: {cpu: 100m, memory: 1Gi}
 

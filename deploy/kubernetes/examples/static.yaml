@@ -6,7 +6,7 @@ metadata:
 spec:
   storageClassName: ""
   accessModes: [ReadOnlyMany]
-  capacity: {storage: 1Ti} # Kubernetes wants one; it limits nothing
+  capacity: {storage: 1Ti} # required by Kubernetes, but not enforced
   mountOptions: [attr_timeout=3600, entry_timeout=3600, open_cache=3600]
   csi:
     driver: csi.curvefs.io

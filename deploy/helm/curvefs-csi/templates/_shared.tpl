@@ -1,5 +1,5 @@
 {{- define "curvefs.image" -}}
-{{ required "set image to what deploy/Dockerfile builds" .Values.image | quote }}
+{{ required "set image to the image built from deploy/Dockerfile" .Values.image | quote }}
 {{- end }}
 
 {{/* The arguments that all roles have. */}}

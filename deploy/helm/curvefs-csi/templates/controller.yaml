@@ -16,7 +16,7 @@ spec:
       serviceAccountName: {{ .Release.Name }}-controller
       priorityClassName: system-cluster-critical
       {{- include "curvefs.placement" (list . .Values.controller) | nindent 6 }}
-      # The socket is for the driver's user alone, so the sidecars have the same.
+      # Only the driver's user can use the socket, so the sidecars run as that user.
       securityContext: {runAsUser: 0}
       containers:
         - name: driver

@@ -6,6 +6,6 @@ spec:
   attachRequired: false
   # The kubelet would change the owner of every file at each start of a pod.
   fsGroupPolicy: None
-  # Each repetition replaces a mount that has died.
+  # Each republish call replaces a mount that has died.
   requiresRepublish: true
   volumeLifecycleModes: [Persistent]

@@ -1,5 +1,5 @@
-# The mount processes of a node run in this pod, and end with it. So nothing replaces it unasked: it has no probe, and
-# takes a new version only when it is deleted. Drain the node first.
+# The mount processes of a node run in this pod and stop with it. It is therefore never replaced automatically: it has no probe, and
+# is upgraded only when it is deleted. Drain the node first.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -18,7 +18,7 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       terminationGracePeriodSeconds: 120
-      # Mounts go on while the pods' network is restarted, and bear the node's name among a cluster's clients.
+      # Mounts survive a restart of the pod network, and 'curvefs clients' lists them under the node's name.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       {{- include "curvefs.placement" (list . .Values.node) | nindent 6 }}

@@ -1,4 +1,4 @@
-# What the provisioner and the resizer need. The driver itself never asks Kubernetes.
+# Permissions for the provisioner and the resizer. The driver itself never calls the Kubernetes API.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
