@@ -188,7 +188,7 @@ class ClusterVerdictTest {
     assertThat(lines())
         .containsExactly(
             "the disk of server 4 is full, so nothing new can be created: enlarge it, or remove files",
-            "server 3 is down: start it, or if it is lost for good, 'curvefs cluster replace 3'",
+            "server 3 is down: start it, or if it is permanently lost, run 'curvefs cluster replace 3'",
             "server 2 is catching up: wait before you stop another server",
             "the disk of server 5 is nearly full: enlarge it, or remove files");
   }
@@ -205,7 +205,7 @@ class ClusterVerdictTest {
     routing.addMoves(ReplicaMove.newBuilder().setGroup(1).setRemove(3).setAdd(4));
     assertThat(lines())
         .containsExactly(
-            "server 3 is down: others are getting what it has; start it, or forget it with 'curvefs"
+            "server 3 is down: its replicas are being rebuilt on other servers; start it, or remove it with 'curvefs"
                 + " cluster remove 3'",
             "1 replica is being copied to server 4");
 
