@@ -200,7 +200,7 @@ class DumpTest {
     }
 
     assertThat(load(next, "copied", dump, intoCopy).oneLineError())
-        .contains("lacks 1 of 2 objects", "/second");
+        .contains("is missing 1 of 2 objects", "/second");
     JsonNode loaded = json(load(next, "copied", dump, intoCopy, "--allow-missing", "--json"));
 
     assertThat(loaded.get("incomplete_files").toString()).isEqualTo("[\"/second\"]");

@@ -90,7 +90,7 @@ class MetricsEndpointTest {
 
     assertThat(ask("GET", "/metrics").body())
         .contains(
-            "# HELP curvefs_raft_applies_seconds Time in which a batch of entries became rows.\n",
+            "# HELP curvefs_raft_applies_seconds Time to apply a batch of log entries.\n",
             "a batch of log entries. Maximum over the last few minutes.\n",
             "# HELP curvefs_things_total Things of its own.\n");
   }

@@ -289,7 +289,7 @@ class BalanceJobsTest {
     pass(10 * MINUTE);
     assertThat(asked).isEmpty();
     assertThatThrownBy(() -> ask(lead(5, 3))).hasMessageContaining("upgrade it");
-    assertThatThrownBy(() -> ask(BalanceRequest.Kind.PAUSE)).hasMessageContaining("update [1]");
+    assertThatThrownBy(() -> ask(BalanceRequest.Kind.PAUSE)).hasMessageContaining("upgrade [1]");
     assertThatThrownBy(() -> limits(BalanceLimits.newBuilder().setReplicas(5)))
         .hasMessageContaining("upgrade [1] first");
     assertThat(limits(BalanceLimits.newBuilder()).getReplicas()).isEqualTo(3);

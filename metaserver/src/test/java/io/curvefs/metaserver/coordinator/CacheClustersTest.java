@@ -95,7 +95,7 @@ class CacheClustersTest extends CoordinatorFixture {
     assertThatThrownBy(() -> bind("a", "d"))
         .hasMessageContainingAll("'d'", "registered clusters: c");
     assertThatThrownBy(() -> bind("b", "c"))
-        .hasMessageContainingAll("'b'", "registered clusters: a");
+        .hasMessageContainingAll("'b'", "existing file systems: a");
     assertThatThrownBy(() -> put("c", false, "two")).hasMessageContaining("--replace");
     assertThatThrownBy(() -> put("C", false, "one")).hasMessageContainingAll("'C'", "lower-case");
     assertThatThrownBy(() -> put("d", false)).hasMessageContaining("1 to 128 servers, not 0");

@@ -209,7 +209,7 @@ class ReplicaMovesTest {
   void what_cannot_be_moved_is_named() {
     assertThatThrownBy(() -> begin(7, 1, 4)).hasMessageContaining("no Raft group 7");
     assertThatThrownBy(() -> begin(1, 1, 9)).hasMessageContaining("no metaserver 9");
-    assertThatThrownBy(() -> begin(1, 1, 2)).hasMessageContaining("2 has a replica");
+    assertThatThrownBy(() -> begin(1, 1, 2)).hasMessageContaining("2 already has a replica");
     assertThatThrownBy(() -> begin(1, 5, 4)).hasMessageContaining("only metaservers 1, 2, 3 have");
   }
 }

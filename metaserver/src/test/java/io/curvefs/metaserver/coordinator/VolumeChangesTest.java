@@ -197,7 +197,7 @@ class VolumeChangesTest {
 
     assertThat(refused(volume(1, 3 * GROUP - 1)))
         .contains("volume 1", "shrink", "restore the device's previous size");
-    assertThat(refused(volume(1, 3 * GROUP).setUuid("x"))).contains("uuid u1", "right device");
+    assertThat(refused(volume(1, 3 * GROUP).setUuid("x"))).contains("UUID u1", "right device");
     assertThat(refused(volume(1, 3 * GROUP).setPoolSet("ssd"))).contains("'default'", "'ssd'");
     assertThat(refused(volume(2, GROUP))).contains("number 2", "the next is 4", "try again");
     assertThat(refused(volume(0, GROUP))).contains("number 0", "the next is 4");
