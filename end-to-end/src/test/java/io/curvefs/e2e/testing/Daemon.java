@@ -1,5 +1,6 @@
 package io.curvefs.e2e.testing;
 
+import io.curvefs.client.installation.Commands;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -7,7 +8,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 
 /** A process of ours in the background, with its log. */
 public final class Daemon {
@@ -27,13 +27,18 @@ public final class Daemon {
    * @param ready what the line begins with
    */
   public static Daemon start(Path log, String ready, List<?> arguments) {
+    return start(List.of(), START_MAX, log, ready, arguments);
+  }
+
+  /**
+   * @param launcher a command that runs the rest of the line, such as nsenter
+   */
+  public static Daemon start(
+      List<String> launcher, Duration timeout, Path log, String ready, List<?> arguments) {
     try {
       Files.createDirectories(log.getParent());
       Files.deleteIfExists(log);
-      List<String> command =
-          Stream.concat(Stream.of(Checkout.CURVEFS), arguments.stream())
-              .map(Object::toString)
-              .toList();
+      List<String> command = Commands.line(launcher, Checkout.CURVEFS, arguments);
       Process process =
           Checkout.process(command)
               .directory(Path.of("/").toFile())
@@ -42,7 +47,7 @@ public final class Daemon {
               .start();
       Daemon daemon = new Daemon(process, log);
       Runtime.getRuntime().addShutdownHook(new Thread(process::destroyForcibly));
-      daemon.awaitLine(ready, arguments);
+      daemon.awaitLine(ready, timeout, arguments);
       return daemon;
     } catch (IOException e) {
       throw new UncheckedIOException(e);
@@ -50,11 +55,11 @@ public final class Daemon {
   }
 
   /** One that is too slow is killed: it would hold its ports and its directory. */
-  private void awaitLine(String ready, List<?> arguments) {
+  private void awaitLine(String ready, Duration timeout, List<?> arguments) {
     try {
       Await.until(
           "the line '" + ready + "' of " + arguments,
-          START_MAX,
+          timeout,
           () -> {
             if (!process.isAlive()) {
               throw new AssertionError("it ended");
@@ -87,6 +92,12 @@ public final class Daemon {
   public void kill() {
     process.destroyForcibly();
     await();
+  }
+
+  /** Sends a signal such as STOP or CONT, also to the process that a launcher has forked. */
+  public void signal(String name) {
+    List<Long> children = process.children().map(ProcessHandle::pid).toList();
+    Shell.run(Commands.line("kill", "-s", name, pid(), children).toArray()).ok();
   }
 
   /** SIGTERM. */

@@ -1,0 +1,168 @@
+package io.curvefs.e2e.consistency;
+
+import static io.curvefs.e2e.consistency.Violation.Kind.BROKEN_LOCK;
+import static io.curvefs.e2e.consistency.Violation.Kind.CORRUPT_DATA;
+import static io.curvefs.e2e.consistency.Violation.Kind.LOST_WRITE;
+import static io.curvefs.e2e.consistency.Violation.Kind.NOT_EXACTLY_ONCE;
+import static io.curvefs.e2e.consistency.Violation.Kind.STALE_READ;
+import static io.curvefs.e2e.consistency.Violation.Kind.UNEXPECTED_ERROR;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** Small histories. A line is: start time, host, type, key, and further fields. */
+class CheckerTest {
+  private static final String LATE = "end=30000000000";
+
+  private static List<Violation.Kind> check(String... lines) {
+    Stream<String> recorded =
+        Stream.of(lines)
+            .flatMap(String::lines)
+            .map(line -> line.replaceFirst(" (\\S+) (\\S+) ", " host=$1 process=$1 type=$2 key="))
+            .map(line -> line.replace(' ', '\t'));
+    return Checker.violations(new History(recorded), Set.of("impatient")).stream()
+        .map(Violation::kind)
+        .distinct()
+        .toList();
+  }
+
+  /** Version 10 is acknowledged at 15, and version 20 at 30. */
+  private static List<Violation.Kind> read(String style, int begin, String result) {
+    return check(
+        "10 a publish %s/a end=15".formatted(style),
+        "20 a publish %s/a end=30".formatted(style),
+        "%d b read %s/a end=%d %s".formatted(begin, style, begin + 1, result));
+  }
+
+  @Test
+  void a_read_returns_the_last_acknowledged_version_or_one_in_flight() {
+    assertThat(read("rename", 1, "saw=absent")).isEmpty();
+    assertThat(read("rename", 25, "saw=whole version=10")).isEmpty();
+    assertThat(read("rename", 25, "saw=whole version=20")).isEmpty();
+    assertThat(read("rename", 31, "saw=whole version=20")).isEmpty();
+    assertThat(read("rename", 31, "saw=whole version=10")).containsExactly(STALE_READ);
+    assertThat(read("rename", 16, "saw=whole version=20")).containsExactly(CORRUPT_DATA);
+  }
+
+  @Test
+  void an_atomic_replacement_never_shows_a_missing_or_incomplete_file() {
+    assertThat(read("symlink", 25, "saw=absent")).containsExactly(STALE_READ);
+    assertThat(read("rename", 25, "saw=empty")).containsExactly(CORRUPT_DATA);
+    assertThat(read("rename", 25, "saw=prefix version=20")).containsExactly(CORRUPT_DATA);
+    assertThat(read("exchange", 25, "saw=corrupt")).containsExactly(CORRUPT_DATA);
+  }
+
+  @Test
+  void other_replacements_may_be_incomplete_only_while_in_flight() {
+    assertThat(read("directory", 25, "saw=absent")).isEmpty();
+    assertThat(read("directory", 25, "saw=empty")).containsExactly(CORRUPT_DATA);
+    assertThat(read("directory", 31, "saw=absent")).containsExactly(STALE_READ);
+    assertThat(read("recreate", 25, "saw=prefix version=20")).isEmpty();
+    assertThat(read("recreate", 25, "saw=prefix version=10")).containsExactly(CORRUPT_DATA);
+    assertThat(read("recreate", 25, "saw=corrupt")).containsExactly(CORRUPT_DATA);
+    assertThat(read("recreate", 31, "saw=empty")).containsExactly(CORRUPT_DATA);
+    assertThat(read("overwrite", 25, "saw=corrupt")).isEmpty();
+    assertThat(read("overwrite", 31, "saw=corrupt")).containsExactly(CORRUPT_DATA);
+  }
+
+  @Test
+  void a_failed_publish_may_or_may_not_take_effect() {
+    String history =
+        """
+        10 impatient publish rename/a end=15
+        20 impatient publish rename/a end=25 error=EIO
+        """;
+    assertThat(check(history, "30 b read rename/a end=31 saw=whole version=10")).isEmpty();
+    assertThat(check(history, "30 b read rename/a end=31 saw=whole version=20")).isEmpty();
+  }
+
+  @Test
+  void fsync_acknowledges_all_earlier_writes_even_after_an_error() {
+    String history =
+        """
+        10 impatient append log end=11
+        12 impatient sync log end=13 error=EIO
+        14 impatient append log end=15
+        20 impatient sync log end=21
+        22 impatient append log end=23
+        """;
+    String read = "30 b read-log log end=31 saw=whole items=";
+    assertThat(check(history, "16 b read-log log end=17 saw=whole items=")).isEmpty();
+    assertThat(check(history, read + "10,14")).isEmpty();
+    assertThat(check(history, read + "10,14,22")).isEmpty();
+    assertThat(check(history, read + "14,22")).containsExactly(LOST_WRITE);
+    assertThat(check(history, read + "14,10")).containsExactly(CORRUPT_DATA);
+    assertThat(check(history, read + "10,14,16")).containsExactly(CORRUPT_DATA);
+    assertThat(check(history, read + "10,14,14")).containsExactly(NOT_EXACTLY_ONCE);
+    assertThat(check(history, "30 b read-log log end=31 saw=corrupt"))
+        .containsExactly(CORRUPT_DATA);
+  }
+
+  @Test
+  void updates_under_a_lock_exclude_and_see_each_other() {
+    String first = "10 a update lock acquired=11 position=0 writing=20 end=25";
+    String second = "12 b update lock acquired=%d position=%d writing=30 end=35";
+    String read = "40 b read-log lock end=41 saw=whole items=10,12";
+    assertThat(check(first, second.formatted(24, 1), read)).isEmpty();
+    assertThat(check(first, second.formatted(15, 1), read)).containsExactly(BROKEN_LOCK);
+    assertThat(check(first, second.formatted(24, 0), read)).containsExactly(BROKEN_LOCK);
+  }
+
+  @Test
+  void a_holder_may_fail_only_if_it_was_cut_off_and_another_host_took_the_lock() {
+    String holder = "10 a update lock acquired=11 position=0 writing=50 ";
+    String successor = "12 b update lock acquired=30 position=0 writing=31 end=32";
+    assertThat(check(holder + "error=EIO " + LATE, successor)).isEmpty();
+    assertThat(check(holder + LATE, successor)).containsExactly(BROKEN_LOCK);
+    assertThat(check(holder + "error=EIO " + LATE)).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(holder + "error=EIO end=60", successor)).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check("10 a update lock error=EIO " + LATE, successor))
+        .containsExactly(UNEXPECTED_ERROR);
+  }
+
+  @Test
+  void an_exclusive_create_has_exactly_one_winner() {
+    String winner = "10 a claim claims/1 end=15 won=True";
+    String loser = "11 b claim claims/1 end=16 won=False";
+    assertThat(check(winner, loser, "20 b list claims end=21 items=1")).isEmpty();
+    assertThat(check("10 a claim claims/1", "12 a crash - end=13", loser)).isEmpty();
+    assertThat(check(loser)).containsExactly(NOT_EXACTLY_ONCE);
+    assertThat(check(winner, "11 b claim claims/1 end=16 won=True"))
+        .containsExactly(NOT_EXACTLY_ONCE);
+    assertThat(check(winner, "20 b list claims end=21 items=")).containsExactly(LOST_WRITE);
+    assertThat(check(winner, "20 b list claims end=21 items=1,2"))
+        .containsExactly(NOT_EXACTLY_ONCE);
+  }
+
+  @Test
+  void a_completed_cycle_leaves_no_name() {
+    String cycle = "10 a cycle scratch end=15";
+    assertThat(check(cycle, "20 b list scratch end=21 items=")).isEmpty();
+    assertThat(check(cycle, "20 b list scratch end=21 items=10.moved"))
+        .containsExactly(NOT_EXACTLY_ONCE);
+  }
+
+  @Test
+  void errors_need_a_crash_of_the_same_host_or_an_explicit_timeout() {
+    String failed = "10 a cycle scratch end=15 error=ENOTCONN";
+    assertThat(check(failed, "12 a crash - end=20")).isEmpty();
+    assertThat(check(failed, "12 b crash - end=20")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(failed, "16 a crash - end=20")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check("10 a cycle scratch")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check("10 impatient cycle scratch end=15 error=EIO")).isEmpty();
+    assertThat(check("10 impatient cycle scratch end=15 error=EEXIST"))
+        .containsExactly(UNEXPECTED_ERROR);
+  }
+
+  @Test
+  void a_reader_that_was_cut_off_may_lose_an_open_file_that_another_host_replaced() {
+    String publish = "20 a publish rename/a end=25";
+    String read = "10 b read rename/a error=ESTALE " + LATE;
+    assertThat(check(publish, read + " acquired=11")).isEmpty();
+    assertThat(check(publish, read)).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(read + " acquired=11")).containsExactly(UNEXPECTED_ERROR);
+  }
+}

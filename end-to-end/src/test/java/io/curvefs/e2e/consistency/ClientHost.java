@@ -1,0 +1,75 @@
+package io.curvefs.e2e.consistency;
+
+import static io.curvefs.client.installation.Commands.line;
+
+import io.curvefs.e2e.testing.Shell;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/** A mount and the workers that use it. A kill ends both, and a start brings both back. */
+final class ClientHost implements Node {
+  private final String name;
+  private final Path mountPoint;
+  private final Program mount;
+  private final Workers workers;
+  private final List<String> roles = new ArrayList<>();
+  private volatile boolean mounted;
+
+  ClientHost(Testbed testbed, String fileSystem, MountConfig config, Workers workers) {
+    this.workers = workers;
+    name = config.host();
+    Path directory = testbed.directory().resolve(fileSystem);
+    mountPoint = directory.resolve(name + ".mount");
+    // A new mount namespace is avoided: it would keep the mounts of concurrent tests alive.
+    List<String> launcher =
+        line(
+            testbed.launcher(name),
+            config.ownPidNamespace() ? List.of("unshare", "--pid", "--kill-child") : List.of());
+    List<String> options =
+        line("cache_dir=" + directory.resolve(name + ".cache"), "mount_wait=120", config.options());
+    List<String> arguments =
+        line(
+            List.of("mount", testbed.metaserverAddresses() + "/" + fileSystem, mountPoint),
+            List.of("--foreground", "-o", String.join(",", options)));
+    mount = new Program(launcher, directory.resolve(name), "mounted", arguments);
+  }
+
+  String name() {
+    return name;
+  }
+
+  Path mountPoint() {
+    return mountPoint;
+  }
+
+  /** Starts a worker for each role, now and after every restart. */
+  void work(List<String> more) {
+    roles.addAll(more);
+    more.forEach(role -> workers.start(this, role));
+  }
+
+  @Override
+  public void start() {
+    Shell.run("mkdir", "-p", mountPoint).ok();
+    mount.start();
+    mounted = true;
+    roles.forEach(role -> workers.start(this, role));
+  }
+
+  @Override
+  public void kill() {
+    if (mounted) {
+      mounted = false;
+      long killedAt = System.nanoTime();
+      mount.kill();
+      workers.crash(name, killedAt);
+      Shell.run("umount", "--lazy", "--no-canonicalize", mountPoint).ok();
+    }
+  }
+
+  @Override
+  public void signal(String signal) {
+    mount.signal(signal);
+  }
+}

@@ -1,0 +1,56 @@
+package io.curvefs.e2e.consistency;
+
+import static io.curvefs.e2e.consistency.Violation.Kind.BROKEN_LOCK;
+import static io.curvefs.e2e.consistency.Violation.Kind.STALE_READ;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.util.List;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+
+/** The short run, on loopback. {@link PartitionConsistencyTest} is the full one. */
+class ConsistencyTest {
+  private static final long SEED = Long.getLong("curvefs.test.seed", 1);
+
+  private static Testbed testbed;
+
+  @BeforeAll
+  static void start() throws IOException {
+    testbed = new Testbed(new LoopbackNetwork());
+  }
+
+  @AfterAll
+  static void stop() {
+    if (testbed != null) {
+      testbed.close();
+    }
+  }
+
+  @Test
+  void mounts_stay_consistent_through_pauses_and_kills() throws Exception {
+    try (Run run = new Run(testbed, SEED, Workload.MOUNTS)) {
+      Workload.execute(run, new Schedule(SEED, run.hosts()).withoutPartitions());
+      run.assertConsistent();
+      run.markPassed();
+    }
+  }
+
+  @Test
+  void options_that_weaken_consistency_cause_violations() throws Exception {
+    String options = "local_locks,open_cache=60";
+    List<MountConfig> mounts =
+        List.of(MountConfig.of("a").with(options), MountConfig.of("b").with(options));
+    try (Run run = new Run(testbed, SEED, mounts)) {
+      Workload.start(run);
+      run.awaitViolations(STALE_READ, BROKEN_LOCK);
+      run.workers().stop();
+      assertThat(run.check())
+          .extracting(Violation::kind)
+          .as("seed %d", SEED)
+          .contains(STALE_READ, BROKEN_LOCK);
+      run.markPassed();
+    }
+  }
+}

@@ -1,0 +1,59 @@
+package io.curvefs.e2e.consistency;
+
+import static io.curvefs.e2e.consistency.Violation.Kind.UNEXPECTED_ERROR;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/** With default options calls wait through faults. They fail only for the reasons listed here. */
+final class ErrorCheck {
+  /** Half the session lease: no session expires during a shorter operation. */
+  private static final Duration SESSION_LOSS_MIN = Duration.ofSeconds(10);
+
+  private ErrorCheck() {}
+
+  static Stream<Violation> violations(History history, Set<String> hostsWithTimeouts) {
+    List<Operation> crashes = history.successful("crash").toList();
+    return history
+        .all()
+        .filter(one -> !one.succeeded())
+        .filter(one -> crashes.stream().noneMatch(crash -> interrupted(crash, one)))
+        .filter(one -> !(isEio(one) && hostsWithTimeouts.contains(one.host())))
+        .filter(one -> !lostLock(history, one) && !lostRemovedFile(history, one))
+        .map(one -> new Violation(UNEXPECTED_ERROR, one, one.has("end") ? "failed" : "hung"));
+  }
+
+  private static boolean isEio(Operation failed) {
+    return failed.text("error").equals("EIO");
+  }
+
+  private static boolean interrupted(Operation crash, Operation failed) {
+    return crash.host().equals(failed.host()) && crash.overlaps(failed);
+  }
+
+  /** The holder's session expired, and another host took the lock. */
+  private static boolean lostLock(History history, Operation failed) {
+    return failed.type().equals("update")
+        && isEio(failed)
+        && failed.has("acquired")
+        && failed.lasted(SESSION_LOSS_MIN)
+        && history
+            .on(failed.key(), "update")
+            .filter(other -> other.has("acquired") && !other.host().equals(failed.host()))
+            .map(other -> other.number("acquired"))
+            .anyMatch(acquired -> acquired > failed.begin() && acquired < failed.end());
+  }
+
+  /** The reader's session expired after its open, and another host removed the file. */
+  private static boolean lostRemovedFile(History history, Operation failed) {
+    return failed.type().equals("read")
+        && Set.of("EIO", "ESTALE", "ENOENT").contains(failed.text("error"))
+        && failed.has("acquired")
+        && failed.lasted(SESSION_LOSS_MIN)
+        && history
+            .on(failed.key(), "publish")
+            .anyMatch(publish -> publish.overlaps(failed) && !publish.host().equals(failed.host()));
+  }
+}

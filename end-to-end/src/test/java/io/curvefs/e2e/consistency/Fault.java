@@ -1,0 +1,35 @@
+package io.curvefs.e2e.consistency;
+
+import java.util.List;
+
+/**
+ * A fault of some hosts.
+ *
+ * @param unreachable for a partition, the hosts on its other side
+ */
+record Fault(Kind kind, List<String> hosts, List<String> unreachable) {
+  enum Kind {
+    PARTITION,
+    /** SIGSTOP, then SIGCONT. */
+    PAUSE,
+    /** SIGKILL, then a restart. */
+    KILL
+  }
+
+  static Fault partition(List<String> hosts, List<String> unreachable) {
+    return new Fault(Kind.PARTITION, hosts, unreachable);
+  }
+
+  static Fault pause(List<String> hosts) {
+    return new Fault(Kind.PAUSE, hosts, List.of());
+  }
+
+  static Fault kill(List<String> hosts) {
+    return new Fault(Kind.KILL, hosts, List.of());
+  }
+
+  @Override
+  public String toString() {
+    return kind + " " + hosts + (unreachable.isEmpty() ? "" : " from " + unreachable);
+  }
+}

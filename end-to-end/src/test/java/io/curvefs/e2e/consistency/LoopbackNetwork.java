@@ -1,0 +1,33 @@
+package io.curvefs.e2e.consistency;
+
+import io.curvefs.client.installation.Commands;
+import io.curvefs.rpc.testing.FreePorts;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+
+/** All hosts share the loopback address, so there are no partitions. */
+final class LoopbackNetwork implements Network {
+  private final Map<String, Integer> ports = new ConcurrentHashMap<>();
+
+  @Override
+  public String address(String host) {
+    return Commands.address(ports.computeIfAbsent(host, unused -> FreePorts.pair()));
+  }
+
+  @Override
+  public List<String> launcher(String host) {
+    return List.of();
+  }
+
+  @Override
+  public void partition(List<String> side, List<String> otherSide) {
+    throw new UnsupportedOperationException("partitions need a NamespaceNetwork");
+  }
+
+  @Override
+  public void heal() {}
+
+  @Override
+  public void close() {}
+}

@@ -1,0 +1,137 @@
+package io.curvefs.e2e.consistency;
+
+import static io.curvefs.client.installation.Commands.line;
+import static java.util.stream.Collectors.joining;
+
+import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.Trees;
+import io.curvefs.e2e.testing.Checkout;
+import io.curvefs.e2e.testing.Cluster;
+import io.curvefs.e2e.testing.Shell;
+import io.curvefs.e2e.testing.Storage;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+
+/** Three metaservers and an object store, each on its own host of a network. */
+final class Testbed implements AutoCloseable {
+  static final List<String> METASERVERS = List.of("meta1", "meta2", "meta3");
+  static final String STORE = "store";
+  private static final List<String> KEYS = Commands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
+
+  private final Network network;
+  private final Path directory;
+  private final Map<String, Node> servers = new LinkedHashMap<>();
+  private int fileSystems;
+  private boolean keepFiles;
+
+  /** Starts the servers. The testbed owns the network. */
+  Testbed(Network network) throws IOException {
+    this.network = network;
+    directory = Files.createTempDirectory("curvefs-consistency");
+    try {
+      METASERVERS.forEach(host -> servers.put(host, metaserver(host)));
+      servers.put(STORE, store());
+      servers.values().forEach(Node::start);
+    } catch (RuntimeException | AssertionError e) {
+      close();
+      throw e;
+    }
+  }
+
+  private static int id(String metaserver) {
+    return METASERVERS.indexOf(metaserver) + 1;
+  }
+
+  private Node metaserver(String host) {
+    String peers =
+        METASERVERS.stream().map(one -> id(one) + "=" + network.address(one)).collect(joining(","));
+    List<String> arguments =
+        line(
+            List.of("metaserver", "--id", id(host), "--listen", network.address(host)),
+            List.of("--peers", peers, "--data-dir", directory.resolve(host)));
+    return new Program(
+        launcher(host), directory.resolve(host), "metaserver " + id(host), arguments);
+  }
+
+  private Node store() {
+    List<String> arguments =
+        line(
+            List.of("s3", "--data", directory.resolve(STORE), "--bucket", Cluster.BUCKET),
+            List.of("--listen", network.address(STORE)),
+            KEYS);
+    return new Program(launcher(STORE), directory.resolve(STORE), "serving S3", arguments);
+  }
+
+  /** The command prefix for a host, with the cluster's tokens in the testbed's directory. */
+  List<String> launcher(String host) {
+    return line(
+        network.launcher(host),
+        List.of("env", "XDG_CONFIG_HOME=" + directory.resolve("config")),
+        "AWS_EC2_METADATA_DISABLED=true");
+  }
+
+  String metaserverAddresses() {
+    return METASERVERS.stream().map(network::address).collect(joining(","));
+  }
+
+  /** Creates a file system on the storage chosen for the test run, and returns its name. */
+  String newFileSystem() {
+    fileSystems++;
+    String name = "fs" + fileSystems;
+    List<String> storage =
+        switch (Storage.CHOSEN) {
+          case BUCKET ->
+              line(
+                  List.of("--bucket", Cluster.BUCKET),
+                  List.of("--endpoint", "http://" + network.address(STORE)),
+                  KEYS);
+          case VOLUME -> line("--volume", Cluster.uri(newVolume(name)));
+        };
+    List<String> create = line("fs", "create", name, "--meta", metaserverAddresses(), storage);
+    Shell.run(line(launcher(STORE), Checkout.CURVEFS, create).toArray()).ok();
+    return name;
+  }
+
+  private Path newVolume(String fileSystem) {
+    Path volume = directory.resolve(fileSystem + ".volume");
+    Shell.run("truncate", "-s", "16G", volume).ok();
+    return volume;
+  }
+
+  Network network() {
+    return network;
+  }
+
+  Map<String, Node> servers() {
+    return servers;
+  }
+
+  Path directory() {
+    return directory;
+  }
+
+  /** Leaves the logs and histories for diagnosis. */
+  void keepFiles() {
+    keepFiles = true;
+  }
+
+  @Override
+  public void close() {
+    servers.values().forEach(Node::kill);
+    network.close();
+    if (keepFiles) {
+      System.out.println("logs and histories are in " + directory);
+      return;
+    }
+    try {
+      Trees.remove(directory);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+}

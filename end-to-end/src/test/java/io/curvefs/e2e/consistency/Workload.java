@@ -1,0 +1,72 @@
+package io.curvefs.e2e.consistency;
+
+import static java.util.Map.entry;
+
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+
+/** The mixed workload of the consistency tests: every role on every host, under a schedule. */
+final class Workload {
+  /** Options that all mounts get in addition, separated by commas. */
+  private static final String OPTIONS = System.getProperty("curvefs.test.mount-options", "");
+
+  /** The short timeout on host c makes uploads fail, which exercises the error paths. */
+  static final List<MountConfig> MOUNTS =
+      List.of(
+          MountConfig.of("a").with(OPTIONS),
+          MountConfig.of("b").with(OPTIONS).inOwnPidNamespace(),
+          MountConfig.of("c").with(OPTIONS).with("s3_timeout=2"));
+
+  private static final List<String> ROLES =
+      List.of(
+          "publisher",
+          "follower",
+          "reader",
+          "logger",
+          "positioned-logger",
+          "flock",
+          "fcntl",
+          "namer");
+
+  /** Successful operations without which a run proves too little. */
+  private static final Map<String, Integer> MINIMUMS =
+      Map.ofEntries(
+          entry("publish-rename", 10),
+          entry("publish-symlink", 10),
+          entry("publish-exchange", 10),
+          entry("publish-directory", 10),
+          entry("publish-recreate", 10),
+          entry("publish-overwrite", 10),
+          entry("read", 200),
+          entry("append", 60),
+          entry("sync", 15),
+          entry("read-log", 40),
+          entry("update", 50),
+          entry("claim", 20),
+          entry("cycle", 10),
+          entry("list", 5));
+
+  private static final long MILLIS_BETWEEN_STEPS = 3000;
+
+  private Workload() {}
+
+  static void start(Run run) {
+    run.mount();
+    run.hosts().forEach(host -> run.client(host).work(ROLES));
+  }
+
+  static void execute(Run run, List<Schedule.Step> steps) throws IOException, InterruptedException {
+    start(run);
+    run.awaitProgress(Map.of());
+    for (Schedule.Step step : steps) {
+      Thread.sleep(MILLIS_BETWEEN_STEPS);
+      step.faults().forEach(run::inject);
+      Thread.sleep(step.length().toMillis());
+      step.faults().forEach(run::repair);
+    }
+    run.awaitProgress(MINIMUMS);
+    run.workers().stop();
+    run.audit();
+  }
+}

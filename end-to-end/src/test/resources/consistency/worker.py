@@ -1,0 +1,418 @@
+"""One process of the consistency test: worker.py ROLE HOST HOSTS MOUNT_POINT HISTORY_FILE SEED
+
+A role is a generator in ROLES that runs one operation and then yields the mean length of the next pause. The worker
+exits when its role ends or its standard input is closed. It records what happened; the checks in Java judge it.
+
+A history line is an operation's id followed by name=value fields, separated by tabs. The id is the start time
+(CLOCK_MONOTONIC, in nanoseconds) and also the value that the operation writes, so data can be traced to its writer.
+"""
+import contextlib
+import ctypes
+import errno
+import fcntl
+import itertools
+import os
+import random
+import select
+import subprocess
+import sys
+import time
+import traceback
+
+ROLE, HOST, HOSTS, MOUNT_POINT, HISTORY_FILE, SEED = sys.argv[1:]
+HOSTS = HOSTS.split(',')
+HISTORY = os.open(HISTORY_FILE, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+RANDOM = random.Random(f'{SEED} {HOST} {ROLE}')
+LIBC = ctypes.CDLL(None, use_errno=True)
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
+SECONDS_MAX = 4 * 3600
+RECORD_BYTES = 32
+DATASET_FILES = 400
+now = time.monotonic_ns
+
+
+# History
+
+class Operation:
+    """Records the start, the end and the errno of the system calls in its block."""
+
+    def __init__(self, kind, key):
+        self.id, self.failed = now(), False
+        self.note(type=kind, key=key, host=HOST, process=os.path.basename(HISTORY_FILE))
+
+    def note(self, **fields):
+        os.write(HISTORY, '\t'.join([str(self.id), *(f'{name}={value}' for name, value in fields.items())]).encode() + b'\n')
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, kind, error, trace):
+        if error is None:
+            self.note(end=now())
+        elif isinstance(error, OSError):
+            self.failed = True
+            self.note(end=now(), error=errno.errorcode[error.errno], call=traceback.extract_tb(trace)[-1].line)
+            return True
+
+
+# File contents. They never contain a NUL byte.
+
+def content(version):
+    """Few sizes, so that successive versions often have the same length. The largest needs two objects."""
+    source = random.Random(version)
+    size, = source.choices([100, 5000, 300_000, 4_500_000], [50, 35, 14, 1])
+    pattern = source.randbytes(min(size, 4099)).replace(b'\0', b'.')
+    return (record(version) + pattern * (size // len(pattern) + 1))[:size]
+
+
+def record(number):
+    return b'%031d\n' % number
+
+
+def damage(data):
+    return {'saw': 'corrupt', 'detail': f'{len(data)} bytes, {data.count(0)} NUL, starting with {data[:RECORD_BYTES]!r}'}
+
+
+def describe_version(data):
+    if not data:
+        return {'saw': 'empty'}
+    header = data[:RECORD_BYTES - 1]
+    if not header.isdigit() or not (expected := content(int(header))).startswith(data):
+        return damage(data)
+    return {'saw': 'whole' if data == expected else 'prefix', 'version': int(header)}
+
+
+def describe_log(data):
+    lines = data.splitlines(keepends=True)
+    if not all(len(line) == RECORD_BYTES and line[:-1].isdigit() for line in lines):
+        return damage(data)
+    return {'saw': 'whole', 'items': ','.join(str(int(line)) for line in lines)}
+
+
+# System calls
+
+@contextlib.contextmanager
+def opened(path, flags):
+    descriptor = os.open(path, flags, 0o644)
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+def exists(path):
+    try:
+        return bool(os.lstat(path))
+    except FileNotFoundError:
+        return False
+
+
+def read_all(descriptor):
+    data = b''
+    while part := os.pread(descriptor, 1 << 20, len(data)):
+        data += part
+    return data
+
+
+def write_all(descriptor, data):
+    while data:
+        data = data[os.write(descriptor, data):]
+
+
+def maybe_run_child():
+    """The child inherits all descriptors and closes them without checking for errors."""
+    choice = RANDOM.random()
+    if choice < 0.1:
+        subprocess.run(['true'], check=True)
+    elif choice < 0.5:
+        child = os.fork()
+        if child == 0:
+            os._exit(0)
+        os.waitpid(child, 0)
+
+
+def write_version(path, version, flags=os.O_TRUNC):
+    data = content(version)
+    with opened(path, os.O_WRONLY | os.O_CREAT | flags) as descriptor:
+        write_all(descriptor, data[:len(data) // 2])
+        maybe_run_child()
+        write_all(descriptor, data[len(data) // 2:])
+        if RANDOM.random() < 0.5:
+            os.fsync(descriptor)
+
+
+def write_directory(name, version):
+    directory = f'{name}.{version}'
+    os.mkdir(directory)
+    write_version(f'{directory}/data', version)
+    return directory
+
+
+# Ways to publish a new version under a fixed name. VersionCheck lists those that are atomic.
+
+def by_rename(name, version):
+    write_version(f'{name}.tmp', version)
+    os.rename(f'{name}.tmp', name)
+
+
+def by_symlink(name, version):
+    directory = write_directory(name, version)
+    os.symlink(os.path.basename(directory), f'{directory}.link')
+    os.rename(f'{directory}.link', name)
+
+
+def by_exchange(name, version):
+    directory = write_directory(name, version)
+    if not exists(name):
+        os.rename(directory, name)
+    elif LIBC.renameat2(AT_FDCWD, directory.encode(), AT_FDCWD, name.encode(), RENAME_EXCHANGE):
+        raise OSError(ctypes.get_errno(), 'renameat2')
+
+
+def by_directory(name, version):
+    directory = write_directory(name, version)
+    if replaces := exists(name):
+        os.rename(name, f'{directory}.old')
+    os.rename(directory, name)
+    if replaces and RANDOM.random() < 0.5:
+        os.unlink(f'{directory}.old/data')
+        os.rmdir(f'{directory}.old')
+
+
+def by_recreate(name, version):
+    if exists(name):
+        os.unlink(name)
+    write_version(name, version, os.O_EXCL)
+
+
+# The function, and the suffix that readers add to the name.
+STYLES = {
+    'rename': (by_rename, ''),
+    'symlink': (by_symlink, '/data'),
+    'exchange': (by_exchange, '/data'),
+    'directory': (by_directory, '/data'),
+    'recreate': (by_recreate, ''),
+    'overwrite': (write_version, ''),
+}
+LOGS = [f'logs/{host}{suffix}' for host in HOSTS for suffix in ('', '.positioned')]
+LOGS += ['locks/flock', 'locks/fcntl', 'locks/held']
+
+
+def announcements(host):
+    """A file outside the mount, through which a publisher tells its follower that there is a new version."""
+    return os.open(f'{os.path.dirname(HISTORY_FILE)}/{host}.announcements', os.O_RDWR | os.O_CREAT | os.O_APPEND)
+
+
+# Operations
+
+def publish(style, name):
+    function, suffix = STYLES[style]
+    with Operation('publish', f'{style}/{name}{suffix}') as operation:
+        function(f'{style}/{name}', operation.id)
+
+
+def read(kind, path, describe):
+    with Operation(kind, path) as operation:
+        try:
+            descriptor = os.open(path, os.O_RDONLY)
+        except FileNotFoundError:
+            return operation.note(saw='absent')
+        try:
+            operation.note(acquired=now())
+            operation.note(**describe(read_all(descriptor)))
+        finally:
+            os.close(descriptor)
+
+
+def read_version(style, name):
+    read('read', f'{style}/{name}{STYLES[style][1]}', describe_version)
+
+
+def list_directory(path):
+    with Operation('list', path) as operation:
+        operation.note(items=','.join(os.listdir(path)))
+
+
+def claim(slot):
+    """All hosts try to create the same name, each slot with another call."""
+    name = f'claims/{slot}'
+    with Operation('claim', name) as operation:
+        try:
+            if slot % 4 == 0:
+                os.close(os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL))
+            elif slot % 4 == 1:
+                os.mkdir(name)
+            elif slot % 4 == 2:
+                os.link(f'anchors/{HOST}', name)
+            else:
+                os.symlink(HOST, name)
+            operation.note(won=True)
+        except FileExistsError:
+            operation.note(won=False)
+
+
+def cycle():
+    """Uses names of its own, so a call that is applied twice fails with EEXIST or ENOENT, or leaves a name."""
+    with Operation('cycle', 'scratch') as operation:
+        name = f'scratch/{operation.id}'
+        os.mkdir(name)
+        os.close(os.open(f'{name}/file', os.O_WRONLY | os.O_CREAT | os.O_EXCL))
+        os.link(f'{name}/file', f'{name}/link')
+        os.rename(f'{name}/file', f'{name}.moved')
+        os.unlink(f'{name}/link')
+        os.unlink(f'{name}.moved')
+        os.rmdir(name)
+
+
+# Roles
+
+def setup():
+    with Operation('setup', '.'):
+        for directory in [*STYLES, 'logs', 'locks', 'claims', 'anchors', 'scratch']:
+            os.mkdir(directory)
+        for path in LOGS + [f'anchors/{host}' for host in HOSTS]:
+            os.close(os.open(path, os.O_WRONLY | os.O_CREAT))
+    yield 0
+
+
+def publisher():
+    """Publishes several versions in a row in each style, so that the follower still has the previous one cached."""
+    channel = announcements(HOST)
+    while True:
+        for style in RANDOM.sample(list(STYLES), len(STYLES)):
+            for _ in range(4):
+                publish(style, HOST)
+                os.write(channel, bytes([list(STYLES).index(style)]))
+                yield 0.25
+
+
+def follower():
+    """Reopens the file of the previous host as soon as that host has published it."""
+    leader = HOSTS[HOSTS.index(HOST) - 1]
+    channel = announcements(leader)
+    while True:
+        if styles := os.read(channel, 1 << 16):
+            read_version(list(STYLES)[styles[-1]], leader)
+        yield 0.04
+
+
+def reader():
+    while True:
+        if RANDOM.random() < 0.3:
+            read('read-log', RANDOM.choice(LOGS), describe_log)
+        else:
+            read_version(RANDOM.choice(list(STYLES)), RANDOM.choice(HOSTS))
+        yield 0.2
+
+
+def logger(path=f'logs/{HOST}', flags=os.O_APPEND, locked=False):
+    """Keeps one descriptor for its whole life, also after errors."""
+    with Operation('open', path) as operation:
+        descriptor = os.open(path, os.O_WRONLY | flags)
+        os.lseek(descriptor, 0, os.SEEK_END)
+        if locked:
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+    if operation.failed:
+        return
+    while True:
+        with Operation('append', path) as operation:
+            write_all(descriptor, record(operation.id))
+            maybe_run_child()
+        if RANDOM.random() < 0.3:
+            with Operation('sync', path):
+                os.fsync(descriptor)
+        yield 0.6
+
+
+def locker(path, lock, flags):
+    """Reads a shared log and adds a record under a lock. Reopens it now and then, and after an error."""
+    descriptor = None
+    while True:
+        with Operation('update', path) as operation:
+            if descriptor is None:
+                descriptor = os.open(path, os.O_RDWR | flags)
+            lock(descriptor, fcntl.LOCK_EX)
+            operation.note(acquired=now())
+            length = len(read_all(descriptor))
+            maybe_run_child()
+            time.sleep(RANDOM.uniform(0, 0.2))
+            operation.note(position=length // RECORD_BYTES, writing=now())
+            os.lseek(descriptor, length, os.SEEK_SET)
+            write_all(descriptor, record(operation.id))
+            os.fsync(descriptor)
+            lock(descriptor, fcntl.LOCK_UN)
+            if RANDOM.random() < 0.3:
+                closing, descriptor = descriptor, None
+                os.close(closing)
+        if operation.failed and descriptor is not None:
+            with contextlib.suppress(OSError):  # the error has been recorded
+                os.close(descriptor)
+            descriptor = None
+        yield 0.5
+
+
+def namer():
+    slot = None
+    for turn in itertools.count():
+        if slot != (slot := now() // 1_000_000_000):
+            claim(slot)
+        elif turn % 3 == 0:
+            list_directory('claims')
+        else:
+            cycle()
+        yield 0.4
+
+
+def auditor():
+    """Reads everything once."""
+    for style, host in itertools.product(STYLES, HOSTS):
+        read_version(style, host)
+    for path in LOGS:
+        read('read-log', path, describe_log)
+    list_directory('claims')
+    list_directory('scratch')
+    yield 0
+
+
+def dataset_writer():
+    for number in range(DATASET_FILES):
+        publish('overwrite', f'sample-{number}')
+        yield 0
+
+
+def dataset_reader():
+    """Reads each file once, in an order that read-ahead cannot predict."""
+    for number in RANDOM.sample(range(DATASET_FILES), DATASET_FILES):
+        read_version('overwrite', f'sample-{number}')
+        yield 0.5
+
+
+def checkpointer():
+    while True:
+        publish('rename', HOST)
+        yield 0.5
+
+
+ROLES = {
+    'setup': setup,
+    'publisher': publisher,
+    'follower': follower,
+    'reader': reader,
+    'logger': logger,
+    'positioned-logger': lambda: logger(f'logs/{HOST}.positioned', flags=0),
+    'flock': lambda: locker('locks/flock', fcntl.flock, os.O_APPEND),
+    'fcntl': lambda: locker('locks/fcntl', fcntl.lockf, 0),
+    'namer': namer,
+    'auditor': auditor,
+    'dataset-writer': dataset_writer,
+    'dataset-reader': dataset_reader,
+    'checkpointer': checkpointer,
+    'lock-holder': lambda: logger('locks/held', locked=True),
+}
+
+if __name__ == '__main__':
+    os.chdir(MOUNT_POINT)  # after a crash of the mount, calls fail instead of reaching the directory below it
+    deadline = time.monotonic() + SECONDS_MAX
+    for pause in ROLES[ROLE]():
+        if select.select([sys.stdin], [], [], RANDOM.uniform(0, 2 * pause))[0] or time.monotonic() > deadline:
+            break
