@@ -6,6 +6,8 @@ import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
 import io.curvefs.e2e.testing.Shell;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -16,6 +18,8 @@ import org.junit.jupiter.api.io.TempDir;
 /** What examples/ has, as its README runs it. */
 class ExamplesTest {
   private static final Path IMAGE_FOLDER = Checkout.HOME.resolve("examples/imagefolder");
+  private static final Path SHARDS = Checkout.HOME.resolve("examples/shards");
+  private static final Path CHECKPOINT = Checkout.HOME.resolve("examples/checkpoint");
   private static final Pattern EPOCH =
       Pattern.compile("epoch \\d: (\\d+) images, .*, checksum ([0-9a-f]{8})");
 
@@ -39,6 +43,81 @@ class ExamplesTest {
         .as("S3 GETs: one for each image, of the warmup")
         .isEqualTo(60);
     mount.unmount();
+  }
+
+  @Test
+  void several_workers_stream_every_sample_of_the_shards_in_every_epoch() {
+    Mount mount = SharedCluster.get().mount(SharedCluster.newFileSystem());
+    Path shards = mount.path("shards");
+    Path original = local.resolve("shards");
+    for (Path directory : List.of(original, shards)) {
+      Shell.run(SHARDS.resolve("make_shards.py"), directory, "--shards", 5, "--samples", 12).ok();
+    }
+    mount.dropCaches();
+
+    List<String> expected = streamed(original, 1);
+
+    assertThat(expected).hasSize(2).allMatch(epoch -> epoch.contains(": 60 samples, checksum "));
+    assertThat(streamed(shards, 3)).isEqualTo(expected);
+    mount.unmount();
+  }
+
+  @Test
+  void another_mount_loads_the_latest_complete_checkpoint() throws IOException {
+    Path requirements = CHECKPOINT.resolve("requirements.txt");
+    Shell.run(
+            "python3",
+            "-m",
+            "pip",
+            "install",
+            "--no-compile",
+            "--target",
+            local,
+            "-r",
+            requirements)
+        .ok();
+    var fileSystem = SharedCluster.newFileSystem();
+    Mount writer = SharedCluster.get().mount(fileSystem);
+    Mount reader = SharedCluster.get().mount(fileSystem);
+
+    checkpoint("save", writer.path("run"), 9);
+    String saved = checkpoint("save", writer.path("run"), 10);
+    assertThat(writer.path("run").toFile().list())
+        .containsExactlyInAnyOrder("step-000000009.safetensors", "step-000000010.safetensors");
+    Files.writeString(writer.path("run/.step-000000011.safetensors.0.tmp"), "interrupted");
+
+    assertThat(saved).startsWith("step-000000010.safetensors: 2 tensors, checksum ");
+    assertThat(checkpoint("load", reader.path("run"), 0)).isEqualTo(saved);
+    reader.unmount();
+    writer.unmount();
+  }
+
+  /** The lines of two epochs, without their throughput. */
+  private static List<String> streamed(Path directory, int workers) {
+    String out =
+        Shell.run(SHARDS.resolve("load.py"), directory, "--epochs", 2, "--workers", workers)
+            .ok()
+            .out();
+    return out.replaceAll(" \\d+ MB/s,", "").lines().toList();
+  }
+
+  /** The file, tensor count and checksum that checkpoint.py reports. */
+  private String checkpoint(String action, Path directory, int step) {
+    Path script = CHECKPOINT.resolve("checkpoint.py");
+    String out =
+        Shell.run(
+                "env",
+                "PYTHONPATH=" + local,
+                script,
+                action,
+                directory,
+                "--step",
+                step,
+                "--layers",
+                2)
+            .ok()
+            .out();
+    return out.substring(out.indexOf(' ') + 1, out.lastIndexOf(','));
   }
 
   private static String run(String script, Object... arguments) {
