@@ -430,7 +430,10 @@ final class BalanceCommand {
         "Automatic balancing may move it again; use 'pause' to prevent that."
       })
   static final class Lead extends AdminCommand {
-    @Parameters(index = "0", paramLabel = "GROUP")
+    @Parameters(
+        index = "0",
+        paramLabel = "GROUP",
+        description = "Raft group ID; 0 is the coordinator.")
     private int group;
 
     @Option(

@@ -28,7 +28,7 @@ import picocli.CommandLine.Parameters;
           + " files are deleted afterwards."
     })
 final class BenchCommand implements Callable<Integer> {
-  @Parameters(index = "0", paramLabel = "DIR")
+  @Parameters(index = "0", paramLabel = "DIR", description = "Directory to benchmark.")
   private Path directory;
 
   @Option(
@@ -103,7 +103,11 @@ final class BenchCommand implements Callable<Integer> {
         description = "S3 endpoint. Default: the mount's endpoint")
     private @Nullable String bucket;
 
-    @Option(names = "--s3-region", paramLabel = "REGION", defaultValue = "us-east-1")
+    @Option(
+        names = "--s3-region",
+        paramLabel = "REGION",
+        defaultValue = "us-east-1",
+        description = "S3 region. Default: ${DEFAULT-VALUE}")
     private String region = "us-east-1";
 
     @Option(

@@ -47,10 +47,13 @@ final class CacheClusterCommand {
         "With --replace, these servers replace those of an existing cluster."
       })
   static final class Add extends AdminCommand {
-    @Parameters(index = "0", paramLabel = "NAME")
+    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
-    @Parameters(index = "1", paramLabel = "HOST:PORT[,HOST:PORT...]")
+    @Parameters(
+        index = "1",
+        paramLabel = "HOST:PORT[,HOST:PORT...]",
+        description = "Addresses of the memcached servers.")
     private String addresses;
 
     @Option(names = "--replace", description = "Replace the servers of an existing cluster.")
@@ -189,7 +192,7 @@ final class CacheClusterCommand {
       description =
           "Unregister a cache cluster that no file system uses. Its servers are not touched.")
   static final class Remove extends AdminCommand {
-    @Parameters(index = "0", paramLabel = "NAME")
+    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
     @Override
@@ -224,10 +227,14 @@ final class CacheClusterCommand {
         "Running mounts switch within seconds."
       })
   static final class Bind extends AdminCommand {
-    @Parameters(index = "0", paramLabel = "NAME")
+    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
-    @Option(names = "--fs", required = true, paramLabel = "FSNAME")
+    @Option(
+        names = "--fs",
+        required = true,
+        paramLabel = "FSNAME",
+        description = "File system name.")
     private String fileSystem;
 
     @Override
@@ -245,7 +252,11 @@ final class CacheClusterCommand {
 
   @Command(name = "unbind", description = "Stop a file system's mounts from using memcached.")
   static final class Unbind extends AdminCommand {
-    @Option(names = "--fs", required = true, paramLabel = "FSNAME")
+    @Option(
+        names = "--fs",
+        required = true,
+        paramLabel = "FSNAME",
+        description = "File system name.")
     private String fileSystem;
 
     @Override

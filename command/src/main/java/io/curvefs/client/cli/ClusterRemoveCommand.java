@@ -15,7 +15,7 @@ import picocli.CommandLine.Parameters;
       "If this command is interrupted, the cluster continues the removal."
     })
 final class ClusterRemoveCommand extends AdminCommand {
-  @Parameters(index = "0", paramLabel = "ID")
+  @Parameters(index = "0", paramLabel = "ID", description = "Metaserver ID; see 'curvefs cluster'.")
   private int id;
 
   @Option(

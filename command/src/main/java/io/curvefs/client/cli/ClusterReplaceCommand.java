@@ -13,7 +13,7 @@ import picocli.CommandLine.Parameters;
       "In a cluster of three, first start another metaserver with --join."
     })
 final class ClusterReplaceCommand extends AdminCommand {
-  @Parameters(index = "0", paramLabel = "ID")
+  @Parameters(index = "0", paramLabel = "ID", description = "Metaserver ID; see 'curvefs cluster'.")
   private int id;
 
   @Override

@@ -25,7 +25,10 @@ import picocli.CommandLine.Option;
       "Volumes are block devices that every host can open; a header is written to each."
     })
 final class FsCreateCommand extends FileSystemCommand {
-  @Option(names = "--bucket", paramLabel = "BUCKET")
+  @Option(
+      names = "--bucket",
+      paramLabel = "BUCKET",
+      description = "S3 bucket that stores the file data.")
   private @Nullable String bucket;
 
   @Option(
@@ -35,7 +38,11 @@ final class FsCreateCommand extends FileSystemCommand {
       description = "S3 endpoint. Default: the AWS endpoint of the region")
   private String endpoint;
 
-  @Option(names = "--region", paramLabel = "REGION", defaultValue = "us-east-1")
+  @Option(
+      names = "--region",
+      paramLabel = "REGION",
+      defaultValue = "us-east-1",
+      description = "S3 region. Default: ${DEFAULT-VALUE}")
   private String region;
 
   @Mixin private BucketAddressing addressing;

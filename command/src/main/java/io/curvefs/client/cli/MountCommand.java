@@ -29,10 +29,13 @@ import picocli.CommandLine.Spec;
 final class MountCommand implements Callable<Integer> {
   private static final Logger log = LoggerFactory.getLogger(MountCommand.class);
 
-  @Parameters(index = "0", paramLabel = "HOST:PORT[,HOST:PORT...]/FSNAME")
+  @Parameters(
+      index = "0",
+      paramLabel = "HOST:PORT[,HOST:PORT...]/FSNAME",
+      description = "Metaserver addresses and file system name.")
   private String spec;
 
-  @Parameters(index = "1", paramLabel = "DIR")
+  @Parameters(index = "1", paramLabel = "DIR", description = "Mount point.")
   private Path directory;
 
   @Option(

@@ -26,7 +26,12 @@ import picocli.CommandLine.Parameters;
           + " comparable; this is reported but does not count as a difference."
     })
 final class QuotaCheckCommand extends QuotaAdminCommand {
-  @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+  @Parameters(
+      index = "1",
+      arity = "0..1",
+      paramLabel = "PATH",
+      defaultValue = "/",
+      description = "Path within the file system. Default: ${DEFAULT-VALUE}")
   private String path;
 
   @Option(

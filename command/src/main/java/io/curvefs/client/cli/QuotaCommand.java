@@ -89,7 +89,7 @@ final class QuotaCommand {
         "  curvefs quota set train / --bytes 50T --meta HOST1:6700    the whole file system"
       })
   static final class Set extends QuotaAdminCommand {
-    @Parameters(index = "1", paramLabel = "PATH")
+    @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
     private String path;
 
     @Option(
@@ -140,7 +140,12 @@ final class QuotaCommand {
 
   @Command(name = "get", description = "Show a directory's quota and usage.")
   static final class Get extends QuotaAdminCommand {
-    @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+    @Parameters(
+        index = "1",
+        arity = "0..1",
+        paramLabel = "PATH",
+        defaultValue = "/",
+        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
     private String path;
 
     @Option(names = "--json", description = "Print JSON.")
@@ -164,7 +169,12 @@ final class QuotaCommand {
 
   @Command(name = "list", description = "List all quotas at or below a path.")
   static final class ListAll extends QuotaAdminCommand {
-    @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+    @Parameters(
+        index = "1",
+        arity = "0..1",
+        paramLabel = "PATH",
+        defaultValue = "/",
+        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
     private String path;
 
     @Option(names = "--json", description = "Print JSON.")
@@ -204,7 +214,7 @@ final class QuotaCommand {
       name = "remove",
       description = "Remove a directory's quota. Quotas above and below it are kept.")
   static final class Remove extends QuotaAdminCommand {
-    @Parameters(index = "1", paramLabel = "PATH")
+    @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
     private String path;
 
     @Override

@@ -27,7 +27,10 @@ import picocli.CommandLine.Parameters;
 final class RestoreCommand implements Callable<Integer> {
   private static final int BUFFER_BYTES = 1 << 20;
 
-  @Parameters(index = "0", paramLabel = "FILE")
+  @Parameters(
+      index = "0",
+      paramLabel = "FILE",
+      description = "Backup file written by 'curvefs backup'.")
   private Path file;
 
   @Option(

@@ -50,7 +50,10 @@ final class S3Command implements Callable<Integer> {
       description = "Require this access key (with --secret-key).")
   private @Nullable String accessKey;
 
-  @Option(names = "--secret-key", paramLabel = "KEY")
+  @Option(
+      names = "--secret-key",
+      paramLabel = "KEY",
+      description = "Require this secret key (with --access-key).")
   private @Nullable String secretKey;
 
   @Option(

@@ -72,7 +72,12 @@ final class TrashCommand {
             + " to see those entries."
       })
   static final class ListAll extends FileSystemCommand {
-    @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+    @Parameters(
+        index = "1",
+        arity = "0..1",
+        paramLabel = "PATH",
+        defaultValue = "/",
+        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
     private String path;
 
     @Option(names = "--json", description = "Print JSON.")
@@ -153,7 +158,11 @@ final class TrashCommand {
             + " /notes exists"
       })
   static final class Restore extends FileSystemCommand {
-    @Parameters(index = "1", arity = "1..*", paramLabel = "PATH")
+    @Parameters(
+        index = "1",
+        arity = "1..*",
+        paramLabel = "PATH",
+        description = "Path within the file system.")
     private List<String> paths;
 
     @Option(
@@ -233,7 +242,12 @@ final class TrashCommand {
 
   @Command(name = "empty", description = "Permanently delete the trash at or below a path.")
   static final class Empty extends FileSystemCommand {
-    @Parameters(index = "1", arity = "0..1", paramLabel = "PATH", defaultValue = "/")
+    @Parameters(
+        index = "1",
+        arity = "0..1",
+        paramLabel = "PATH",
+        defaultValue = "/",
+        description = "Path within the file system. Default: ${DEFAULT-VALUE}")
     private String path;
 
     @Option(

@@ -36,7 +36,7 @@ final class UmountCommand implements Callable<Integer> {
 
   private static final Duration LOOK = Duration.ofMillis(200);
 
-  @Parameters(index = "0", paramLabel = "DIR")
+  @Parameters(index = "0", paramLabel = "DIR", description = "Mount point.")
   private Path directory;
 
   @Option(

@@ -40,7 +40,7 @@ import picocli.CommandLine.Parameters;
           + " the current locale."
     })
 final class WarmupAddCommand implements Callable<Integer> {
-  @Parameters(paramLabel = "PATH", arity = "0..*")
+  @Parameters(paramLabel = "PATH", arity = "0..*", description = "Files or directories in a mount.")
   private List<String> paths = new ArrayList<>();
 
   @Option(

@@ -11,7 +11,10 @@ import picocli.CommandLine.Parameters;
 /** Ends a job. */
 @Command(name = "cancel", description = "Cancel a job. Data that it has cached stays cached.")
 final class WarmupCancelCommand implements Callable<Integer> {
-  @Parameters(index = "0", paramLabel = "JOB")
+  @Parameters(
+      index = "0",
+      paramLabel = "JOB",
+      description = "Job number; see 'curvefs warmup list'.")
   private int id;
 
   @Option(names = "--mount", paramLabel = "DIR", description = "Any path in the job's mount.")

@@ -24,7 +24,7 @@ import picocli.CommandLine.Parameters;
 final class WarmupCheckCommand implements Callable<Integer> {
   private static final double PERCENT = 100;
 
-  @Parameters(paramLabel = "PATH", arity = "1..*")
+  @Parameters(paramLabel = "PATH", arity = "1..*", description = "Files or directories in a mount.")
   private List<String> paths = new ArrayList<>();
 
   @Option(names = "--json", description = "Print JSON.")

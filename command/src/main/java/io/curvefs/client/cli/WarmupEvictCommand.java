@@ -17,7 +17,7 @@ import picocli.CommandLine.Parameters;
 /** Takes files out of the caches. */
 @Command(name = "evict", description = "Evict files from the caches, even if they are pinned.")
 final class WarmupEvictCommand implements Callable<Integer> {
-  @Parameters(paramLabel = "PATH", arity = "1..*")
+  @Parameters(paramLabel = "PATH", arity = "1..*", description = "Files or directories in a mount.")
   private List<String> paths = new ArrayList<>();
 
   @Option(

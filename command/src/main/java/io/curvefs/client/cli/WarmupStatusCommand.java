@@ -21,7 +21,10 @@ import picocli.CommandLine.Parameters;
           + " for a harmless reason."
     })
 final class WarmupStatusCommand implements Callable<Integer> {
-  @Parameters(index = "0", paramLabel = "JOB")
+  @Parameters(
+      index = "0",
+      paramLabel = "JOB",
+      description = "Job number; see 'curvefs warmup list'.")
   private int id;
 
   @Option(names = "--mount", paramLabel = "DIR", description = "Any path in the job's mount.")
