@@ -100,7 +100,7 @@ class VolumeCommandsTest {
     assertThat(cluster.volume("expand", "vol-life", 2).ok().out()).contains("has not grown");
     file("two", 257 * MIB);
     assertThat(cluster.volume("expand", "vol-life", uri(two)).ok().out())
-        .contains("volume 2", "256.0 MiB now", "128.0 MiB");
+        .contains("volume 2", "now has 256.0 MiB", "128.0 MiB");
     assertThat(cluster.volume("expand", "vol-life", 9).oneLineError())
         .contains("no volume 9", "curvefs volume list");
     assertThat(cluster.volume("list", "vol-life").ok().out())
