@@ -3,6 +3,7 @@ package io.curvefs.cache;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.Collection;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -31,8 +32,7 @@ public interface BlockCache extends AutoCloseable {
   /**
    * Fills {@code dst} from its position to its limit with the bytes at {@code offset} of the block,
    * for random access: from the nearest tier that has them, else exactly these bytes from the
-   * source, without caching them. A block of which more than half was lately read in such pieces is
-   * loaded whole.
+   * source, without caching them. A block that is missed repeatedly is loaded whole.
    *
    * @param offset 0 or more; {@code offset + dst.remaining()} is at most {@code id.length()}
    * @throws IOException as for {@link #read}; the position of {@code dst} is then unchanged, the
@@ -47,16 +47,34 @@ public interface BlockCache extends AutoCloseable {
   boolean isOnDisk(BlockId id);
 
   /**
-   * Brings the block into memory in the background. A hint: dropped when the workers are busy or
-   * memory is short, and a failure shows only in a later {@link #read}, which tries again.
+   * Like {@link #readRange}, for a reader that will go on through the block. The block is loaded
+   * once and stays until it has been read. If the read-ahead buffer is full, only the range is
+   * fetched, so that no stream fetches a block twice.
+   *
+   * @return whether the reader had to wait for a slower tier than memory
+   */
+  boolean readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException;
+
+  /**
+   * Loads a block in the background and keeps it until it has been read or {@linkplain #release
+   * released}. A hint: dropped when memory is short, and a failure shows only in a later read.
    */
   void prefetch(BlockId id);
 
-  /**
-   * Bytes of blocks that can be fetched ahead and wait for their readers at the same time; more
-   * prefetches than that are dropped.
-   */
+  /** The stream for which a block was loaded no longer needs it. */
+  void release(BlockId id);
+
+  /** A stream still needs these blocks. Without this they are released after some seconds. */
+  void renew(Collection<BlockId> ids);
+
+  /** Releases blocks that streams have abandoned. To be called every few seconds. */
+  void expire();
+
+  /** Size of the read-ahead buffer, which all streams share. */
   long aheadBytesMax();
+
+  /** How far ahead of one stream it pays to fetch, given the link's bandwidth and latency. */
+  long usefulAheadBytes();
 
   /**
    * Keeps a file whole on disk from now on, if there is room: its blocks go into one plain file, as

@@ -9,6 +9,14 @@ import java.util.UUID;
 
 /** Reads a block's file, believing nothing. */
 final class BlockReader {
+  /** Of direct reads: a multiple of what any device asks for, and longer than any tail. */
+  static final int ALIGNMENT = 4096;
+
+  private static final ThreadLocal<ByteBuffer> DIRECT_TAIL =
+      ThreadLocal.withInitial(
+          () ->
+              ByteBuffer.allocateDirect(2 * ALIGNMENT).alignedSlice(ALIGNMENT).slice(0, ALIGNMENT));
+
   private BlockReader() {}
 
   /**
@@ -21,13 +29,29 @@ final class BlockReader {
       throws IOException {
     List<ByteBuffer> content = into.stream().map(ByteBuffer::slice).toList();
     ByteBuffer tail = file.tail();
-    if (tail == null) {
+    if (file.direct()) {
+      tail = readDirectly(file, id, into);
+    } else if (tail == null) {
       tail = readWithTail(file, id, from, into);
     } else {
       read(file, from, into, 0);
     }
     BlockFormat.checkTail(namespace, id, tail);
     BlockFormat.checkContent(id, tail, from, content);
+  }
+
+  /** Reads the whole file, which ends within the page after the content, and returns its tail. */
+  private static ByteBuffer readDirectly(BlockFile file, BlockId id, List<ByteBuffer> into)
+      throws IOException {
+    ByteBuffer tail = DIRECT_TAIL.get().clear();
+    ByteBuffer[] buffers = into.toArray(new ByteBuffer[into.size() + 1]);
+    buffers[into.size()] = tail;
+    for (long read = 0; read <= id.length(); ) {
+      long count = read % ALIGNMENT == 0 ? file.content().read(buffers) : -1;
+      requireMore(count);
+      read += count;
+    }
+    return tail.flip();
   }
 
   /** Returns the tail, which follows the content. */

@@ -7,6 +7,7 @@ import static java.nio.file.StandardOpenOption.DELETE_ON_CLOSE;
 import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import com.sun.nio.file.ExtendedOpenOption;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheUnit;
 import io.curvefs.cache.WholeFile;
@@ -80,6 +81,9 @@ final class CacheDirectory {
   private final AtomicLong temporaries = new AtomicLong();
 
   private final NewFile newFile = new NewFile(OWNER_ONLY_FILE);
+
+  /** Not every file system supports O_DIRECT. */
+  private volatile boolean readsDirectly = true;
 
   private CacheDirectory(Path root, UUID namespace) {
     this.root = root;
@@ -217,11 +221,37 @@ final class CacheDirectory {
     try {
       boolean plain = BlockFormat.isShort(id) && content.size() == id.length();
       ByteBuffer tail = plain ? TailAttribute.read(path, namespace, id) : null;
-      return new BlockFile(content, 0, tail, plain);
+      return new BlockFile(content, 0, tail, plain, false);
     } catch (Throwable e) {
       content.close();
       throw e;
     }
+  }
+
+  /**
+   * Opens a block that is about to be read whole. A large one bypasses the page cache: the kernel
+   * caches the file's own pages anyway, and a second copy costs CPU time and memory.
+   */
+  BlockFile openWhole(BlockId id) throws IOException {
+    if (!readsDirectly || BlockFormat.isShort(id) || id.length() % BlockReader.ALIGNMENT != 0) {
+      return open(id);
+    }
+    try {
+      FileChannel content =
+          FileChannel.open(pathOf(id), Set.of(READ, NOFOLLOW_LINKS, ExtendedOpenOption.DIRECT));
+      return new BlockFile(content, 0, null, false, true);
+    } catch (NoSuchFileException e) {
+      throw e;
+    } catch (IOException | UnsupportedOperationException e) {
+      BlockFile buffered = open(id); // throws if the disk is at fault
+      readsDirectly = false;
+      return buffered;
+    }
+  }
+
+  /** Direct reads are given up after one has failed: the file system may need another alignment. */
+  void stopDirectReads() {
+    readsDirectly = false;
   }
 
   /**

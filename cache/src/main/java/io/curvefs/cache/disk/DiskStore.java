@@ -56,6 +56,7 @@ final class DiskStore implements AutoCloseable {
   private final DirectoryRoom room;
   private final BlockWriter writer;
   private final WorkQueue queue;
+  private final PagePool.Reclaimer reclaimer = this::dropQueued;
   private final DirectoryWatch watch;
 
   /** Blocks at which the disk has failed, and how many reads had succeeded then. */
@@ -105,6 +106,12 @@ final class DiskStore implements AutoCloseable {
 
   void start() {
     watch.start();
+    pool.onShortage(reclaimer);
+  }
+
+  /** Filling the cache must not make a reader or a writer wait for memory. */
+  private void dropQueued(int pages) {
+    counters.drops.add(queue.dropOffers((long) pages * PagePool.PAGE_BYTES));
   }
 
   BlockWriter writer() {
@@ -122,7 +129,7 @@ final class DiskStore implements AutoCloseable {
   private boolean isHanging() {
     boolean hanging = hangs.isHanging();
     if (hanging) {
-      counters.drops.add(queue.dropOffers());
+      counters.drops.add(queue.dropOffers(Long.MAX_VALUE));
     }
     return hanging;
   }
@@ -162,7 +169,7 @@ final class DiskStore implements AutoCloseable {
     return directory.copies().having(id) != null || hangs.call(id, () -> directory.has(id));
   }
 
-  private BlockFile open(BlockId id) throws IOException {
+  private BlockFile open(BlockId id, boolean whole) throws IOException {
     FileCopy copy = directory.copies().having(id);
     if (copy != null) {
       try {
@@ -171,7 +178,7 @@ final class DiskStore implements AutoCloseable {
         writer.forget(copy); // another process has evicted it
       }
     }
-    return directory.open(id);
+    return whole ? directory.openWhole(id) : directory.open(id);
   }
 
   /** Checked content from {@code from}, which is at a piece; null if it cannot be had. */
@@ -181,7 +188,7 @@ final class DiskStore implements AutoCloseable {
     }
     PagedBytes content = null; // set even when closing the file fails
     try {
-      BlockFile file = hangs.call(id, () -> open(id));
+      BlockFile file = hangs.call(id, () -> open(id, length == id.length()));
       try {
         content =
             PagedBytes.fill( // waiting for pages is no fault of the disk, so the rest is watched
@@ -211,6 +218,7 @@ final class DiskStore implements AutoCloseable {
       return content; // nor is this
     } catch (IOException e) {
       counters.errors.increment();
+      directory.stopDirectReads();
       reading.failed(e);
       if (isLost(id)) {
         deleteDamaged(id);
@@ -525,6 +533,7 @@ final class DiskStore implements AutoCloseable {
   /** Stops the background work; what waits to be written is written if that is quickly done. */
   @Override
   public void close() {
+    pool.forget(reclaimer);
     queue.close();
     watch.close();
   }

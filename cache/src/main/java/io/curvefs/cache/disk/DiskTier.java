@@ -298,6 +298,15 @@ public final class DiskTier implements AutoCloseable {
         .ifPresent(store -> store.offer(id, content));
   }
 
+  /** Like {@link #offer}, but on the calling thread. Returns whether the block is on disk now. */
+  public boolean write(BlockId id, PagedBytes content) {
+    ranked(id).stream()
+        .filter(DiskStore::isWritable)
+        .findFirst()
+        .ifPresent(store -> store.write(id, content));
+    return contains(id);
+  }
+
   /**
    * Writes the block unless it is there, and holds it; returns when that is done. The caller keeps
    * its own reference. A directory that is full or fails passes the block on to the next one.

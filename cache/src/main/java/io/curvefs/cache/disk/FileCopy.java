@@ -296,7 +296,7 @@ final class FileCopy {
   BlockFile open(BlockId id) throws IOException {
     long offset = offsetOf(id);
     ByteBuffer tail = ByteBuffer.wrap(Files.readAllBytes(tailOf(id, offset)));
-    return new BlockFile(openContent(), offset, tail, false);
+    return new BlockFile(openContent(), offset, tail, false, false);
   }
 
   private long offsetOf(BlockId id) {

@@ -9,27 +9,29 @@ import io.curvefs.cache.TierCounters;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Blocks held in pages of the pool. Thread-safe, never blocks for pages or I/O.
  *
- * <p>A block lives in two stages. Half of the room holds the <em>recent</em> blocks in order of
- * use: a block read in 32 pieces, or fetched ahead and not read yet, must stay whatever its
- * history. Then it competes for the <em>lasting</em> rest by frequency (Caffeine's W-TinyLFU), so
- * that one pass over a large data set does not wash out what every epoch reads. (By frequency
- * alone, a block fetched ahead loses against any that was read: in a simulation up to 99 % of them
- * went before their readers came.)
+ * <p>A block that is fetched for a stream stays in the {@link ReadAheadBuffer} until it has been
+ * read. Other blocks, and those that leave the buffer, are cached: half of the cache holds the most
+ * <em>recent</em> ones, and the <em>lasting</em> half admits by frequency (Caffeine's W-TinyLFU),
+ * so that one pass over a large dataset does not evict what every epoch reads.
  *
  * <p>The tier's own reference to a content ends with eviction; readers keep theirs. When the pool
  * runs dry the tier gives pages back at once, in the thread that lacks them.
  */
 public final class MemoryTier implements AutoCloseable {
   private final PagePool pool;
+  private final ReadAheadBuffer ahead;
   private final RecentBlocks recent;
   private final Cache<BlockId, PagedBytes> lasting;
   private final Policy.Eviction<BlockId, PagedBytes> lastingOrder;
@@ -39,13 +41,18 @@ public final class MemoryTier implements AutoCloseable {
   private final TierCounters counters = new TierCounters();
   private final LongAdder heldBytes = new LongAdder();
 
-  /**
-   * @param pool where the pages come from and go; should be larger than {@code bytesMax} by what
-   *     readers and writers need at the same time
-   * @param bytesMax room, in bytes of pages held, 0 or more; briefly exceeded by blocks being
-   *     added. Blocks of 4 MiB are fetched ahead from 11 MiB on
-   */
+  /** A tier whose read-ahead buffer is three eighths the size of its cache. */
   public MemoryTier(PagePool pool, long bytesMax) {
+    this(pool, bytesMax, bytesMax / 8 * 3, System::nanoTime);
+  }
+
+  /**
+   * @param pool where the pages come from and go; should be larger than both limits by what readers
+   *     and writers need at the same time
+   * @param bytesMax size of the cache, 0 or more; briefly exceeded by blocks being added
+   * @param aheadBytesMax size of the read-ahead buffer
+   */
+  public MemoryTier(PagePool pool, long bytesMax, long aheadBytesMax, LongSupplier nanoTime) {
     if (bytesMax < 0) {
       throw new IllegalArgumentException("not a size of the memory cache: " + bytesMax + " bytes");
     }
@@ -59,6 +66,7 @@ public final class MemoryTier implements AutoCloseable {
             .build();
     this.lastingOrder = lasting.policy().eviction().orElseThrow();
     this.recent = new RecentBlocks(bytesMax / 2, this::keepLasting);
+    this.ahead = new ReadAheadBuffer(aheadBytesMax, nanoTime, this::keepRecent);
     pool.onShortage(reclaimer);
   }
 
@@ -70,12 +78,18 @@ public final class MemoryTier implements AutoCloseable {
   public @Nullable PagedBytes read(BlockId id, int bytesWanted) {
     PagedBytes content = find(id);
     counters.read(content != null, bytesWanted);
+    if (content != null) {
+      ahead.consumed(id, bytesWanted);
+    }
     return content;
   }
 
   /** As {@link #read}, but not counted: for a second look after a miss. */
   public @Nullable PagedBytes find(BlockId id) {
-    PagedBytes content = recent.read(id);
+    PagedBytes content = ahead.find(id);
+    if (content == null) {
+      content = recent.read(id);
+    }
     if (content != null) {
       return content;
     }
@@ -83,52 +97,55 @@ public final class MemoryTier implements AutoCloseable {
     return content != null && content.tryRetain() ? content : null;
   }
 
-  /** Whether the tier has the block. Does not count as a use. */
+  /** Whether the tier has the block. Does not count as a read. */
   public boolean contains(BlockId id) {
-    return recent.contains(id) || lasting.asMap().containsKey(id);
+    return ahead.contains(id) || recent.contains(id) || lasting.asMap().containsKey(id);
   }
 
   /**
-   * Reserves room for a block to be fetched ahead, unless it would push out others whose readers
-   * have yet to come. It ends when the block is put; {@link #giveUpAhead} follows in any case.
+   * Reserves space for a block that a stream is about to read. The block then stays from {@link
+   * #put} until all its bytes have been read, or until {@link #releaseAhead}.
+   *
+   * @return false if other streams occupy the read-ahead buffer
    */
   public boolean reserveAhead(BlockId id) {
-    return recent.reserveAhead(id, PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES);
+    return ahead.reserve(id);
   }
 
-  /** Bytes of blocks that may be fetched ahead and not be read yet, at the same time. */
+  public boolean isReserved(BlockId id) {
+    return ahead.isReserved(id);
+  }
+
+  /** Size of the read-ahead buffer. */
   public long aheadBytesMax() {
-    return recent.aheadBytesMax();
+    return ahead.bytesMax();
   }
 
-  /** Ends {@link #reserveAhead}. */
-  public void giveUpAhead(BlockId id) {
-    recent.giveUpAhead(id);
+  /** Keeps reservations from expiring: their stream is slow, but alive. */
+  public void renewAhead(Collection<BlockId> ids) {
+    ahead.renew(ids);
   }
 
-  /** Notes that a block which was put {@linkplain #putAhead ahead} has found its reader. */
-  public void markRead(BlockId id) {
-    recent.markRead(id);
+  /** Ends a reservation, if there is one. The block moves on to the cache. */
+  public void releaseAhead(BlockId id) {
+    ahead.release(id);
   }
 
-  /** Keeps a block that someone has read or written. The tier takes a reference of its own. */
+  /** Ends the reservations that have not been used for a long time. */
+  public void expireAhead() {
+    while (ahead.releaseOldest(ReadAheadBuffer.EXPIRED)) {}
+  }
+
+  /** Counts bytes of a block as read by a caller that did not get it from {@link #read}. */
+  public void consumed(BlockId id, int bytes) {
+    ahead.consumed(id, bytes);
+  }
+
+  /** Keeps a block. The tier takes a reference of its own. */
   public void put(BlockId id, PagedBytes content) {
-    keep(id, content, true);
-  }
-
-  /** Keeps a block that was fetched ahead of its reader. The tier takes a reference of its own. */
-  public void putAhead(BlockId id, PagedBytes content) {
-    keep(id, content, false);
-  }
-
-  private void keep(BlockId id, PagedBytes content, boolean read) {
-    if (lasting.asMap().containsKey(id)) {
-      return;
-    }
     heldBytes.add(content.heldBytes());
-    if (!recent.add(id, content, read)) {
-      heldBytes.add(-content.heldBytes());
-      return;
+    if (!ahead.fill(id, content)) {
+      keepRecent(id, content.retain());
     }
     if (closed) {
       clear();
@@ -136,6 +153,12 @@ public final class MemoryTier implements AutoCloseable {
     int lacking = pool.shortage();
     if (lacking > 0) {
       shed((long) lacking * PagePool.PAGE_BYTES);
+    }
+  }
+
+  private void keepRecent(BlockId id, PagedBytes content) {
+    if (lasting.asMap().containsKey(id) || !recent.add(id, content)) {
+      letGo(content);
     }
   }
 
@@ -151,6 +174,14 @@ public final class MemoryTier implements AutoCloseable {
    * Blocks that readers still hold go too but do not count, for their pages come back later.
    */
   public void shed(long bytes) {
+    long freed = shedCached(bytes);
+    while (freed < bytes && ahead.releaseOldest(Duration.ZERO)) {
+      freed += shedCached(bytes - freed);
+    }
+  }
+
+  /** Returns the bytes that have become free. */
+  private long shedCached(long bytes) {
     long freed = 0;
     while (freed < bytes) {
       List<Map.Entry<BlockId, PagedBytes>> coldest = coldest(bytes - freed);
@@ -171,6 +202,7 @@ public final class MemoryTier implements AutoCloseable {
                 freedRecent[0] += letGo(content) ? content.heldBytes() : 0;
               });
     }
+    return freedRecent[0];
   }
 
   private List<Map.Entry<BlockId, PagedBytes>> coldest(long bytes) {
@@ -204,6 +236,7 @@ public final class MemoryTier implements AutoCloseable {
 
   /** Forgets one block. */
   public void forget(BlockId id) {
+    ahead.release(id);
     PagedBytes content = recent.remove(id);
     if (content != null) {
       letGo(content);
@@ -213,6 +246,7 @@ public final class MemoryTier implements AutoCloseable {
 
   /** Forgets every block. */
   public void clear() {
+    while (ahead.releaseOldest(Duration.ZERO)) {}
     lasting.invalidateAll();
     boolean more = true;
     while (more) {
@@ -224,7 +258,8 @@ public final class MemoryTier implements AutoCloseable {
   /** A snapshot; blocks and bytes may stem from slightly different moments. */
   public TierStatistics statistics() {
     lasting.cleanUp();
-    return counters.snapshot(recent.size() + lasting.estimatedSize(), heldBytes.sum());
+    return counters.snapshot(
+        (long) ahead.size() + recent.size() + lasting.estimatedSize(), heldBytes.sum());
   }
 
   /** Gives every page back and keeps nothing from now on. */

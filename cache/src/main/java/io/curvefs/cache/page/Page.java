@@ -11,9 +11,11 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Page {
   final PagePool pool;
+  final int number;
   private final AtomicReference<@Nullable ByteBuffer> memory;
 
-  Page(PagePool pool, ByteBuffer memory) {
+  Page(PagePool pool, int number, ByteBuffer memory) {
+    this.number = number;
     this.pool = pool;
     this.memory = new AtomicReference<>(memory);
   }
@@ -32,11 +34,9 @@ public final class Page {
     return lent.duplicate();
   }
 
-  ByteBuffer surrender() {
-    ByteBuffer lent = memory.getAndSet(null);
-    if (lent == null) {
+  void surrender() {
+    if (memory.getAndSet(null) == null) {
       throw new IllegalStateException("page released twice");
     }
-    return lent;
   }
 }

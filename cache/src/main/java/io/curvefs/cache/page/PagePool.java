@@ -1,13 +1,9 @@
 package io.curvefs.cache.page;
 
-import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
 import java.io.InterruptedIOException;
-import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
-import java.util.Queue;
-import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -17,8 +13,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The process's buffer memory: pages of direct memory under one hard budget. Memory is taken from
- * the system slab by slab when first needed and never returned to it. Thread-safe; no lock while
- * pages are free.
+ * the system slab by slab when first needed, and returned by {@link #trim}. Thread-safe.
  *
  * <p>Whoever finds the pool empty first asks the {@linkplain #onShortage reclaimers} to give back
  * what they keep only for speed, then waits in order of arrival. A keeper of pages that looks at
@@ -28,9 +23,6 @@ import org.jspecify.annotations.Nullable;
 public final class PagePool {
   /** Bytes of one page: 64 KiB. */
   public static final int PAGE_BYTES = 64 << 10;
-
-  private static final int SLAB_PAGES = 64;
-  private static final int MEMORY_PAGE_BYTES = 4096;
 
   /** Gives back pages that are kept only for speed. Called by threads that are about to wait. */
   @FunctionalInterface
@@ -44,12 +36,7 @@ public final class PagePool {
   /** One permit per page not in use. Invariant: who holds an unspent permit finds a page. */
   private final Semaphore budget;
 
-  private final Queue<ByteBuffer> free = new ConcurrentLinkedQueue<>();
-  private final Object carving = new Object();
-
-  @GuardedBy("carving")
-  private int carved;
-
+  private final Slabs slabs;
   private final AtomicInteger wanted = new AtomicInteger();
   private final LongAdder waits = new LongAdder();
   private final List<Reclaimer> reclaimers = new CopyOnWriteArrayList<>();
@@ -58,11 +45,16 @@ public final class PagePool {
    * @param budgetBytes the most that the pool ever takes, at least one page, rounded down to pages
    */
   public PagePool(long budgetBytes) {
+    this(budgetBytes, SlabSource.JVM);
+  }
+
+  public PagePool(long budgetBytes, SlabSource memory) {
     long pages = budgetBytes / PAGE_BYTES;
     if (pages < 1 || pages > Integer.MAX_VALUE) {
       throw new IllegalArgumentException("not a memory budget: " + budgetBytes + " bytes");
     }
     this.capacity = (int) pages;
+    this.slabs = new Slabs(capacity, memory);
     this.budget = new Semaphore(capacity, true);
   }
 
@@ -120,9 +112,14 @@ public final class PagePool {
       if (page.pool != this) {
         throw new IllegalStateException("page of another pool");
       }
-      free.add(page.surrender());
     }
+    slabs.give(pages);
     budget.release(pages.length);
+  }
+
+  /** Returns the memory that has not been used since the last call to the system. */
+  public void trim() {
+    slabs.trim();
   }
 
   /** Registers someone who can give pages back, until {@link #forget}. */
@@ -192,50 +189,13 @@ public final class PagePool {
 
   /** Turns {@code count} permits, which the caller has, into pages. */
   private Page[] lend(int count) throws PagesExhaustedException {
-    Page[] pages = new Page[count];
-    int lent = 0;
     try {
-      for (; lent < count; lent++) {
-        ByteBuffer memory = free.poll();
-        pages[lent] = new Page(this, memory != null ? memory : carve());
-      }
-    } catch (Throwable e) {
-      for (int i = 0; i < lent; i++) {
-        free.add(pages[i].surrender());
-      }
-      budget.release(count);
-      throw e;
-    }
-    return pages;
-  }
-
-  private ByteBuffer carve() throws PagesExhaustedException {
-    synchronized (carving) {
-      ByteBuffer memory = free.poll();
-      if (memory != null) {
-        return memory;
-      }
-      int pages = Math.min(SLAB_PAGES, capacity - carved);
-      if (pages == 0) {
-        throw new IllegalStateException("more pages lent than the budget has");
-      }
-      ByteBuffer slab = allocate(pages * PAGE_BYTES);
-      carved += pages;
-      for (int i = 1; i < pages; i++) {
-        free.add(slab.slice(i * PAGE_BYTES, PAGE_BYTES));
-      }
-      return slab.slice(0, PAGE_BYTES);
-    }
-  }
-
-  private ByteBuffer allocate(int bytes) throws PagesExhaustedException {
-    try {
-      // So that devices can fetch from it, see open(2) on O_DIRECT.
-      return ByteBuffer.allocateDirect(bytes + MEMORY_PAGE_BYTES).alignedSlice(MEMORY_PAGE_BYTES);
+      return slabs.take(this, count);
     } catch (OutOfMemoryError e) {
+      budget.release(count);
       throw new PagesExhaustedException(
-          "the JVM allows less direct memory than the budget of %d bytes: raise -XX:MaxDirectMemorySize"
-              .formatted((long) capacity * PAGE_BYTES));
+          "cannot allocate buffer memory within the budget of %d bytes (%s): lower memory_budget"
+              .formatted((long) capacity * PAGE_BYTES, e.getMessage()));
     }
   }
 }

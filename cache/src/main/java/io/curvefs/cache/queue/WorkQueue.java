@@ -82,8 +82,11 @@ public final class WorkQueue implements AutoCloseable {
 
   /** Work that nobody waits for. */
   private final class Offer extends Task {
-    Offer(Runnable work, Runnable after) {
+    final int heldBytes;
+
+    Offer(int heldBytes, Runnable work, Runnable after) {
       super(work, after);
+      this.heldBytes = heldBytes;
     }
   }
 
@@ -101,6 +104,7 @@ public final class WorkQueue implements AutoCloseable {
     content.retain();
     return execute(
         new Offer(
+            held,
             () -> {
               if (!abandoned) {
                 work.run();
@@ -113,14 +117,19 @@ public final class WorkQueue implements AutoCloseable {
   }
 
   /**
-   * Drops the offers that wait for a thread, and gives up their content.
+   * Drops offers that wait for a thread, until this many bytes of content are given up.
    *
    * @return how many
    */
-  public int dropOffers() {
+  public int dropOffers(long bytes) {
     int dropped = 0;
+    long left = bytes;
     for (Runnable waiting : threads.getQueue()) {
+      if (left <= 0) {
+        break;
+      }
       if (waiting instanceof Offer offer && threads.remove(offer)) {
+        left -= offer.heldBytes;
         offer.end();
         dropped++;
       }

@@ -1,126 +1,248 @@
 package io.curvefs.cache.readahead;
 
-import java.util.ArrayDeque;
-import java.util.Deque;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
-import java.util.Optional;
+import java.util.function.BiPredicate;
 
 /**
- * What one open file should fetch ahead of its readers: several threads may each read another part
- * of it through one handle. Every read goes on with the stream whose end is nearest, or begins a
- * new one. Those that were found sequential and those that were not have places of their own, so
- * that random reads do not push streams out.
+ * Recognises how a file is being read, and says what to fetch ahead.
+ *
+ * <p>Each read continues the {@link Run} whose end is nearest, or starts a new one, so that many
+ * streams, requests that arrive out of order and backward copies out of a mapping are all followed.
+ * Runs that meet are merged. A sequential run is prefetched by a window that grows whenever a
+ * reader had to wait for data. When long runs jump back and forth, as when the tensors of a
+ * checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
  *
  * <p>Not thread-safe: the owner of the open file guards it.
  */
 public final class ReadStreams {
-  /** The usual largest window: 32 MiB. */
-  public static final long BYTES_MAX_DEFAULT = 32L << 20;
+  static final long WINDOW_INITIAL = 4L << 20;
+  private static final int GROWTH = 4;
 
-  /** Streams remembered of each kind. */
-  static final int STREAMS_MAX = 8;
+  /** A run is prefetched by at most this multiple of its length, in case it ends soon. */
+  static final int LENGTHS_AHEAD_MAX = 8;
 
-  /** A stream counts as going on while it was read within so many reads of the file. */
-  static final int ACTIVE_READS = 64;
+  /** Runs that are tracked: sequential ones, and others, which cannot displace those. */
+  static final int STREAMS_MAX = 1024;
 
-  private final long bytesMax;
+  private static final int CANDIDATES_MAX = 1024;
 
-  /** Sequential ones, least recently read first. */
-  private final Deque<Stream> streams = new ArrayDeque<>();
+  /** A run that is not sequential yet tolerates gaps only within this many reads of the file. */
+  private static final int RECENT_READS = 8;
 
-  /** Those that may become sequential, least recently read first. */
-  private final Deque<Stream> candidates = new ArrayDeque<>();
+  /** A stream has ended after this many other reads, if a second has passed too. */
+  private static final int ACTIVE_READS_MIN = 64;
 
+  private static final long ACTIVE_NANOS = 1_000_000_000;
+
+  /** The rest of a file is fetched after this many long runs have covered this part of it. */
+  private static final int SHUFFLED_RUNS = 3;
+
+  private static final int SHUFFLED_PART = 64;
+  private static final long SHUFFLED_RUN_BYTES = 2L << 20;
+
+  /** Least recently read first. */
+  private final List<Run> streams = new ArrayList<>();
+
+  private final List<Run> candidates = new ArrayList<>();
+  private long window = WINDOW_INITIAL;
   private long reads;
+  private long nowNanos;
 
-  private static final class Stream {
-    final ReadAheadWindow window = new ReadAheadWindow();
-    long lastRead;
-  }
+  /** The most reads of the file that have come between two reads of one stream. */
+  private long longestPause;
+
+  private int longRuns;
+  private long lastLongStart;
+  private long longRunBytes;
+  private boolean hasJumpedBack;
+  private boolean fetchesWholeFile;
 
   /**
    * What to do about a read.
    *
-   * @param ahead range behind the read to fetch, if any
-   * @param sequential whether the read is part of a longer one, so that whole blocks are worth
-   *     fetching from far away
-   * @param goesOn whether it has been going on for so long that whole blocks are worth reading even
-   *     from a disk of this host
+   * @param ahead ranges to fetch in the background
+   * @param sequential whether whole blocks are worth fetching from far away
+   * @param goesOn whether the run is so long that whole blocks are worth reading from a local disk
    */
-  public record Advice(Optional<FileRange> ahead, boolean sequential, boolean goesOn) {
-    static final Advice NONE = new Advice(Optional.empty(), false, false);
+  public record Advice(List<FileRange> ahead, boolean sequential, boolean goesOn) {
+    static final Advice NONE = new Advice(List.of(), false, false);
   }
 
   /**
-   * @param bytesMax how far ahead of all its readers together the file is fetched at most, 0 or
-   *     more; 0 turns read-ahead off
-   */
-  public ReadStreams(long bytesMax) {
-    if (bytesMax < 0) {
-      throw new IllegalArgumentException("not a read-ahead window: " + bytesMax + " bytes");
-    }
-    this.bytesMax = bytesMax;
-    candidates.add(new Stream()); // whoever begins at the beginning goes on with it
-  }
-
-  /**
-   * Notes a read.
+   * What read-ahead may use now.
    *
-   * @param offset start of the read, 0 or more
-   * @param length bytes asked for, 0 or more
-   * @param fileLength bytes of the file now
+   * @param windowBytes the farthest that one stream is worth prefetching; 0 turns read-ahead off
+   * @param memoryBytes for all streams of the file together
+   * @param streamBytes memory that each stream needs besides its window
+   * @param wholeFileBytes the longest file that may be fetched whole
    */
-  public Advice onRead(long offset, long length, long fileLength) {
+  public record Limits(long windowBytes, long memoryBytes, long streamBytes, long wholeFileBytes) {}
+
+  /**
+   * Records a read.
+   *
+   * @param nanos the time on a monotonic clock
+   */
+  public Advice onRead(long offset, long length, long fileLength, Limits limits, long nanos) {
     if (offset < 0 || length < 0) {
       throw new IllegalArgumentException("bad read: " + offset + "+" + length);
     }
     if (length == 0 || offset >= fileLength) {
       return Advice.NONE;
     }
-    long end = offset + Math.min(length, fileLength - offset);
-    Stream stream = nearest(offset);
-    stream.lastRead = ++reads;
-    long share = bytesMax / Math.max(1, active());
-    Optional<FileRange> ahead = stream.window.onRead(offset, end, fileLength, share);
-    boolean sequential = stream.window.sequential();
-    (sequential ? streams : candidates).addLast(stream);
-    if (streams.size() > STREAMS_MAX) {
-      streams.removeFirst();
+    reads++;
+    nowNanos = nanos;
+    Run read = new Run(offset, offset + Math.min(length, fileLength - offset));
+    long readBytes = read.covered;
+    long end = read.end;
+    Run run = joinNeighbour(read, offset, end);
+    if (run.lastRead == reads) { // it may have closed the gap to another run
+      run = joinNeighbour(run, offset, end);
     }
-    if (candidates.size() > STREAMS_MAX) {
-      candidates.removeFirst();
+    run.lastRead = reads;
+    run.lastNanos = nanos;
+    if (!run.isSequential()) {
+      track(candidates, run, CANDIDATES_MAX);
+      return Advice.NONE;
     }
-    return new Advice(ahead, sequential, stream.window.isLong());
+    track(streams, run, STREAMS_MAX);
+    List<FileRange> ahead =
+        isShuffledScan(run, readBytes, fileLength, limits)
+            ? unread(fileLength)
+            : ahead(run, fileLength, limits);
+    return new Advice(ahead, true, run.isLong());
   }
 
-  /** Takes out the stream that the read goes on with, or a new one. */
-  private Stream nearest(long offset) {
-    Stream nearest = null;
-    for (Deque<Stream> some : List.of(streams, candidates)) {
-      for (Stream stream : some) {
-        if (stream.window.isNear(offset)
-            && (nearest == null
-                || stream.window.distance(offset) < nearest.window.distance(offset))) {
-          nearest = stream;
+  /** A sequential reader had to wait for data, so the window is too small. */
+  public void stalled(Limits limits) {
+    window = Math.max(WINDOW_INITIAL, Math.min(window * GROWTH, limits.windowBytes));
+  }
+
+  /** Tells which ranges, given by start and end, the active streams are still going to read. */
+  public BiPredicate<Long, Long> needed() {
+    if (fetchesWholeFile) {
+      return (from, to) -> true;
+    }
+    List<Run> active = streams.stream().filter(this::isActive).toList();
+    return (from, to) -> active.stream().anyMatch(run -> run.needs(from, to));
+  }
+
+  private static void track(List<Run> runs, Run run, int max) {
+    runs.add(run);
+    if (runs.size() > max) {
+      runs.remove(0);
+    }
+  }
+
+  /** Merges a run with the tracked one that its latest read touches, which is taken out. */
+  private Run joinNeighbour(Run run, long from, long to) {
+    Run nearest = null;
+    for (boolean sequential : new boolean[] {true, false}) {
+      List<Run> some = sequential ? streams : candidates;
+      for (int i = some.size() - 1; i >= 0; i--) {
+        Run other = some.get(i);
+        long distance = other.distance(from, to);
+        boolean toleratesGaps = sequential || reads - other.lastRead <= RECENT_READS;
+        if (distance <= (toleratesGaps ? Run.NEAR_BYTES : 0)
+            && (nearest == null || distance < nearest.distance(from, to))) {
+          nearest = other;
         }
       }
     }
     if (nearest == null) {
-      return new Stream();
+      return run;
     }
     if (!streams.remove(nearest)) {
       candidates.remove(nearest);
     }
-    return nearest;
+    if (run.lastRead == 0 && (nearest.isSequential() || nearest.distance(from, to) == 0)) {
+      longestPause = Math.max(longestPause, Math.min(reads - nearest.lastRead, 4L * STREAMS_MAX));
+    }
+    Run longer = run.covered > nearest.covered ? run : nearest;
+    longer.absorb(longer == run ? nearest : run);
+    longer.lastRead = reads;
+    return longer;
   }
 
-  private int active() {
-    int active = 1; // the one that reads now
-    for (Stream stream : streams) {
-      if (reads - stream.lastRead < ACTIVE_READS) {
-        active++;
+  private boolean isActive(Run run) {
+    return reads - run.lastRead <= Math.max(ACTIVE_READS_MIN, 2 * longestPause)
+        || nowNanos - run.lastNanos < ACTIVE_NANOS;
+  }
+
+  /** What to request next. The window ends at the next stream, whose data was read already. */
+  private List<FileRange> ahead(Run run, long fileLength, Limits limits) {
+    long floor = 0;
+    long ceiling = fileLength;
+    int active = 0;
+    for (Run other : streams) {
+      active += isActive(other) ? 1 : 0;
+      if (other.start >= run.end) {
+        ceiling = Math.min(ceiling, other.start);
+      } else if (other.end <= run.start) {
+        floor = Math.max(floor, other.end);
       }
     }
-    return active;
+    long share = limits.memoryBytes / active - limits.streamBytes;
+    long bytes =
+        Math.min(
+            Math.min(window, limits.windowBytes), Math.min(share, run.covered * LENGTHS_AHEAD_MAX));
+    if (bytes <= 0 || run.covered <= Run.FROM_START_BYTES) {
+      return List.of();
+    }
+    long step = Math.min(bytes / 2, Run.LONG_BYTES);
+    if (run.backward) {
+      long from = Math.max(floor, run.start - bytes);
+      long length = run.requestedStart - from;
+      if (length <= 0 || (length < step && from > floor)) {
+        return List.of();
+      }
+      run.requestedStart = from;
+      return List.of(new FileRange(from, length));
+    }
+    long to = run.end + Math.min(bytes, ceiling - run.end);
+    long length = to - run.requestedEnd;
+    if (length <= 0 || (length < step && to < ceiling)) {
+      return List.of();
+    }
+    run.requestedEnd = to;
+    return List.of(new FileRange(to - length, length));
+  }
+
+  /** True once: when the file turns out to be read in large parts, in no order. */
+  private boolean isShuffledScan(Run run, long readBytes, long fileLength, Limits limits) {
+    if (fetchesWholeFile || run.covered < SHUFFLED_RUN_BYTES) {
+      return false;
+    }
+    longRunBytes += run.isCounted ? readBytes : run.covered;
+    if (!run.isCounted) {
+      run.isCounted = true;
+      longRuns++;
+      hasJumpedBack |= run.start < lastLongStart;
+      lastLongStart = run.start;
+    }
+    fetchesWholeFile =
+        hasJumpedBack
+            && longRuns >= SHUFFLED_RUNS
+            && longRunBytes >= fileLength / SHUFFLED_PART
+            && fileLength <= Math.min(limits.memoryBytes, limits.wholeFileBytes);
+    return fetchesWholeFile;
+  }
+
+  /** The parts of the file that no stream has read. */
+  private List<FileRange> unread(long fileLength) {
+    List<FileRange> gaps = new ArrayList<>();
+    long at = 0;
+    for (Run run : streams.stream().sorted(Comparator.comparingLong(each -> each.start)).toList()) {
+      if (Math.min(run.start, fileLength) > at) {
+        gaps.add(new FileRange(at, Math.min(run.start, fileLength) - at));
+      }
+      at = Math.max(at, run.end);
+    }
+    if (at < fileLength) {
+      gaps.add(new FileRange(at, fileLength - at));
+    }
+    return gaps;
   }
 }

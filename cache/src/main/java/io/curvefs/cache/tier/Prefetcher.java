@@ -1,51 +1,71 @@
 package io.curvefs.cache.tier;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.queue.OwnThread;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
-import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 
-/** Bounded background work, one piece per block at a time. What exceeds the bound is dropped. */
+/** Runs prefetches, each block once, on as many threads as the {@link LoadScheduler} admits. */
 final class Prefetcher implements AutoCloseable {
-  private static final Duration STOP_MAX = Duration.ofSeconds(5);
+  static final Duration STOP_MAX = Duration.ofSeconds(5);
 
+  private static final int IDLE_SECONDS_MAX = 10;
+
+  private final LoadScheduler scheduler;
+  private final int pendingMax;
   private final Consumer<BlockId> work;
   private final Duration stopMax;
-  private final ThreadPoolExecutor threads;
+  private final ThreadPoolExecutor threads =
+      new ThreadPoolExecutor(
+          0,
+          Integer.MAX_VALUE,
+          IDLE_SECONDS_MAX,
+          TimeUnit.SECONDS,
+          new SynchronousQueue<>(),
+          task -> OwnThread.daemon("curvefs-prefetch", task));
   private final Set<BlockId> pending = ConcurrentHashMap.newKeySet();
   private final LongAdder dropped = new LongAdder();
 
-  Prefetcher(int threadsMax, int queueMax, Consumer<BlockId> work) {
-    this(threadsMax, queueMax, work, STOP_MAX);
-  }
-
   /**
-   * @param stopMax how long its end waits for work that hangs
+   * @param pendingMax blocks that are queued or in flight
+   * @param stopMax how long {@link #close} waits for work that hangs
    */
-  Prefetcher(int threadsMax, int queueMax, Consumer<BlockId> work, Duration stopMax) {
+  Prefetcher(LoadScheduler scheduler, int pendingMax, Consumer<BlockId> work, Duration stopMax) {
+    this.scheduler = scheduler;
+    this.pendingMax = pendingMax;
     this.work = work;
     this.stopMax = stopMax;
-    this.threads =
-        OwnThread.pool("curvefs-prefetch", threadsMax, new ArrayBlockingQueue<>(queueMax));
   }
 
-  void submit(BlockId id) {
-    if (!pending.add(id)) {
-      return;
+  /** Returns false if too many blocks are pending. */
+  @CanIgnoreReturnValue
+  boolean submit(BlockId id) {
+    if (pending.size() >= pendingMax) {
+      return pending.contains(id);
     }
+    if (pending.add(id)) {
+      scheduler.submit(id, () -> start(id));
+    }
+    return true;
+  }
+
+  private boolean start(BlockId id) {
     try {
       threads.execute(() -> run(id));
-    } catch (RejectedExecutionException e) { // full or closed
+      return true;
+    } catch (RejectedExecutionException | OutOfMemoryError e) { // closed, or the limit of threads
       pending.remove(id);
       dropped.increment();
+      return false;
     }
   }
 
@@ -54,6 +74,7 @@ final class Prefetcher implements AutoCloseable {
       work.accept(id);
     } finally {
       pending.remove(id);
+      scheduler.done(id);
     }
   }
 

@@ -2,8 +2,6 @@ package io.curvefs.cache.tier;
 
 import static java.util.stream.Collectors.toSet;
 
-import com.github.benmanes.caffeine.cache.Cache;
-import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.BlockId;
@@ -37,14 +35,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Memory, then disk and memcached as far as they exist, then the source. */
 public final class TieredBlockCache implements BlockCache, LastingTiers {
-  /** Pieces of a block that are worth their own read of a disk, however many there are. */
-  private static final int LARGE_PIECE_BYTES_MIN = 64 << 10;
-
-  /** Blocks whose reading in pieces is remembered. */
-  private static final int PIECEMEAL_BLOCKS_MAX = 4096;
-
-  /** For so long: a warmup may never come to what it has announced. */
-  private static final Duration PIECEMEAL_FOR = Duration.ofMinutes(1);
+  private static final Duration DISK_RETRY = Duration.ofSeconds(10);
 
   private final PagePool pool;
   private final MemoryTier memory;
@@ -53,15 +44,12 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
   private final BlockSource source;
   private final TieredOptions options;
   private final SingleFlight flights;
+  private final LoadScheduler scheduler;
   private final Prefetcher prefetcher;
+  private final PartialReads partialReads = new PartialReads();
 
-  /** Bytes lately read in pieces, per block that memory did not have. */
-  private final Cache<BlockId, Integer> piecemeal =
-      Caffeine.newBuilder()
-          .maximumSize(PIECEMEAL_BLOCKS_MAX)
-          .expireAfterWrite(PIECEMEAL_FOR)
-          .executor(Runnable::run)
-          .build();
+  /** Until then streams do not load blocks for the disk cache, which has rejected one. */
+  private volatile long diskRejectsUntil = System.nanoTime();
 
   /** What warmups have loaded and not yet stored; who has put it here holds the reference. */
   private final ConcurrentMap<BlockId, PagedBytes> beingStored = new ConcurrentHashMap<>();
@@ -90,14 +78,19 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     this.source = source;
     this.options = options;
     this.flights = new SingleFlight(thread -> disk != null && disk.isStuck(thread));
+    this.scheduler = new LoadScheduler(options.prefetchThreads());
     this.prefetcher =
-        new Prefetcher(options.prefetchThreads(), options.prefetchQueueMax(), this::fetchAhead);
+        new Prefetcher(
+            scheduler,
+            options.prefetchThreads() + options.prefetchQueueMax(),
+            this::fetchAhead,
+            Prefetcher.STOP_MAX);
   }
 
   @Override
   public PagedBytes read(BlockId id, int bytesWanted) throws IOException {
     PagedBytes content = memory.read(id, bytesWanted);
-    return content != null ? content : loadOrJoin(id);
+    return content != null ? content : loadOrJoin(id, bytesWanted);
   }
 
   @Override
@@ -109,31 +102,90 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
   public void readRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    PagedBytes content = memory.read(id, length);
-    if (content == null) {
-      content = findBeingStored(id);
-    }
-    if (content == null && flights.isLoading(id)) {
-      content = loadOrJoin(id);
-    }
-    // Many large pieces cost a disk no more than the block as a whole.
-    boolean large = length >= LARGE_PIECE_BYTES_MIN;
-    if (content == null && large && readRangeFromDisk(id, offset, dst)) {
+    if (copy(memory.read(id, length), offset, dst) || copy(findInFlight(id, length), offset, dst)) {
       return;
     }
-    if (content == null && isWorthLoading(id, length)) {
-      content = loadOrJoin(id);
+    // Many large pieces cost a disk no more than the block as a whole.
+    boolean large = length >= PartialReads.LARGE_BYTES;
+    if (large && readRangeFromDisk(id, offset, dst)) {
+      return;
     }
-    if (content != null) {
-      try {
-        content.copyTo(offset, dst, length);
-      } finally {
-        content.release();
-      }
-    } else if ((large || !readRangeFromDisk(id, offset, dst))
-        && !readRangeFromMemcached(id, offset, dst)) {
+    boolean fillsDisk = disk != null && (large || !disk.contains(id));
+    if (partialReads.isWorthLoading(id, length, fillsDisk) && hasPlentyOfPages(id)) {
+      copy(loadOrJoin(id, length), offset, dst);
+    } else if (large || !readRangeFromDisk(id, offset, dst)) {
       loadRange(id, offset, dst);
     }
+  }
+
+  @Override
+  public boolean readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException {
+    int length = dst.remaining();
+    Objects.checkFromIndexSize(offset, length, id.length());
+    if (copy(memory.read(id, length), offset, dst)) {
+      return false;
+    }
+    if (copy(findInFlight(id, length), offset, dst)) {
+      return true;
+    }
+    boolean begunInRanges = partialReads.isStreamedInRanges(id);
+    if (memory.isReserved(id) || (!begunInRanges && hasSparePages(id) && memory.reserveAhead(id))) {
+      copy(loadOrJoin(id, length), offset, dst);
+      return true;
+    }
+    partialReads.streamInRanges(id);
+    if (!readRangeFromDisk(id, offset, dst)
+        && (begunInRanges || !copy(loadThroughDisk(id), offset, dst))) {
+      loadRange(id, offset, dst);
+    }
+    return true;
+  }
+
+  /** Copies and releases the content, if there is any. */
+  @CanIgnoreReturnValue
+  private static boolean copy(@Nullable PagedBytes content, int offset, ByteBuffer dst) {
+    if (content == null) {
+      return false;
+    }
+    try {
+      content.copyTo(offset, dst, dst.remaining());
+      return true;
+    } finally {
+      content.release();
+    }
+  }
+
+  /** Waits for a block that another thread is loading; null if none is. */
+  private @Nullable PagedBytes findInFlight(BlockId id, int bytesWanted) throws IOException {
+    PagedBytes content = findBeingStored(id);
+    return content == null && flights.isLoading(id) ? loadOrJoin(id, bytesWanted) : content;
+  }
+
+  /** Loads without a reservation leave pages for cache hits, which must not wait for the store. */
+  private boolean hasPlentyOfPages(BlockId id) {
+    return pool.shortage() == 0
+        && pool.available() - pool.capacity() / 16 >= PagePool.pagesFor(id.length());
+  }
+
+  private boolean hasSparePages(BlockId id) {
+    return pool.shortage() == 0 && pool.available() >= PagePool.pagesFor(id.length());
+  }
+
+  /** For a stream that gets no memory: the disk cache holds its block instead, if it can. */
+  private @Nullable PagedBytes loadThroughDisk(BlockId id) throws IOException {
+    DiskTier to = disk;
+    if (to == null || diskRejectsUntil - System.nanoTime() > 0 || !hasPlentyOfPages(id)) {
+      return null;
+    }
+    return flights.load(
+        id,
+        () -> {
+          PagedBytes content = loadFromAfar(id);
+          if (!to.write(id, content)) {
+            diskRejectsUntil = System.nanoTime() + DISK_RETRY.toNanos();
+          }
+          return content;
+        });
   }
 
   private boolean readRangeFromDisk(BlockId id, int offset, ByteBuffer dst) throws IOException {
@@ -145,28 +197,16 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     int length = dst.remaining();
     int travelled = memcached == null ? 0 : memcached.readRange(id, offset, dst);
     if (travelled > length) {
-      countPiece(id, travelled - length); // what travels is what counts
+      partialReads.count(id, travelled - length); // what travels is what counts
     }
     return travelled > 0;
   }
 
-  /**
-   * Whether more than half of the block, with this piece, was lately read in pieces, or is as good
-   * as read.
-   */
-  private boolean isWorthLoading(BlockId id, int length) {
-    return countPiece(id, length) > id.length() / 2;
-  }
-
-  /** Bytes of the block that were lately read in pieces, with this one. */
-  @CanIgnoreReturnValue
-  private int countPiece(BlockId id, int length) {
-    return piecemeal
-        .asMap()
-        .merge(id, length, (before, more) -> Math.min(before + more, id.length()));
-  }
-
+  /** From memcached, else from the source. */
   private void loadRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
+    if (readRangeFromMemcached(id, offset, dst)) {
+      return;
+    }
     int length = dst.remaining();
     ByteBuffer into = dst.duplicate();
     source.load(id, offset, length, List.of(into));
@@ -177,9 +217,9 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     countLoad(length);
   }
 
-  private PagedBytes loadOrJoin(BlockId id) throws IOException {
+  private PagedBytes loadOrJoin(BlockId id, int bytesWanted) throws IOException {
     PagedBytes content = flights.load(id, () -> load(id));
-    memory.markRead(id); // the load may have been a prefetch
+    memory.consumed(id, bytesWanted);
     return content;
   }
 
@@ -188,9 +228,9 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     PagedBytes content = memory.find(id); // a load that ended just before this one began
     if (content == null) {
       content = loadFromBelow(id);
-      memory.put(id, content);
-      piecemeal.invalidate(id);
+      partialReads.forget(id);
     }
+    memory.put(id, content); // also if it is cached: its reservation is waiting for it
     return content;
   }
 
@@ -226,7 +266,11 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
             pool,
             id.length(),
             options.pageWaitMax(),
-            into -> source.load(id, 0, id.length(), into));
+            into -> {
+              long began = System.nanoTime();
+              source.load(id, 0, id.length(), into);
+              scheduler.measured(id, began, System.nanoTime());
+            });
     countLoad(id.length());
     return content;
   }
@@ -238,9 +282,42 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
 
   @Override
   public void prefetch(BlockId id) {
-    if (!memory.contains(id) && !flights.isLoading(id)) {
-      prefetcher.submit(id);
+    if (memory.contains(id) || flights.isLoading(id) || partialReads.isStreamedInRanges(id)) {
+      return;
     }
+    if (!hasSparePages(id) || !memory.reserveAhead(id)) {
+      prefetcher.countDropped();
+    } else if (!prefetcher.submit(id)) {
+      prefetcher.countDropped();
+      memory.releaseAhead(id);
+    }
+  }
+
+  private void fetchAhead(BlockId id) {
+    if (!memory.isReserved(id) || memory.contains(id) || flights.isLoading(id)) {
+      return; // released while it was queued, or its reader was faster
+    }
+    prefetchesIssued.increment();
+    try {
+      flights.load(id, () -> load(id)).release();
+    } catch (IOException e) {
+      memory.releaseAhead(id); // the reader retries, and gets the error
+    }
+  }
+
+  @Override
+  public void release(BlockId id) {
+    memory.releaseAhead(id);
+  }
+
+  @Override
+  public void renew(Collection<BlockId> ids) {
+    memory.renewAhead(ids);
+  }
+
+  @Override
+  public void expire() {
+    memory.expireAhead();
   }
 
   @Override
@@ -248,33 +325,10 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     return memory.aheadBytesMax();
   }
 
-  private void fetchAhead(BlockId id) {
-    if (memory.contains(id) || flights.isLoading(id)) {
-      return;
-    }
-    boolean pagesToSpare =
-        pool.shortage() == 0 && pool.available() >= PagePool.pagesFor(id.length());
-    if (!pagesToSpare || !memory.reserveAhead(id)) {
-      prefetcher.countDropped();
-      return;
-    }
-    prefetchesIssued.increment();
-    try {
-      flights.load(id, () -> loadAhead(id)).release();
-    } catch (IOException e) {
-      // Whoever reads the block next tries again, and is told.
-    } finally {
-      memory.giveUpAhead(id);
-    }
-  }
-
-  private PagedBytes loadAhead(BlockId id) throws IOException {
-    PagedBytes content = memory.find(id);
-    if (content == null) {
-      content = loadFromBelow(id);
-      memory.putAhead(id, content);
-    }
-    return content;
+  /** As much can wait for its reader as is in flight. */
+  @Override
+  public long usefulAheadBytes() {
+    return 2 * scheduler.windowBytes();
   }
 
   @Override
@@ -343,15 +397,9 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     }
   }
 
-  /** A single large piece then makes such a block worth loading, or some small ones. */
   @Override
   public void expect(Collection<BlockId> ids) {
-    for (BlockId id : ids) {
-      int asGoodAsRead = id.length() / 2 - LARGE_PIECE_BYTES_MIN + 1;
-      if (asGoodAsRead > 0) {
-        piecemeal.put(id, asGoodAsRead);
-      }
-    }
+    ids.forEach(partialReads::expect);
   }
 
   @Override
@@ -379,7 +427,7 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
   }
 
   private int bringToDisk(DiskTier to, BlockId id, Hold hold) throws IOException {
-    piecemeal.invalidate(id); // no longer expected: pieces come from the disk
+    partialReads.forget(id); // no longer expected: pieces come from the disk
     if (to.hold(id, hold)) { // tells what is there, at no cost
       return 0;
     }
@@ -406,15 +454,21 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
    */
   private void loadAndStore(BlockId id, SingleFlight.Loader loader, Storing storing)
       throws IOException {
-    PagedBytes content =
-        flights.load(
-            id,
-            () -> {
-              PagedBytes found = findInPages(id);
-              PagedBytes loaded = found != null ? found : loader.load();
-              beingStored.put(id, loaded);
-              return loaded;
-            });
+    PagedBytes content;
+    scheduler.await(id);
+    try {
+      content =
+          flights.load(
+              id,
+              () -> {
+                PagedBytes found = findInPages(id);
+                PagedBytes loaded = found != null ? found : loader.load();
+                beingStored.put(id, loaded);
+                return loaded;
+              });
+    } finally {
+      scheduler.done(id);
+    }
     try {
       storing.store(content);
     } finally {
@@ -540,7 +594,7 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
 
   @Override
   public void dropMemory() {
-    piecemeal.invalidateAll();
+    partialReads.clear();
     memory.clear();
   }
 

@@ -6,7 +6,7 @@ import java.time.Duration;
  * How the tiers work together.
  *
  * @param pageWaitMax how long a read waits for pages before it fails
- * @param prefetchThreads prefetches that run at the same time, 1 or more
+ * @param prefetchThreads most background loads in flight, 1 or more
  * @param prefetchQueueMax prefetches that wait for a thread, 1 or more; what exceeds is dropped
  * @param writtenToMemory whether blocks just written are kept in memory
  * @param writtenToDisk whether blocks just written are kept on disk
@@ -24,11 +24,11 @@ public record TieredOptions(
     boolean loadedToMemcached,
     boolean wholeFiles) {
   /**
-   * 10 s for pages, 8 prefetches at a time and 64 waiting, blocks just written kept on disk only,
-   * blocks just loaded in memcached too.
+   * 10 s for pages, prefetches limited only by the link and by memory, blocks just written kept on
+   * disk only, blocks just loaded in memcached too.
    */
   public static final TieredOptions DEFAULTS =
-      new TieredOptions(Duration.ofSeconds(10), 8, 64, false, true, false, true, false);
+      new TieredOptions(Duration.ofSeconds(10), 4096, 1 << 20, false, true, false, true, false);
 
   public TieredOptions {
     if (pageWaitMax.isNegative() || prefetchThreads < 1 || prefetchQueueMax < 1) {

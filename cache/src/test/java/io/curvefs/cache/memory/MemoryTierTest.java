@@ -45,7 +45,7 @@ class MemoryTierTest {
 
   private void putAhead(BlockId id) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
-    tier.putAhead(id, content);
+    tier.put(id, content);
     content.release();
   }
 
@@ -159,13 +159,14 @@ class MemoryTierTest {
     for (int i = 1_000; i < 1_200; i++) {
       if (i == 1_000) {
         for (int early = 0; early < ahead; early++) {
-          putAhead(block(i + early));
+          fetchAhead(block(i + early));
         }
       }
       fetchAhead(block(i + ahead));
       for (int read = 0; read < 4; read++) {
         assertAndRelease(tier.read(block(i), 1), block(i));
       }
+      tier.releaseAhead(block(i));
     }
   }
 
@@ -174,13 +175,13 @@ class MemoryTierTest {
     int fetched = 0;
     while (tier.reserveAhead(block(fetched))) {
       putAhead(block(fetched));
-      tier.giveUpAhead(block(fetched));
       fetched++;
     }
-    assertThat(fetched).isEqualTo(37); // three quarters of the recent half of 100 pages
-    tier.markRead(block(0));
+    assertThat(fetched).isEqualTo(37); // three eighths of 100 pages
+    tier.consumed(block(0), block(0).length());
+    assertAndRelease(tier.read(block(1), block(1).length() - 1), block(1));
     assertAndRelease(tier.read(block(1), 1), block(1));
-    assertAndRelease(tier.read(block(1), 1), block(1));
+    assertAndRelease(tier.read(block(2), 1), block(2)); // read in part, so it stays
     fetchAhead(block(fetched));
     fetchAhead(block(fetched + 1));
     assertThat(tier.reserveAhead(block(fetched + 2))).isFalse();
@@ -193,23 +194,39 @@ class MemoryTierTest {
       reserved++;
     }
     assertThat(reserved).isEqualTo(37);
-    tier.giveUpAhead(block(0));
+    tier.releaseAhead(block(0));
     assertThat(tier.reserveAhead(block(reserved))).isTrue();
   }
 
   @Test
   void what_has_come_is_not_on_its_way_any_more() throws IOException {
-    for (int i = 0; i < 100; i++) { // those who fetch are too slow to give up before the reader
+    for (int i = 0; i < 100; i++) {
       assertThat(tier.reserveAhead(block(i))).as("block %d", i).isTrue();
       putAhead(block(i));
-      assertAndRelease(tier.read(block(i), 1), block(i));
+      assertAndRelease(tier.read(block(i), block(i).length()), block(i));
     }
   }
 
   private void fetchAhead(BlockId id) throws IOException {
     assertThat(tier.reserveAhead(id)).isTrue();
     putAhead(id);
-    tier.giveUpAhead(id);
+  }
+
+  @Test
+  void an_abandoned_block_yields_its_space_and_a_renewed_one_does_not() {
+    long[] now = {0};
+    try (MemoryTier two = new MemoryTier(pool, 0, 2L * PAGE, () -> now[0])) {
+      assertThat(two.reserveAhead(block(1)) && two.reserveAhead(block(2))).isTrue();
+      assertThat(two.reserveAhead(block(3))).isFalse();
+      now[0] += ReadAheadBuffer.ABANDONED.toNanos();
+      two.renewAhead(List.of(block(1)));
+      assertThat(two.reserveAhead(block(3))).isTrue();
+      assertThat(two.isReserved(block(1))).isTrue();
+      assertThat(two.isReserved(block(2))).isFalse();
+      now[0] += ReadAheadBuffer.EXPIRED.toNanos();
+      two.expireAhead();
+      assertThat(two.isReserved(block(1))).isFalse();
+    }
   }
 
   @Test
@@ -274,7 +291,8 @@ class MemoryTierTest {
                   if (random.nextBoolean()) {
                     shared.put(id, content);
                   } else {
-                    shared.putAhead(id, content);
+                    shared.reserveAhead(id);
+                    shared.put(id, content);
                   }
                 }
                 assertThat(content.buffers().get(0).get(0)).isEqualTo((byte) id.slice());

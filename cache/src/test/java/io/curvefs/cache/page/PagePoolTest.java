@@ -170,4 +170,36 @@ class PagePoolTest {
     }
     assertThat(every).hasSize(100);
   }
+
+  @Test
+  void memory_is_taken_on_demand_reused_and_returned_when_idle() throws Exception {
+    int[] allocated = {0};
+    int[] discarded = {0};
+    PagePool large =
+        new PagePool(
+            1L << 30,
+            new SlabSource() {
+              @Override
+              public ByteBuffer allocate(int bytes) {
+                allocated[0]++;
+                return SlabSource.JVM.allocate(bytes);
+              }
+
+              @Override
+              public void discard(ByteBuffer slab) {
+                discarded[0]++;
+              }
+            });
+    Page kept = large.acquire(Duration.ZERO);
+    for (int i = 0; i < 100; i++) {
+      large.release(large.acquire(3 * 64 - 1, Duration.ZERO));
+    }
+    assertThat(allocated[0]).isEqualTo(3);
+    large.trim();
+    assertThat(discarded[0]).as("used a moment ago").isZero();
+    large.trim();
+    large.trim();
+    assertThat(discarded[0]).as("all but the one with a page in use").isEqualTo(2);
+    large.release(kept);
+  }
 }

@@ -1,15 +1,10 @@
 package io.curvefs.cache.readahead;
 
-import static io.curvefs.cache.readahead.ReadAheadWindow.BYTES_MIN;
-import static io.curvefs.cache.readahead.ReadAheadWindow.NEAR_BYTES;
-import static io.curvefs.cache.readahead.ReadAheadWindow.RUN_BYTES_MIN;
-import static io.curvefs.cache.readahead.ReadStreams.BYTES_MAX_DEFAULT;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.Optional;
 import java.util.Random;
 import java.util.stream.LongStream;
 import net.jqwik.api.ForAll;
@@ -20,328 +15,229 @@ import net.jqwik.api.constraints.Size;
 import org.junit.jupiter.api.Test;
 
 class ReadStreamsTest {
-  private static final long KERNEL_READ = 128 << 10;
+  private static final long PIECE = 128 << 10;
+  private static final long MIB = 1 << 20;
   private static final long GIB = 1L << 30;
+  private static final long WINDOW = 32 * MIB;
 
-  private final Reader window = new Reader(BYTES_MAX_DEFAULT);
+  private final Reader reader = new Reader(GIB, WINDOW, 512 * MIB);
 
-  /** Notes the advice of the last read. */
+  /** Reads a file, and records what is requested ahead. */
   private static final class Reader {
-    private final ReadStreams streams;
-    private boolean sequential;
+    final ReadStreams streams = new ReadStreams();
+    final ReadStreams.Limits limits;
+    final long fileLength;
+    final List<FileRange> requested = new ArrayList<>();
+    ReadStreams.Advice last;
+    long nanos;
 
-    Reader(long bytesMax) {
-      this.streams = new ReadStreams(bytesMax);
+    Reader(long fileLength, long window, long memory) {
+      this.fileLength = fileLength;
+      this.limits = new ReadStreams.Limits(window, memory, 0, memory);
     }
 
-    Optional<FileRange> onRead(long offset, long length, long fileLength) {
-      ReadStreams.Advice advice = streams.onRead(offset, length, fileLength);
-      if (length > 0 && offset < fileLength) {
-        sequential = advice.sequential();
-      }
-      return advice.ahead();
+    /** Returns the bytes that this read has requested. */
+    long read(long offset, long length) {
+      last = streams.onRead(offset, length, fileLength, limits, nanos);
+      requested.addAll(last.ahead());
+      return last.ahead().stream().mapToLong(FileRange::length).sum();
     }
 
-    boolean sequential() {
-      return sequential;
+    long read(long offset, long stride, int count, long length) {
+      return LongStream.range(0, count).map(i -> read(offset + i * stride, length)).sum();
+    }
+
+    long forward(long from, long to) {
+      return read(from, PIECE, (int) ((to - from) / PIECE), PIECE);
+    }
+
+    long backward(long from, long to) {
+      return read(to - PIECE, -PIECE, (int) ((to - from) / PIECE), PIECE);
+    }
+
+    boolean wasRequested(long offset) {
+      return requested.stream().anyMatch(range -> range.offset() <= offset && offset < range.end());
+    }
+
+    long farthest() {
+      return requested.stream().mapToLong(FileRange::end).max().orElse(0);
     }
   }
 
   @Test
-  void the_first_read_asks_for_nothing_but_counts_as_sequential_at_the_start_of_a_file() {
-    assertThat(window.sequential()).isFalse();
-    assertThat(window.onRead(0, KERNEL_READ, GIB)).isEmpty();
-    assertThat(window.sequential()).isTrue();
+  void the_first_read_of_a_file_is_sequential_but_requests_nothing() {
+    assertThat(reader.read(0, PIECE)).isZero();
+    assertThat(reader.last.sequential()).isTrue();
+    assertThat(reader.last.goesOn()).isFalse();
+    assertThat(reader.read(PIECE, PIECE)).isEqualTo(2 * PIECE * ReadStreams.LENGTHS_AHEAD_MAX);
   }
 
   @Test
-  void a_run_goes_on_for_sure_once_it_is_longer_than_a_record() {
-    ReadStreams streams = new ReadStreams(BYTES_MAX_DEFAULT);
-    for (long at = 0; at < 2 << 20; at += KERNEL_READ) {
-      assertThat(streams.onRead(at, KERNEL_READ, GIB).goesOn())
-          .isEqualTo(at + KERNEL_READ >= ReadAheadWindow.LONG_BYTES_MIN);
+  void headers_records_strides_and_repeated_reads_request_nothing() {
+    assertThat(reader.read(0, 4096, 2, 4096)).isZero();
+    assertThat(reader.read(0, 0, 100, 4096)).isZero();
+    assertThat(reader.read(100 * MIB, PIECE, 6, PIECE)).isZero();
+    assertThat(reader.read(200 * MIB, MIB, 2, MIB)).isZero();
+    assertThat(reader.read(300 * MIB, 384 << 10, 500, 4096)).isZero();
+    assertThat(reader.read(GIB / 2, 2 * MIB, 200, PIECE)).isZero();
+    assertThat(reader.last.sequential()).isFalse();
+  }
+
+  @Test
+  void random_reads_and_page_faults_request_nothing() {
+    Random random = new Random(11);
+    Reader large = new Reader(100 * GIB, WINDOW, GIB);
+    Reader small = new Reader(8 * MIB, WINDOW, GIB);
+    for (int i = 0; i < 20_000; i++) {
+      assertThat(large.read(MIB + random.nextLong(99 * GIB), 4 * PIECE)).isZero();
     }
-    assertThat(streams.onRead(100 << 20, KERNEL_READ, GIB).goesOn()).isFalse();
+    for (int i = 0; i < 500; i++) {
+      assertThat(small.read(random.nextLong(2048) * 4096, 4096)).isZero();
+      assertThat(reader.read(MIB + random.nextLong(4000) * 2 * PIECE, 2 * PIECE)).isZero();
+    }
   }
 
   @Test
-  void a_look_at_a_header_or_at_a_record_across_two_pages_is_not_a_run() {
-    assertThat(window.onRead(0, 4096, GIB)).isEmpty();
-    assertThat(window.onRead(4096, 4096, GIB)).isEmpty();
-    assertThat(window.sequential()).isFalse();
-  }
+  void the_window_grows_only_when_the_reader_waits_and_follows_its_limit_down() {
+    reader.forward(0, 64 * MIB);
+    assertThat(reader.farthest() - 64 * MIB).isBetween(3 * MIB, ReadStreams.WINDOW_INITIAL);
+    for (int i = 0; i < 5; i++) {
+      reader.streams.stalled(reader.limits);
+    }
+    reader.forward(64 * MIB, 65 * MIB);
+    assertThat(reader.farthest() - 65 * MIB).isBetween(WINDOW - MIB, WINDOW);
 
-  @Test
-  void the_second_read_in_a_row_asks_for_the_smallest_window() {
-    window.onRead(0, KERNEL_READ, GIB);
-    assertThat(window.onRead(KERNEL_READ, KERNEL_READ, GIB))
-        .contains(new FileRange(2 * KERNEL_READ, BYTES_MIN));
-  }
-
-  @Test
-  void a_small_file_is_never_exceeded() {
-    window.onRead(0, KERNEL_READ, 300_000);
-    assertThat(window.onRead(KERNEL_READ, KERNEL_READ, 300_000))
-        .contains(new FileRange(2 * KERNEL_READ, 300_000 - 2 * KERNEL_READ));
-    assertThat(window.onRead(2 * KERNEL_READ, KERNEL_READ, 300_000)).isEmpty();
-    assertThat(window.onRead(300_000, KERNEL_READ, 300_000)).isEmpty();
-  }
-
-  @Test
-  void a_read_elsewhere_ends_the_run() {
-    window.onRead(0, KERNEL_READ, GIB);
-    window.onRead(KERNEL_READ, KERNEL_READ, GIB);
-    assertThat(window.onRead(GIB / 2, KERNEL_READ, GIB)).isEmpty();
-    assertThat(window.sequential()).isFalse();
-    window.onRead(GIB / 2 + KERNEL_READ, KERNEL_READ, GIB);
-    assertThat(window.sequential()).isTrue();
-    assertThat(window.onRead(GIB / 2 + 2 * KERNEL_READ, KERNEL_READ, GIB))
-        .contains(new FileRange(GIB / 2 + 3 * KERNEL_READ, BYTES_MIN));
-  }
-
-  @Test
-  void reading_the_same_place_again_and_again_asks_for_nothing() {
-    for (int i = 0; i < 100; i++) {
-      assertThat(window.onRead(0, 4096, GIB)).isEmpty();
+    ReadStreams.Limits slowLink = new ReadStreams.Limits(8 * MIB, GIB, 0, 0);
+    for (long at = 65 * MIB; at < 85 * MIB; at += PIECE) {
+      assertThat(reader.streams.onRead(at, PIECE, GIB, slowLink, 0).ahead()).isEmpty();
     }
   }
 
   @Test
   void zero_turns_read_ahead_off_but_not_the_detection() {
-    Reader off = new Reader(0);
-    for (long offset = 0; offset < 10 * KERNEL_READ; offset += KERNEL_READ) {
-      assertThat(off.onRead(offset, KERNEL_READ, GIB)).isEmpty();
-    }
-    assertThat(off.sequential()).isTrue();
+    Reader off = new Reader(GIB, 0, GIB);
+    assertThat(off.forward(0, 10 * MIB)).isZero();
+    assertThat(off.last.sequential()).isTrue();
   }
 
   @Test
   void the_largest_file_does_not_overflow() {
-    long end = Long.MAX_VALUE;
-    window.onRead(end - 4 * KERNEL_READ, KERNEL_READ, end);
-    window.onRead(end - 3 * KERNEL_READ, KERNEL_READ, end);
-    assertThat(window.onRead(end - 2 * KERNEL_READ, KERNEL_READ, end))
-        .contains(new FileRange(end - KERNEL_READ, KERNEL_READ));
-    assertThat(window.onRead(end - 1, Long.MAX_VALUE, end)).isEmpty();
+    Reader huge = new Reader(Long.MAX_VALUE, WINDOW, GIB);
+    huge.forward(Long.MAX_VALUE - 2 * MIB, Long.MAX_VALUE);
+    assertThat(huge.farthest()).isEqualTo(Long.MAX_VALUE);
+    assertThat(huge.read(Long.MAX_VALUE - 1, Long.MAX_VALUE)).isZero();
   }
 
-  @Property
-  void a_sequential_reader_is_fetched_everything_once_and_never_too_far_ahead(
-      @ForAll @LongRange(min = 1, max = 200L << 20) long fileLength,
-      @ForAll @IntRange(min = 4096, max = 1 << 20) int readLength) {
-    Reader window = new Reader(BYTES_MAX_DEFAULT); // one per try
-    long fetched = -1;
-    long largest = 0;
-    for (long offset = 0; offset < fileLength; offset += readLength) {
-      long end = Math.min(fileLength, offset + readLength);
-      Optional<FileRange> next = window.onRead(offset, readLength, fileLength);
-      if (next.isPresent()) {
-        assertThat(next.get().offset()).isEqualTo(Math.max(fetched, end));
-        fetched = next.get().end();
-        largest = Math.max(largest, fetched - end);
-      } else if (end > RUN_BYTES_MIN && fetched > 0) {
-        assertThat(fetched).as("fetched when reading to %d", end).isGreaterThanOrEqualTo(end);
+  @Property(tries = 100)
+  void a_sequential_reader_has_everything_requested_once_and_in_time(
+      @ForAll @LongRange(min = 1, max = 50 * MIB) long fileLength,
+      @ForAll @IntRange(min = 4096, max = 1 << 20) int length) {
+    Reader one = new Reader(fileLength, WINDOW, GIB);
+    long requestedTo = -1;
+    for (long offset = 0; offset < fileLength; offset += length) {
+      long end = Math.min(fileLength, offset + length);
+      if (one.read(offset, length) > 0) {
+        assertThat(one.last.ahead().get(0).offset()).isEqualTo(Math.max(requestedTo, end));
+        requestedTo = one.last.ahead().get(0).end();
       }
-      assertThat(window.sequential()).isEqualTo(end >= RUN_BYTES_MIN);
+      assertThat(requestedTo < 0 || requestedTo >= end).isTrue();
+      assertThat(one.last.sequential()).isEqualTo(end >= Run.FROM_START_BYTES);
     }
-    assertThat(largest).isLessThanOrEqualTo(BYTES_MAX_DEFAULT);
-    if (fileLength > 100L << 20) {
-      assertThat(largest).isEqualTo(BYTES_MAX_DEFAULT);
+  }
+
+  @Property(tries = 100)
+  void requests_that_arrive_out_of_order_are_one_stream(@ForAll Random random) {
+    Reader one = new Reader(GIB, WINDOW, GIB / 2);
+    for (long group = 0; group < 32 * MIB; group += 4 * MIB) {
+      List<Long> offsets =
+          new ArrayList<>(List.of(group, group + MIB, group + 2 * MIB, group + 3 * MIB));
+      Collections.shuffle(offsets, random);
+      offsets.forEach(offset -> one.read(offset, MIB));
+      assertThat(one.last.goesOn()).isTrue();
     }
+    assertThat(one.farthest()).isGreaterThan(32 * MIB);
   }
 
   @Property(tries = 200)
-  void reads_that_arrive_slightly_out_of_order_are_still_sequential(@ForAll Random random) {
-    Reader window = new Reader(BYTES_MAX_DEFAULT); // one per try
-    int together = (int) (NEAR_BYTES / KERNEL_READ);
-    List<Long> offsets = new ArrayList<>();
-    for (long group = 0; group < 32L << 20; group += together * KERNEL_READ) {
-      List<Long> pieces = new ArrayList<>();
-      for (int i = 0; i < together; i++) {
-        pieces.add(group + i * KERNEL_READ);
-      }
-      Collections.shuffle(pieces, random);
-      offsets.addAll(pieces);
-    }
-    long fetched = 0;
-    for (int i = 0; i < offsets.size(); i++) {
-      Optional<FileRange> next = window.onRead(offsets.get(i), KERNEL_READ, GIB);
-      assertThat(i < together || window.sequential()).as("read %d", i).isTrue();
-      fetched += next.map(FileRange::length).orElse(0L);
-    }
-    assertThat(fetched).isGreaterThan(32L << 20);
-  }
-
-  @Property
-  void random_readers_are_asked_for_nothing(
-      @ForAll @Size(min = 1, max = 100) List<@LongRange(max = GIB) Long> offsets) {
-    Reader window = new Reader(BYTES_MAX_DEFAULT); // one per try
-    long previousEnd = 0;
-    for (long offset : offsets) {
-      if (Math.abs(offset - previousEnd) > NEAR_BYTES && offset < GIB) {
-        assertThat(window.onRead(offset, 4096, GIB)).isEmpty();
-        assertThat(window.sequential()).isFalse();
-        previousEnd = Math.min(GIB, offset + 4096);
-      }
-    }
+  void nothing_outside_the_file_is_requested(
+      @ForAll @Size(max = 200) List<@LongRange(max = 4 * MIB) Long> offsets,
+      @ForAll @LongRange(min = 1, max = 4 * MIB) long fileLength) {
+    Reader any = new Reader(fileLength, WINDOW, GIB);
+    offsets.forEach(offset -> any.read(offset, 100_000));
+    assertThat(any.farthest()).isLessThanOrEqualTo(fileLength);
   }
 
   @Test
-  void chance_neighbours_among_a_million_random_reads_cost_next_to_nothing() {
-    Random random = new Random(42);
-    long asked = 0;
-    for (int i = 0; i < 1_000_000; i++) {
-      long offset = random.nextLong(100 * GIB);
-      asked += window.onRead(offset, 4096, 100 * GIB).map(FileRange::length).orElse(0L);
-    }
-    assertThat(asked).isLessThan(10 * BYTES_MIN);
-  }
-
-  @Property
-  void whatever_is_read_nothing_behind_the_end_is_asked_for_and_nothing_already_read(
-      @ForAll @Size(max = 200) List<@LongRange(max = 4L << 20) Long> offsets,
-      @ForAll @LongRange(min = 1, max = 4L << 20) long fileLength,
-      @ForAll @LongRange(max = 64L << 20) long bytesMax) {
-    Reader any = new Reader(bytesMax);
-    for (long offset : offsets) {
-      any.onRead(offset, 100_000, fileLength)
-          .ifPresent(
-              next -> {
-                assertThat(next.offset()).isGreaterThan(offset);
-                assertThat(next.end()).isLessThanOrEqualTo(fileLength);
-                assertThat(next.length()).isLessThanOrEqualTo(bytesMax);
-              });
-    }
-  }
-
-  // ---- traces: what a whole way of reading asks for ----
-
-  /** Reads by the kernel's pieces, and adds up what is asked for ahead. */
-  private long asked(Iterable<Long> offsets, long length) {
-    long asked = 0;
-    for (long offset : offsets) {
-      asked += window.onRead(offset, length, GIB).map(FileRange::length).orElse(0L);
-    }
-    return asked;
-  }
-
-  private static List<Long> from(long offset, long stride, int count) {
-    return LongStream.range(0, count).mapToObj(i -> offset + i * stride).toList();
+  void small_gaps_do_not_end_a_stream() {
+    assertThat(reader.read(0, PIECE + 4096, 200, PIECE)).isGreaterThan(25 * MIB);
   }
 
   @Test
-  void a_reader_that_stops_early_was_not_run_far_ahead_of() {
-    assertThat(asked(from(0, KERNEL_READ, 4), KERNEL_READ)).isEqualTo(BYTES_MIN);
-    assertThat(asked(from(4 * KERNEL_READ, KERNEL_READ, 4), KERNEL_READ))
-        .isLessThanOrEqualTo(5 << 20);
-  }
-
-  @Test
-  void eight_threads_that_read_through_one_handle_are_eight_streams() {
-    List<Long> fetched = new ArrayList<>(Collections.nCopies(8, 0L));
-    for (int i = 0; i < 100; i++) {
-      for (int thread = 0; thread < 8; thread++) {
-        long offset = thread * (100L << 20) + i * KERNEL_READ;
-        Optional<FileRange> next = window.onRead(offset, KERNEL_READ, GIB);
-        long before = fetched.get(thread);
-        next.ifPresent(range -> assertThat(range.end() - offset).isLessThanOrEqualTo(5 << 20));
-        fetched.set(thread, before + next.map(FileRange::length).orElse(0L));
-        assertThat(window.sequential()).isEqualTo(i > 0 || thread == 0);
-      }
+  void hundreds_of_streams_in_one_file_are_all_followed_and_share_the_memory() {
+    Reader many = new Reader(512 * GIB, WINDOW, GIB);
+    for (long at = 0; at < 4 * MIB; at += PIECE) {
+      many.read(at, GIB, 512, PIECE);
     }
-    assertThat(fetched).allSatisfy(bytes -> assertThat(bytes).isGreaterThan(11L << 20));
+    for (long stream = 0; stream < 512; stream++) {
+      assertThat(many.wasRequested(stream * GIB + 4 * MIB)).as("stream %d", stream).isTrue();
+    }
+    assertThat(many.farthest()).isLessThanOrEqualTo(511 * GIB + 4 * MIB + GIB / 512);
   }
 
   @Test
-  void streams_stay_among_random_readers() {
+  void a_stream_survives_random_readers() {
     Random random = new Random(7);
-    long asked = 0;
-    for (int i = 0; i < 200; i++) {
-      asked +=
-          window.onRead(i * KERNEL_READ, KERNEL_READ, 100 * GIB).map(FileRange::length).orElse(0L);
-      assertThat(window.sequential()).isTrue();
-      for (int other = 0; other < 50; other++) {
-        window.onRead(GIB + random.nextLong(99 * GIB), 4096, 100 * GIB);
+    Reader mixed = new Reader(100 * GIB, WINDOW, GIB);
+    for (int i = 0; i < 50; i++) {
+      mixed.read(i * PIECE, PIECE);
+      assertThat(mixed.last.sequential()).isTrue();
+      for (int other = 0; other < 100; other++) {
+        mixed.read(GIB + random.nextLong(99 * GIB), 4096);
       }
     }
-    assertThat(asked).isGreaterThan(200 * KERNEL_READ);
   }
 
   @Test
-  void new_streams_take_the_places_of_those_that_ended() {
-    for (int stream = 0; stream < 50; stream++) {
-      assertThat(asked(from(stream * (10L << 20), KERNEL_READ, 6), KERNEL_READ))
-          .as("stream %d", stream)
-          .isGreaterThanOrEqualTo(BYTES_MIN);
+  void the_blocks_of_a_stream_that_has_ended_are_no_longer_needed() {
+    reader.forward(0, 8 * MIB);
+    assertThat(reader.streams.needed().test(8 * MIB, 12 * MIB)).isTrue();
+    assertThat(reader.streams.needed().test(0L, 4 * MIB)).isFalse();
+    reader.nanos += 2_000_000_000;
+    reader.forward(100 * MIB, 120 * MIB);
+    assertThat(reader.streams.needed().test(8 * MIB, 12 * MIB)).isFalse();
+  }
+
+  @Test
+  void a_backward_reader_is_prefetched_backward() {
+    assertThat(reader.backward(100 * MIB, 200 * MIB)).isBetween(98 * MIB, 104 * MIB);
+    assertThat(reader.wasRequested(99 * MIB)).isTrue();
+    assertThat(reader.farthest()).isLessThan(200 * MIB);
+  }
+
+  @Test
+  void ascending_tensors_that_are_each_copied_backward_are_a_forward_stream() {
+    reader.streams.stalled(reader.limits);
+    for (long at = 0; at < 80 * MIB; at += 8 * MIB) {
+      reader.backward(at, at + 8 * MIB);
+      assertThat(at == 0 || reader.wasRequested(at + 16 * MIB - 1)).as("after %d", at).isTrue();
     }
+    assertThat(reader.farthest()).isLessThanOrEqualTo(80 * MIB + WINDOW);
   }
 
   @Test
-  void a_stream_alone_has_the_whole_window_whatever_was_read_before() {
-    for (int stream = 1; stream < 20; stream++) {
-      asked(from(stream * (50L << 20), KERNEL_READ, 6), KERNEL_READ);
+  void tensors_in_no_order_have_the_rest_of_the_file_fetched_if_it_fits() {
+    Reader fits = new Reader(GIB, WINDOW, 2 * GIB);
+    Reader ascending = new Reader(GIB, WINDOW, 2 * GIB);
+    for (long at : new long[] {500 * MIB, 100 * MIB, 700 * MIB}) {
+      fits.forward(at, at + 8 * MIB);
+      reader.forward(at, at + 8 * MIB);
     }
-    long furthest = 0;
-    for (long offset : from(0, KERNEL_READ, 400)) {
-      Optional<FileRange> next = window.onRead(offset, KERNEL_READ, GIB);
-      furthest = Math.max(furthest, next.map(range -> range.end() - offset).orElse(0L));
+    for (long at = 100 * MIB; at < 900 * MIB; at += 100 * MIB) {
+      ascending.forward(at, at + 8 * MIB);
     }
-    assertThat(furthest).isEqualTo(BYTES_MAX_DEFAULT + KERNEL_READ);
-  }
-
-  @Test
-  void strided_reads_ask_for_nothing() {
-    assertThat(asked(from(0, 384 << 10, 500), 4096)).isZero();
-    assertThat(window.sequential()).isFalse();
-    assertThat(asked(from(GIB / 2, 2 << 20, 200), KERNEL_READ)).isZero();
-    assertThat(window.sequential()).isFalse();
-  }
-
-  @Test
-  void small_gaps_do_not_end_a_run() {
-    assertThat(asked(from(0, KERNEL_READ + 4096, 200), KERNEL_READ)).isGreaterThan(25L << 20);
-  }
-
-  @Test
-  void a_backward_reader_asks_for_nothing() {
-    List<Long> backward = new ArrayList<>(from(0, KERNEL_READ, 1000));
-    Collections.reverse(backward);
-    assertThat(asked(backward, KERNEL_READ)).isZero();
-  }
-
-  @Test
-  void page_faults_here_and_there_ask_for_nothing() {
-    // The kernel reads 128 KiB around the page of a mapped file that is touched.
-    Random random = new Random(11);
-    for (int i = 0; i < 1000; i++) {
-      long page = random.nextLong(GIB / 4096) * 4096;
-      long around = Math.max(0, page - KERNEL_READ / 2);
-      assertThat(window.onRead(around, KERNEL_READ, GIB)).isEmpty();
-    }
-  }
-
-  @Test
-  void random_reads_within_a_small_file_are_not_a_run() {
-    Random random = new Random(3);
-    long length = 8 << 20;
-    long asked = 0;
-    int sequential = 0;
-    for (int i = 0; i < 500; i++) {
-      long offset = random.nextLong(length / 4096) * 4096;
-      asked += window.onRead(offset, 4096, length).map(FileRange::length).orElse(0L);
-      sequential += window.sequential() ? 1 : 0;
-    }
-    assertThat(asked).isZero();
-    assertThat(sequential).isZero();
-  }
-
-  @Test
-  void who_reads_on_from_a_random_place_is_soon_found_sequential() {
-    Random random = new Random(5);
-    for (int i = 0; i < 100; i++) {
-      window.onRead(random.nextLong(16 << 20), 4096, GIB);
-    }
-    assertThat(asked(from(8 << 20, KERNEL_READ, 24), KERNEL_READ)).isGreaterThan(BYTES_MIN);
-    assertThat(window.sequential()).isTrue();
+    assertThat(fits.wasRequested(0) && fits.wasRequested(GIB - 1)).isTrue();
+    assertThat(fits.wasRequested(100 * MIB)).as("what was read").isFalse();
+    assertThat(reader.wasRequested(GIB - 1)).as("larger than the memory").isFalse();
+    assertThat(ascending.wasRequested(GIB - 1)).as("columns of a table").isFalse();
   }
 }

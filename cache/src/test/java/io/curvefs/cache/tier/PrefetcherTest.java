@@ -55,7 +55,8 @@ class PrefetcherTest {
   @Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
   void its_end_does_not_wait_for_a_disk_that_hangs() {
     HangingFile file = new HangingFile();
-    Prefetcher prefetcher = new Prefetcher(1, 1, id -> file.read(), Duration.ofMillis(50));
+    Prefetcher prefetcher =
+        new Prefetcher(new LoadScheduler(1), 1, id -> file.read(), Duration.ofMillis(50));
     prefetcher.submit(new BlockId(1, 0, 1));
     Threads.await(reading);
     prefetcher.close();

@@ -59,7 +59,8 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(
       names = "--threads",
       paramLabel = "N",
-      description = "Number of download threads (1 to 128). Default: ${DEFAULT-VALUE}")
+      description =
+          "Number of download threads (1 to 1024); the mount uses as many as the link needs. Default: ${DEFAULT-VALUE}")
   private int threads = JobRequest.THREADS_DEFAULT;
 
   @Option(

@@ -1,19 +1,47 @@
 package io.curvefs.client.content;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadStreams;
+import java.util.List;
+import java.util.Map;
+import java.util.function.BiPredicate;
 
-/** The reads through one handle, in whatever order its threads make them. Thread-safe. */
+/** The access pattern of an open file, in whatever order its threads read. Thread-safe. */
 public final class ReadStream {
-  @GuardedBy("this")
-  private final ReadStreams streams;
+  private final long readAheadBytesMax;
 
+  @GuardedBy("this")
+  private final ReadStreams streams = new ReadStreams();
+
+  /**
+   * @param readAheadBytesMax the mount's limit for one stream; 0 turns read-ahead off
+   */
   public ReadStream(long readAheadBytesMax) {
-    this.streams = new ReadStreams(readAheadBytesMax);
+    this.readAheadBytesMax = readAheadBytesMax;
   }
 
-  /** Notes a read; what to do about it. */
-  public synchronized ReadStreams.Advice onRead(long offset, int length, long fileLength) {
-    return streams.onRead(offset, length, fileLength);
+  public long readAheadBytesMax() {
+    return readAheadBytesMax;
+  }
+
+  /** See {@link ReadStreams#onRead}. */
+  public synchronized ReadStreams.Advice onRead(
+      long offset, int length, long fileLength, ReadStreams.Limits limits) {
+    return streams.onRead(offset, length, fileLength, limits, System.nanoTime());
+  }
+
+  /** See {@link ReadStreams#stalled}. */
+  public synchronized void stalled(ReadStreams.Limits limits) {
+    streams.stalled(limits);
+  }
+
+  /** The keys of the ranges that no active stream is going to read. */
+  public synchronized <T> List<T> unneeded(Map<T, FileRange> ranges) {
+    BiPredicate<Long, Long> needed = streams.needed();
+    return ranges.entrySet().stream()
+        .filter(each -> !needed.test(each.getValue().offset(), each.getValue().end()))
+        .map(Map.Entry::getKey)
+        .toList();
   }
 }

@@ -1,12 +1,13 @@
 package io.curvefs.client.data;
 
 import io.curvefs.cache.BlockId;
+import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.proto.Extent;
 import io.curvefs.slice.Layout;
 import io.curvefs.slice.Overlay;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.function.Consumer;
+import java.util.function.BiConsumer;
 
 /** Which blocks hold the bytes of extents. */
 final class Blocks {
@@ -19,13 +20,20 @@ final class Blocks {
         extent.getSlice(), index, Layout.blockLength(extent.getSliceLength(), index));
   }
 
-  /** Names the blocks that show in a range of a chunk, in order. */
-  static void within(List<Extent> extents, int from, int to, Consumer<BlockId> each) {
+  /** The part of the file that a block of an extent would cover if nothing hid it. */
+  static FileRange rangeOf(long chunkStart, Extent piece, BlockId id) {
+    long sliceStart = chunkStart + piece.getChunkOffset() - piece.getSliceOffset();
+    return new FileRange(
+        Math.max(0, sliceStart + (long) id.index() * Layout.BLOCK_BYTES), id.length());
+  }
+
+  /** Names the blocks that show in a range of a chunk, in order, each with its extent. */
+  static void within(List<Extent> extents, int from, int to, BiConsumer<Extent, BlockId> each) {
     for (Extent piece : Overlay.of(extents).pieces(from, to)) {
       int sliceEnd = piece.getSliceOffset() + piece.getLength();
       int next = piece.getSliceOffset();
       while (next < sliceEnd) {
-        each.accept(at(piece, next));
+        each.accept(piece, at(piece, next));
         next = (next / Layout.BLOCK_BYTES + 1) * Layout.BLOCK_BYTES;
       }
     }

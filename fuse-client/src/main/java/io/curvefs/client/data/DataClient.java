@@ -26,6 +26,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /** The data path of a mount. Thread-safe. */
@@ -44,6 +45,7 @@ public final class DataClient implements Contents {
   private final SiblingReadAhead siblings;
   private final OpenContents<FileData> files;
   private final BlockPlaces places;
+  private final AtomicInteger streamedFiles = new AtomicInteger();
 
   /**
    * @param objects and {@code cache} stay the caller's
@@ -81,6 +83,7 @@ public final class DataClient implements Contents {
     this.siblings = new SiblingReadAhead(namespace, this::fetchAhead);
     places.left().forEach(files::keep);
     timer.scheduleWithFixedDelay(() -> flushOlderThan(commitAge), 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(this::renewReadAhead, 1, 1, TimeUnit.SECONDS);
   }
 
   /** Blocks as the object store has them. */
@@ -99,7 +102,8 @@ public final class DataClient implements Contents {
   }
 
   private FileData file(InodeId inode) {
-    return new FileData(store, inode, listener, places);
+    return new FileData(
+        store, inode, listener, places, new FileReadAhead(store.cache(), streamedFiles));
   }
 
   @Override
@@ -125,8 +129,16 @@ public final class DataClient implements Contents {
   private void fetchAhead(FileChunks file) {
     for (IndexedChunk chunk : file.getChunksList()) {
       Blocks.within(
-          chunk.getChunk().getExtentsList(), 0, Layout.CHUNK_BYTES, store.cache()::prefetch);
+          chunk.getChunk().getExtentsList(),
+          0,
+          Layout.CHUNK_BYTES,
+          (piece, id) -> store.cache().prefetch(id));
     }
+  }
+
+  private void renewReadAhead() {
+    files.all().forEach(FileData::renewReadAhead);
+    store.cache().expire();
   }
 
   private void flushOlderThan(Duration age) {

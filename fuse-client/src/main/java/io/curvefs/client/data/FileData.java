@@ -19,7 +19,9 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,18 +40,25 @@ public final class FileData implements FileContent {
   private final FileReader reader;
   private final FileStore store;
 
-  /** What is run ahead must fit, or it would be dropped and the reader wait for each block. */
-  private final long aheadBytesMax;
+  private final FileReadAhead readAhead;
 
-  FileData(FileStore store, InodeId inode, ContentListener listener, BlockPlaces places) {
+  /** Shared by all handles: the kernel's page cache deals one stream's requests out among them. */
+  private final AtomicReference<@Nullable ReadStream> stream = new AtomicReference<>();
+
+  FileData(
+      FileStore store,
+      InodeId inode,
+      ContentListener listener,
+      BlockPlaces places,
+      FileReadAhead readAhead) {
     this.inode = inode;
     this.store = store;
-    this.aheadBytesMax = store.cache().aheadBytesMax() / Layout.BLOCK_BYTES * Layout.BLOCK_BYTES;
+    this.readAhead = readAhead;
     this.chunks = new ChunkMap(store.namespace(), inode, listener);
     this.written = new WriteState(store, inode, chunks);
     this.commits = places.of(inode, chunks, written);
     this.writer = new FileWriter(store, inode, written, commits);
-    this.reader = new FileReader(store, written, chunks);
+    this.reader = new FileReader(store, written, chunks, readAhead);
   }
 
   @Override
@@ -69,7 +78,8 @@ public final class FileData implements FileContent {
 
   @Override
   public ReadStream stream(long readAheadBytesMax) {
-    return new ReadStream(Math.min(readAheadBytesMax, aheadBytesMax));
+    return Objects.requireNonNull(
+        stream.updateAndGet(known -> known != null ? known : new ReadStream(readAheadBytesMax)));
   }
 
   @Override
@@ -243,6 +253,13 @@ public final class FileData implements FileContent {
   /** The last handle is gone; what is not durable by now is lost, and the log says so. */
   void abandon() {
     writer.abandon();
+    readAhead.releaseAll();
+    stream.set(null);
+  }
+
+  /** See {@link FileReadAhead#renew}. */
+  void renewReadAhead() {
+    readAhead.renew();
   }
 
   void flushOlderThan(Duration age) {

@@ -23,9 +23,6 @@ final class FileReader {
   /** A block up to this size is fetched whole, whatever is asked of it. */
   private static final int SMALL_BLOCK_BYTES = 256 << 10;
 
-  /** A block that a read asks so much of is fetched whole. */
-  private static final int SHARE_OF_BLOCK = 4;
-
   /** Looks at the extents anew when an object is gone: compacted, or truncated by another mount. */
   private static final int ATTEMPTS = 4;
 
@@ -34,8 +31,10 @@ final class FileReader {
   private final FileStore store;
   private final WriteState state;
   private final ChunkMap chunks;
+  private final FileReadAhead readAhead;
 
-  FileReader(FileStore store, WriteState state, ChunkMap chunks) {
+  FileReader(FileStore store, WriteState state, ChunkMap chunks, FileReadAhead readAhead) {
+    this.readAhead = readAhead;
     this.store = store;
     this.state = state;
     this.chunks = chunks;
@@ -46,9 +45,9 @@ final class FileReader {
     if (length == 0) {
       return 0;
     }
-    ReadStreams.Advice advice = stream.onRead(offset, length, fileLength);
-    if (advice.ahead().isPresent()) {
-      prefetch(advice.ahead().get(), advice.goesOn());
+    ReadStreams.Advice advice = stream.onRead(offset, length, fileLength, readAhead.limits(stream));
+    for (FileRange range : advice.ahead()) {
+      prefetch(stream, range, advice.goesOn());
     }
     int from = dst.position();
     List<Gathering.Gathered> gathered;
@@ -57,7 +56,7 @@ final class FileReader {
     }
     for (int attempt = 1; ; attempt++) {
       try {
-        readSent(offset, dst.duplicate().limit(from + length), advice);
+        readSent(stream, offset, dst.duplicate().limit(from + length), advice);
         break;
       } catch (ObjectStoreException e) {
         if (e.kind() != ObjectStoreException.Kind.NOT_FOUND || attempt == ATTEMPTS) {
@@ -76,7 +75,8 @@ final class FileReader {
     return length;
   }
 
-  private void readSent(long offset, ByteBuffer dst, ReadStreams.Advice advice) throws IOException {
+  private void readSent(ReadStream stream, long offset, ByteBuffer dst, ReadStreams.Advice advice)
+      throws IOException {
     long at = offset;
     while (dst.hasRemaining()) {
       int chunk = Layout.chunkIndex(at);
@@ -85,7 +85,7 @@ final class FileReader {
       int done = from;
       for (Extent piece : Overlay.of(extents(chunk)).pieces(from, to)) {
         zeros(dst, piece.getChunkOffset() - done);
-        readPiece(piece, dst, advice);
+        readPiece(stream, at - from, piece, dst, advice);
         done = piece.getChunkOffset() + piece.getLength();
       }
       zeros(dst, to - done);
@@ -134,7 +134,8 @@ final class FileReader {
     }
   }
 
-  private void readPiece(Extent piece, ByteBuffer dst, ReadStreams.Advice advice)
+  private void readPiece(
+      ReadStream stream, long chunkStart, Extent piece, ByteBuffer dst, ReadStreams.Advice advice)
       throws IOException {
     int done = 0;
     while (done < piece.getLength()) {
@@ -144,23 +145,25 @@ final class FileReader {
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
       if (!readPending(id, within, part)) {
-        readBlock(id, within, part, advice);
+        if (id.length() <= SMALL_BLOCK_BYTES) {
+          readSmall(id, within, part);
+        } else if (advice.sequential() && isWorthWhole(id, advice.goesOn())) {
+          readAhead.hold(id, Blocks.rangeOf(chunkStart, piece, id), stream);
+          if (store.cache().readSequential(id, within, part)
+              && advice.goesOn()
+              && readAhead.isNewStall(id)) {
+            stream.stalled(readAhead.limits(stream));
+          }
+        } else {
+          store.cache().readRange(id, within, part);
+        }
       }
       dst.position(dst.position() + count);
       done += count;
     }
   }
 
-  private void readBlock(BlockId id, int within, ByteBuffer dst, ReadStreams.Advice advice)
-      throws IOException {
-    boolean whole =
-        id.length() <= SMALL_BLOCK_BYTES
-            || dst.remaining() >= id.length() / SHARE_OF_BLOCK
-            || (advice.sequential() && isWorthWhole(id, advice.goesOn()));
-    if (!whole) {
-      store.cache().readRange(id, within, dst);
-      return;
-    }
+  private void readSmall(BlockId id, int within, ByteBuffer dst) throws IOException {
     PagedBytes content = store.cache().read(id, dst.remaining());
     try {
       content.copyTo(within, dst, dst.remaining());
@@ -175,19 +178,21 @@ final class FileReader {
   }
 
   /** Blocks that are being uploaded are in memory anyway, so only the others matter here. */
-  private void prefetch(FileRange range, boolean goesOn) {
+  private void prefetch(ReadStream stream, FileRange range, boolean goesOn) {
     try {
       long at = range.offset();
       long end = range.offset() + range.length();
       while (at < end) {
         int from = Layout.chunkOffset(at);
         int to = (int) Math.min(Layout.CHUNK_BYTES, from + (end - at));
+        long chunkStart = at - from;
         Blocks.within(
             extents(Layout.chunkIndex(at)),
             from,
             to,
-            id -> {
+            (piece, id) -> {
               if (isWorthWhole(id, goesOn)) {
+                readAhead.hold(id, Blocks.rangeOf(chunkStart, piece, id), stream);
                 store.cache().prefetch(id);
               }
             });

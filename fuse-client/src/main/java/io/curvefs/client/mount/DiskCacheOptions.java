@@ -27,7 +27,7 @@ public record DiskCacheOptions(
     double freeRatioMin,
     long freeBytesMin,
     boolean writtenThrough) {
-  private static final long QUEUE_BYTES_MAX = 64L << 20;
+
   private static final Duration RETRY_AFTER = Duration.ofSeconds(30);
 
   public DiskCacheOptions {
@@ -65,9 +65,10 @@ public record DiskCacheOptions(
   /**
    * What the disk tier of a file system is opened with; null for none.
    *
+   * @param queueBytesMax memory for blocks that wait to be written
    * @param pageWaitMax how long a read waits for pages that others have
    */
-  @Nullable DiskTierOptions tier(UUID fileSystem, Duration pageWaitMax) {
+  @Nullable DiskTierOptions tier(UUID fileSystem, long queueBytesMax, Duration pageWaitMax) {
     return bytesMax == 0
         ? null
         : new DiskTierOptions(
@@ -77,7 +78,7 @@ public record DiskCacheOptions(
             filesMax,
             freeRatioMin,
             freeBytesMin,
-            QUEUE_BYTES_MAX,
+            queueBytesMax,
             pageWaitMax,
             RETRY_AFTER);
   }

@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  * The options of a mount, as {@code -o} takes them; {@link OptionList} says which there are.
  *
  * @param diskCache options of the disk cache
+ * @param memoryBudgetBytes all buffer memory; this and the next three may be {@link #AUTO}
  * @param memoryCacheBytes most bytes of blocks in memory
  * @param writeBufferBytes most bytes that are written but not yet in the object store
  * @param readAheadBytes how far a sequential read is run ahead of
@@ -40,6 +41,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record MountOptions(
     DiskCacheOptions diskCache,
+    long memoryBudgetBytes,
     long memoryCacheBytes,
     long writeBufferBytes,
     long readAheadBytes,
@@ -61,11 +63,18 @@ public record MountOptions(
     @Nullable HostPort metrics,
     @Nullable Path accessLog,
     Map<String, String> given) {
+  /** A size that is derived from the host's memory, see {@link MemoryBudget}. */
+  static final long AUTO = -1;
+
   public MountOptions {
     passed = List.copyOf(passed);
     given = Map.copyOf(given);
-    if (writeBufferBytes < OptionList.WRITE_BUFFER.leastValue()
-        || memoryCacheBytes < OptionList.MEMORY_CACHE.leastValue()) {
+    if (isTooSmall(memoryBudgetBytes, OptionList.MEMORY_BUDGET)) {
+      throw new IllegalArgumentException(
+          "option memory_budget must be at least " + OptionList.MEMORY_BUDGET.least());
+    }
+    if (isTooSmall(writeBufferBytes, OptionList.WRITE_BUFFER)
+        || isTooSmall(memoryCacheBytes, OptionList.MEMORY_CACHE)) {
       throw new IllegalArgumentException(
           "options write_buffer and memory_cache must be at least %s each"
               .formatted(OptionList.MEMORY_CACHE.least()));
@@ -118,9 +127,10 @@ public record MountOptions(
     MountOptions options =
         new MountOptions(
             diskCache,
-            OptionList.MEMORY_CACHE.in(given),
-            OptionList.WRITE_BUFFER.in(given),
-            OptionList.READ_AHEAD.in(given),
+            sizeOrAuto(OptionList.MEMORY_BUDGET, given),
+            sizeOrAuto(OptionList.MEMORY_CACHE, given),
+            sizeOrAuto(OptionList.WRITE_BUFFER, given),
+            sizeOrAuto(OptionList.READ_AHEAD, given),
             isOn(OptionList.READ_ONLY, given),
             isOn(OptionList.NO_OPEN, given),
             isOn(OptionList.PASSTHROUGH, given),
@@ -156,6 +166,14 @@ public record MountOptions(
       }
     }
     return options;
+  }
+
+  private static long sizeOrAuto(MountOption<Long> option, Map<String, String> given) {
+    return option.isIn(given) ? option.in(given) : AUTO;
+  }
+
+  private static boolean isTooSmall(long bytes, MountOption<Long> option) {
+    return bytes != AUTO && bytes < option.leastValue();
   }
 
   static boolean isOn(MountOption<Boolean> option, Map<String, String> given) {

@@ -46,9 +46,6 @@ import org.slf4j.LoggerFactory;
 public final class MountProcess implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
 
-  /** Memory for blocks that are on their way into the cache or out of it. */
-  static final long PASSING_BYTES = 32L << 20;
-
   private static final Duration PATIENCE_MARGIN = Duration.ofSeconds(10);
 
   /** How long files that are open at SIGTERM are still served. */
@@ -119,10 +116,9 @@ public final class MountProcess implements AutoCloseable {
         warn(watcher, List.of(OLDER_SERVERS));
       }
       NamespaceClient namespace = new NamespaceClient(meta, options.meta());
-      PagePool pool =
-          new PagePool(options.writeBufferBytes() + options.memoryCacheBytes() + PASSING_BYTES);
-      WriteBuffer writeBuffer =
-          new WriteBuffer(pool, options.writeBufferBytes(), patience(options));
+      MemoryBudget budget = MemoryBudget.of(options, memoryBytes(), fileSystem.hasVolumeStorage());
+      PagePool pool = opened(new BufferMemory(budget.totalBytes())).pool();
+      WriteBuffer writeBuffer = new WriteBuffer(pool, budget.writeBytes(), patience(options));
       Vfs.Seen seen = new Vfs.Seen(options.meta().knownFiles());
       if (fileSystem.hasVolumeStorage()) {
         warn(watcher, OptionWarnings.onVolumes(options));
@@ -135,6 +131,7 @@ public final class MountProcess implements AutoCloseable {
                       namespace,
                       this.mountPoint,
                       options,
+                      budget,
                       writeBuffer,
                       seen.listener(),
                       watcher::goesOn));
@@ -145,7 +142,15 @@ public final class MountProcess implements AutoCloseable {
       meta.tellOfStaged(() -> backlog.staged().map(StagedUsage::bytes).orElse(0L));
       InodeId root = root(namespace, options);
       this.warmup =
-          opened(new MountWarmup(namespace, path, root, this.mountPoint, options, registry));
+          opened(
+              new MountWarmup(
+                  namespace,
+                  path,
+                  root,
+                  this.mountPoint,
+                  options,
+                  budget.transferBytes(),
+                  registry));
       MountControl control =
           new MountControl(
               path.place(),
@@ -155,7 +160,7 @@ public final class MountProcess implements AutoCloseable {
               warmup,
               this::drop,
               () -> leaveStaged = true);
-      VfsOptions shown = new VfsOptions(root, options.readOnly(), options.readAheadBytes());
+      VfsOptions shown = new VfsOptions(root, options.readOnly(), budget.streamBytes());
       this.vfs = new Vfs(namespace, data, seen, control, shown);
       opened(vfs::closeUnopened);
       opened(vfs.locks());
@@ -187,6 +192,9 @@ public final class MountProcess implements AutoCloseable {
       this.entry =
           MountTable.at(this.mountPoint)
               .orElseThrow(() -> new IOException(this.mountPoint + " was unmounted at once"));
+      if (budget.streamBytes() > 0) {
+        KernelReadAhead.raise(entry.device());
+      }
       warmup.start();
       mounted = true;
     } finally {

@@ -47,6 +47,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
   private final Path mountPoint;
   private final Path directory;
   private final boolean readOnly;
+  private final long transferBytes;
   private final MeterRegistry registry;
 
   private final WarmupRights rights;
@@ -68,6 +69,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
       InodeId root,
       Path mountPoint,
       MountOptions options,
+      long transferBytes,
       MeterRegistry registry)
       throws IOException {
     this.rights = WarmupRights.ofThisProcess(() -> namespace.attributes(root));
@@ -82,6 +84,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
             namespace.meta().fileSystem().getUuid(),
             mountPoint);
     this.readOnly = options.readOnly();
+    this.transferBytes = transferBytes;
     this.registry = registry;
   }
 
@@ -156,8 +159,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
 
   private Open openNow(LastingTiers filled) throws IOException {
     WarmupJobs jobs =
-        WarmupJobs.open(
-            namespace, root, mountPoint, filled, directory, MountProcess.PASSING_BYTES, registry);
+        WarmupJobs.open(namespace, root, mountPoint, filled, directory, transferBytes, registry);
     Open opened =
         new Open(
             jobs,

@@ -51,9 +51,6 @@ final class ObjectDataPath implements DataPath {
   /** Others keep their pages as long as the object store may take. */
   private static final Duration PAGE_WAIT_MARGIN = Duration.ofSeconds(10);
 
-  /** Of the memory for the cache, what it may keep; the rest lets new blocks in. */
-  private static final double CACHE_SHARE = 0.75;
-
   /** In the order in which they were opened. */
   private final Deque<AutoCloseable> open = new ArrayDeque<>();
 
@@ -73,6 +70,7 @@ final class ObjectDataPath implements DataPath {
       NamespaceClient namespace,
       Path mountPoint,
       MountOptions options,
+      MemoryBudget budget,
       WriteBuffer writeBuffer,
       ContentListener listener,
       Runnable progress)
@@ -93,11 +91,12 @@ final class ObjectDataPath implements DataPath {
                       store, uuid.toString(), journal.name(), () -> journal.usage().blocks() == 0));
       MemcachedTier memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
-      DiskTierOptions onDisk = options.diskCache().tier(uuid, pageWaitMax);
+      DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
       BlockSource bucket = DataClient.source(objects, fileSystem.getUuid());
       BlockSource source = journal == null ? bucket : Writeback.source(journal, bucket);
-      MemoryTier memory = new MemoryTier(pool, (long) (options.memoryCacheBytes() * CACHE_SHARE));
+      MemoryTier memory =
+          new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
       TieredOptions tiers =
           TieredOptions.DEFAULTS.with(
               pageWaitMax,

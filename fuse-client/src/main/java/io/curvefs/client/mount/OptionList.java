@@ -79,15 +79,26 @@ final class OptionList {
           "passthrough",
           "with ro, as root, on Linux 6.9 or later: the kernel reads files that are whole in the"
               + " disk cache by itself, without checksums");
+  static final MountOption<Long> MEMORY_BUDGET =
+      CACHES.add(
+          "memory_budget",
+          OptionForm.SIZE,
+          "an eighth of the memory",
+          "buffer memory for reads, writes and warmups together; taken on demand and returned when idle",
+          "128M");
   static final MountOption<Long> MEMORY_CACHE =
-      CACHES.add("memory_cache", OptionForm.SIZE, "96M", "most bytes of blocks in memory", "16M");
+      CACHES.add(
+          "memory_cache",
+          OptionForm.SIZE,
+          "half of memory_budget",
+          "limit of read-ahead and of cached blocks in memory",
+          "16M");
   static final MountOption<Long> READ_AHEAD =
       CACHES.add(
           "read_ahead",
           OptionForm.SIZE,
-          "32M",
-          "how far sequential reads are run ahead of, on buckets at most a quarter of memory_cache;"
-              + " 0 turns it off, for small files read in order as well");
+          "adaptive; volumes: 32M",
+          "limit of the read-ahead of one stream; 0 turns it off, also for small files that are read in order");
   static final MountOption<Boolean> NO_MEMCACHED =
       CACHES.toggle(
           "nomemcached", "do not use the memcached cluster that the file system is bound to");
@@ -148,8 +159,8 @@ final class OptionList {
       WRITING.add(
           "write_buffer",
           OptionForm.SIZE,
-          "96M",
-          "most bytes that are written but not yet in the object store",
+          "a quarter of memory_budget",
+          "limit of dirty data, which is written but not yet in the object store",
           "16M");
   static final MountOption<Boolean> WRITEBACK =
       WRITING.toggle(

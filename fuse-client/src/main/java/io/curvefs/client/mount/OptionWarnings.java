@@ -21,6 +21,7 @@ final class OptionWarnings {
 
   private static final List<MountOption<?>> MEMORY =
       List.of(
+          OptionList.MEMORY_BUDGET,
           OptionList.MEMORY_CACHE,
           OptionList.WRITE_BUFFER,
           OptionList.KNOWN_FILES,
@@ -73,7 +74,8 @@ final class OptionWarnings {
                   text(inFiles),
                   disk.bytesMax() / BLOCK_BYTES_MAX));
     }
-    long buffers = options.memoryCacheBytes() + options.writeBufferBytes();
+    MemoryBudget budget = MemoryBudget.of(options, memoryBytes, false);
+    long buffers = budget.totalBytes() - budget.transferBytes();
     if (MEMORY.stream().anyMatch(option -> option.isIn(given))
         && heapBytes + buffers > memoryBytes) {
       warnings.add(

@@ -1,6 +1,7 @@
 package io.curvefs.client.volume;
 
 import io.curvefs.cache.page.Page;
+import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadStreams;
 import io.curvefs.client.content.FileContent;
 import io.curvefs.client.content.ReadStream;
@@ -65,14 +66,18 @@ final class VolumeFile implements FileContent {
     if (length == 0) {
       return 0;
     }
-    ReadStreams.Advice advice = stream.onRead(offset, length, attributes.length());
+    ReadStreams.Limits limits =
+        new ReadStreams.Limits(stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
+    ReadStreams.Advice advice = stream.onRead(offset, length, attributes.length(), limits);
     List<DirtyPages.Copied> over = new ArrayList<>();
     long stamp = writer.overlay(offset, length, over);
     int done = 0;
     if (stamp >= 0) {
       ReadAhead.Source clean = new ReadAhead.Source(reader, stamp);
-      if (advice.ahead().isPresent()) {
-        store.readAhead().fetch(clean, advice.ahead().get(), attributes.length());
+      for (FileRange range : advice.ahead()) {
+        store.readAhead().fetch(clean, range, attributes.length());
+        stream.stalled(
+            limits); // a device has little latency, so the window simply grows to its limit
       }
       done = store.readAhead().read(clean, attributes.dataVersion(), offset, dst, length);
     }

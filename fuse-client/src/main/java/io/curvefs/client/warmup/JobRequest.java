@@ -23,8 +23,8 @@ public record JobRequest(
     boolean force,
     Share share,
     long windowBytes) {
-  public static final int THREADS_DEFAULT = 16;
-  public static final int THREADS_MAX = 128;
+  public static final int THREADS_DEFAULT = 128;
+  public static final int THREADS_MAX = 1024;
 
   /** Characters of a title. */
   public static final int TITLE_MAX = 200;

@@ -42,13 +42,13 @@ class DiskCacheOptionsTest {
     UUID fileSystem = new UUID(1, 2);
     DiskTierOptions tier =
         parse("cache_dir=/a:/b,cache_size=1G,cache_free=5%")
-            .tier(fileSystem, Duration.ofSeconds(70));
+            .tier(fileSystem, 64L << 20, Duration.ofSeconds(70));
     assertThat(tier).isNotNull();
     assertThat(tier.directories()).containsExactly(Path.of("/a"), Path.of("/b"));
     assertThat(tier.namespace()).isEqualTo(fileSystem);
     assertThat(tier.bytesMax()).isEqualTo(1L << 30);
     assertThat(tier.freeRatioMin()).isEqualTo(0.05);
-    assertThat(parse("cache_size=0").tier(fileSystem, Duration.ofSeconds(70))).isNull();
+    assertThat(parse("cache_size=0").tier(fileSystem, 64L << 20, Duration.ofSeconds(70))).isNull();
   }
 
   @ParameterizedTest

@@ -60,7 +60,8 @@ class OptionTextsTest {
       MountOptions with = parse(option.name() + "=" + option.standard());
       assertThat(with).usingRecursiveComparison().ignoringFields("given").isEqualTo(without);
     } else {
-      assertThat(option.standard()).matches("off|none|root: .+, else .+|writeback in .+");
+      assertThat(option.standard())
+          .matches("off|none|root: .+, else .+|writeback in .+|.+ of (the )?memory.*|adaptive.+");
     }
   }
 

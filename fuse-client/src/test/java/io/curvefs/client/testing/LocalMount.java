@@ -23,6 +23,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.aws.S3Limits;
 import io.curvefs.objectstore.aws.S3ObjectStore;
+import io.curvefs.proto.Asker;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -162,7 +163,7 @@ public final class LocalMount implements AutoCloseable {
     cache =
         new TieredBlockCache(
             pool,
-            new MemoryTier(pool, memoryCacheBytes / 4 * 3),
+            new MemoryTier(pool, memoryCacheBytes / 2, memoryCacheBytes / 2, System::nanoTime),
             null,
             null,
             journal == null ? source : Writeback.source(journal, source),

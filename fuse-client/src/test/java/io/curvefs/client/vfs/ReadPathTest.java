@@ -275,8 +275,8 @@ class ReadPathTest {
       threads.shutdown();
       mount.vfs.release(opened.handle());
 
-      // Each stream's first piece may come alone, before it is known for a stream.
-      assertThat(gets(mount)).isLessThanOrEqualTo(16 + 4 * 2);
+      // A stream that starts inside the file is read in ranges until it is longer than a record.
+      assertThat(gets(mount)).isLessThanOrEqualTo(16 + 3 * 7);
       assertThat(mount.cacheStatistics().prefetchesIssued()).isGreaterThanOrEqualTo(6);
     }
   }

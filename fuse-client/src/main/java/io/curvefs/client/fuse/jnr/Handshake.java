@@ -34,6 +34,9 @@ final class Handshake {
    */
   private static final int HANDLE_KILLPRIV_V2 = 1 << 28;
 
+  /** The kernel submits direct I/O without waiting for each request, since Linux 3.10. */
+  private static final int ASYNC_DIO = 1 << 15;
+
   /** We find an inode by its number, as "." in it, and the directory above another. */
   private static final int EXPORT_SUPPORT = 1 << 4;
 
@@ -166,7 +169,8 @@ final class Handshake {
           Memory.putInt(buffer + OUT_MINOR, MINOR_WITH_RENAME2);
         }
         addFlags(
-            buffer + OUT_FLAGS, offered & (DO_READDIRPLUS | HANDLE_KILLPRIV_V2 | EXPORT_SUPPORT));
+            buffer + OUT_FLAGS,
+            offered & (DO_READDIRPLUS | HANDLE_KILLPRIV_V2 | EXPORT_SUPPORT | ASYNC_DIO));
         if (acls) {
           addFlags(buffer + OUT_FLAGS, offered & (POSIX_ACL | DONT_MASK));
         }

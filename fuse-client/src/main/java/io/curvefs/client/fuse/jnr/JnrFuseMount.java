@@ -33,7 +33,8 @@ public final class JnrFuseMount {
   /** struct fuse_out_header: len, error, unique. */
   private static final int OUT_HEADER_BYTES = 16;
 
-  private static final int MAX_BACKGROUND = 64;
+  /** Read-ahead and asynchronous direct I/O of all processes; more would queue in the kernel. */
+  private static final int MAX_BACKGROUND = 1024;
 
   /** Of requests that are left when the kernel lets go: files are closed that nobody waits for. */
   private static final Duration LAST_MAX = Duration.ofSeconds(30);

@@ -30,6 +30,10 @@ final class Operations {
   /** O_APPEND. */
   private static final int APPEND = 02000;
 
+  /** O_DIRECT. */
+  private static final int DIRECT =
+      System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
+
   private static final int EXCLUSIVE = 0200;
 
   /** RENAME_NOREPLACE and RENAME_EXCHANGE, renameat2(2). */
@@ -387,7 +391,9 @@ final class Operations {
     if (Replies.isOfMappedFile(fileInfo)) {
       vfs.writeWhole(handle, offset, data);
     } else {
-      boolean appends = (Replies.flags(fileInfo) & APPEND) != 0;
+      // The parts of a direct write arrive in any order, so they must stay where the kernel put
+      // them.
+      boolean appends = (Replies.flags(fileInfo) & (APPEND | DIRECT)) == APPEND;
       long at = appends ? vfs.endToAppendTo(handle, offset) : offset;
       written = vfs.write(handle, at, data);
       if (at != offset) {

@@ -1,0 +1,163 @@
+package io.curvefs.cache.memory;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.PagedBytes;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.function.BiConsumer;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Blocks that sequential readers are reading or about to read. A block gets a reservation before it
+ * is fetched and then stays until it has been read, so that streams never evict each other's
+ * blocks; when the space is taken, further reservations are rejected instead. Thread-safe.
+ */
+final class ReadAheadBuffer {
+  /** A block that no reader has renewed for this long yields its space to another. */
+  static final Duration ABANDONED = Duration.ofSeconds(10);
+
+  /** After this time it is released in any case. */
+  static final Duration EXPIRED = Duration.ofMinutes(1);
+
+  private static final class Entry {
+    final int heldBytes;
+    @Nullable PagedBytes content;
+    int bytesRead;
+    long usedNanos;
+
+    Entry(int heldBytes) {
+      this.heldBytes = heldBytes;
+    }
+  }
+
+  private final long bytesMax;
+  private final LongSupplier nanoTime;
+
+  /** Takes over a released block and the reference to it. Called under this lock. */
+  private final BiConsumer<BlockId, PagedBytes> successor;
+
+  /** Least recently used first. */
+  @GuardedBy("this")
+  private final LinkedHashMap<BlockId, Entry> blocks = new LinkedHashMap<>(16, 0.75f, true);
+
+  @GuardedBy("this")
+  private long reservedBytes;
+
+  @GuardedBy("this")
+  private int filled;
+
+  ReadAheadBuffer(long bytesMax, LongSupplier nanoTime, BiConsumer<BlockId, PagedBytes> successor) {
+    this.bytesMax = bytesMax;
+    this.nanoTime = nanoTime;
+    this.successor = successor;
+  }
+
+  long bytesMax() {
+    return bytesMax;
+  }
+
+  /** Returns whether the block has a reservation now. */
+  synchronized boolean reserve(BlockId id) {
+    if (use(id) != null) {
+      return true;
+    }
+    Entry entry = new Entry(PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES);
+    while (reservedBytes + entry.heldBytes > bytesMax) {
+      if (!releaseOldest(ABANDONED)) {
+        return false;
+      }
+    }
+    entry.usedNanos = nanoTime.getAsLong();
+    blocks.put(id, entry);
+    reservedBytes += entry.heldBytes;
+    return true;
+  }
+
+  @GuardedBy("this")
+  @CanIgnoreReturnValue
+  private @Nullable Entry use(BlockId id) {
+    Entry entry = blocks.get(id);
+    if (entry != null) {
+      entry.usedNanos = nanoTime.getAsLong();
+    }
+    return entry;
+  }
+
+  synchronized void renew(Collection<BlockId> ids) {
+    for (BlockId id : ids) {
+      use(id);
+    }
+  }
+
+  synchronized boolean isReserved(BlockId id) {
+    return blocks.containsKey(id);
+  }
+
+  /** Keeps a block, with a reference of its own, if it has a reservation and is not here yet. */
+  synchronized boolean fill(BlockId id, PagedBytes content) {
+    Entry entry = use(id);
+    if (entry == null || entry.content != null) {
+      return false;
+    }
+    entry.content = content.retain();
+    filled++;
+    return true;
+  }
+
+  synchronized boolean contains(BlockId id) {
+    Entry entry = use(id);
+    return entry != null && entry.content != null;
+  }
+
+  /** The content with a reference for the caller, or null. */
+  synchronized @Nullable PagedBytes find(BlockId id) {
+    Entry entry = use(id);
+    return entry == null || entry.content == null ? null : entry.content.retain();
+  }
+
+  /** Counts bytes as read, and releases the block after its last one. */
+  synchronized void consumed(BlockId id, int bytes) {
+    Entry entry = use(id);
+    if (entry != null) {
+      entry.bytesRead += bytes;
+      if (entry.bytesRead >= id.length()) {
+        release(id);
+      }
+    }
+  }
+
+  synchronized void release(BlockId id) {
+    Entry entry = blocks.remove(id);
+    if (entry != null) {
+      reservedBytes -= entry.heldBytes;
+      if (entry.content != null) {
+        filled--;
+        successor.accept(id, entry.content);
+      }
+    }
+  }
+
+  /** Releases the least recently used block if it has been idle for this long. */
+  synchronized boolean releaseOldest(Duration idle) {
+    if (blocks.isEmpty()) {
+      return false;
+    }
+    Map.Entry<BlockId, Entry> oldest = blocks.entrySet().iterator().next();
+    if (nanoTime.getAsLong() - oldest.getValue().usedNanos < idle.toNanos()) {
+      return false;
+    }
+    release(oldest.getKey());
+    return true;
+  }
+
+  /** Blocks that have arrived. */
+  synchronized int size() {
+    return filled;
+  }
+}

@@ -1,0 +1,93 @@
+package io.curvefs.cache.page;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+
+/**
+ * The memory of a {@link PagePool}. Pages with the lowest numbers are handed out first, so that the
+ * same memory is reused and the slabs at the end fall idle. Thread-safe.
+ */
+final class Slabs {
+  private static final int SLAB_PAGES = 64;
+
+  private final int capacity;
+  private final SlabSource source;
+
+  @GuardedBy("this")
+  private final List<ByteBuffer> slabs = new ArrayList<>();
+
+  @GuardedBy("this")
+  private final BitSet used = new BitSet();
+
+  /** Slabs that hold memory of the system. */
+  @GuardedBy("this")
+  private final BitSet resident = new BitSet();
+
+  /** Slabs from which a page was taken since the last {@link #trim}. */
+  @GuardedBy("this")
+  private final BitSet touched = new BitSet();
+
+  /** No page with a lower number is free. */
+  @GuardedBy("this")
+  private int lowestFree;
+
+  Slabs(int capacity, SlabSource source) {
+    this.capacity = capacity;
+    this.source = source;
+  }
+
+  /** Takes pages, all or none. The caller has made sure that they are within the capacity. */
+  synchronized Page[] take(PagePool pool, int count) {
+    Page[] pages = new Page[count];
+    int number = lowestFree - 1;
+    for (int i = 0; i < count; i++) {
+      number = used.nextClearBit(number + 1);
+      int slab = number / SLAB_PAGES;
+      if (slab == slabs.size()) {
+        slabs.add(source.allocate(Math.min(SLAB_PAGES, capacity - number) * PagePool.PAGE_BYTES));
+      }
+      pages[i] =
+          new Page(
+              pool,
+              number,
+              slabs
+                  .get(slab)
+                  .slice(number % SLAB_PAGES * PagePool.PAGE_BYTES, PagePool.PAGE_BYTES));
+    }
+    for (Page page : pages) {
+      used.set(page.number);
+      resident.set(page.number / SLAB_PAGES);
+      touched.set(page.number / SLAB_PAGES);
+    }
+    lowestFree = number + 1;
+    return pages;
+  }
+
+  synchronized void give(Page[] pages) {
+    for (Page page : pages) {
+      page.surrender();
+      used.clear(page.number);
+      lowestFree = Math.min(lowestFree, page.number);
+    }
+  }
+
+  /** Discards the slabs that have been unused since the last call, one at a time. */
+  void trim() {
+    for (int slab = 0; slab * (long) SLAB_PAGES < capacity; slab++) {
+      trim(slab);
+    }
+  }
+
+  private synchronized void trim(int slab) {
+    if (resident.get(slab)
+        && !touched.get(slab)
+        && used.get(slab * SLAB_PAGES, (slab + 1) * SLAB_PAGES).isEmpty()) {
+      source.discard(slabs.get(slab));
+      resident.clear(slab);
+    }
+    touched.clear(slab);
+  }
+}

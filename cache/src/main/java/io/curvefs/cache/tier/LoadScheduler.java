@@ -1,0 +1,123 @@
+package io.curvefs.cache.tier;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.BlockId;
+import io.curvefs.flow.ConcurrencyLimit;
+import java.io.InterruptedIOException;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Admits background loads, those of read-ahead and of warmups, in the order of their arrival. How
+ * many are in flight follows bandwidth times latency ({@link ConcurrencyLimit}). Loads that a
+ * reader waits for do not pass through here. Thread-safe.
+ */
+final class LoadScheduler {
+  /** A small block counts as this much: its cost is the request, not the transfer. */
+  private static final int WEIGHT_MIN = 256 << 10;
+
+  private final int countMax;
+
+  @GuardedBy("this")
+  private final ConcurrencyLimit blocks;
+
+  @GuardedBy("this")
+  private final Deque<Waiting> waiting = new ArrayDeque<>();
+
+  @GuardedBy("this")
+  private long bytesInFlight;
+
+  @GuardedBy("this")
+  private int count;
+
+  private volatile long windowBytes;
+
+  private record Waiting(BlockId id, BooleanSupplier start) {}
+
+  /**
+   * @param countMax loads in flight at most, whatever the link could carry
+   */
+  LoadScheduler(int countMax) {
+    this.countMax = countMax;
+    this.blocks = new ConcurrencyLimit(Math.max(countMax, ConcurrencyLimit.INITIAL));
+    this.windowBytes = (long) blocks.limit() * BlockId.BYTES_MAX;
+  }
+
+  /** The bytes that may be in flight now. */
+  long windowBytes() {
+    return windowBytes;
+  }
+
+  /**
+   * Queues a load.
+   *
+   * @param start must not block. Returns whether the load has begun; {@link #done} follows then
+   */
+  void submit(BlockId id, BooleanSupplier start) {
+    synchronized (this) {
+      waiting.add(new Waiting(id, start));
+    }
+    dispatch();
+  }
+
+  /** Waits until the calling thread may load a block; {@link #done} follows. */
+  void await(BlockId id) throws InterruptedIOException {
+    CompletableFuture<Boolean> admitted = new CompletableFuture<>();
+    submit(id, () -> admitted.complete(true));
+    try {
+      admitted.get();
+    } catch (InterruptedException | ExecutionException e) {
+      if (!admitted.complete(false)) {
+        done(id);
+      }
+      Thread.currentThread().interrupt();
+      throw new InterruptedIOException("interrupted while waiting to load a block");
+    }
+  }
+
+  void done(BlockId id) {
+    leave(id);
+    dispatch();
+  }
+
+  /** Records how long the object store took for a block. Only large ones are comparable. */
+  void measured(BlockId id, long beganNanos, long endedNanos) {
+    if (id.length() > BlockId.BYTES_MAX / 2) {
+      synchronized (this) {
+        blocks.completed(beganNanos, endedNanos, !waiting.isEmpty());
+        windowBytes = (long) blocks.limit() * BlockId.BYTES_MAX;
+      }
+    }
+  }
+
+  private void dispatch() {
+    for (Waiting next = admit(); next != null; next = admit()) {
+      if (!next.start.getAsBoolean()) {
+        leave(next.id);
+      }
+    }
+  }
+
+  private synchronized @Nullable Waiting admit() {
+    Waiting first = waiting.peekFirst();
+    if (first == null || count >= countMax || bytesInFlight + weight(first.id) > windowBytes) {
+      return null;
+    }
+    count++;
+    bytesInFlight += weight(first.id);
+    return waiting.removeFirst();
+  }
+
+  private synchronized void leave(BlockId id) {
+    count--;
+    bytesInFlight -= weight(id);
+  }
+
+  private static int weight(BlockId id) {
+    return Math.max(WEIGHT_MIN, id.length());
+  }
+}

@@ -1,0 +1,84 @@
+package io.curvefs.cache.tier;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.cache.BlockId;
+import java.time.Duration;
+
+/**
+ * Tracks the blocks that were recently read in ranges, to decide when to load one whole.
+ * Thread-safe.
+ */
+final class PartialReads {
+  /** Ranges of this size are worth their own read of a disk, however many there are. */
+  static final int LARGE_BYTES = 64 << 10;
+
+  /** If the disk cache will keep a block, it is loaded at its third large or fifth small miss. */
+  private static final int LARGE_MISS_WEIGHT = BlockId.BYTES_MAX / 5;
+
+  private static final int SMALL_MISS_WEIGHT = BlockId.BYTES_MAX / 9;
+
+  private static final int COUNTED_MAX = 4096;
+  private static final int STREAMED_MAX = 16_384;
+
+  /** A warmup may never get to a block that it has announced. */
+  private static final Duration REMEMBERED = Duration.ofMinutes(1);
+
+  private final Cache<BlockId, Integer> bytes =
+      Caffeine.newBuilder()
+          .maximumSize(COUNTED_MAX)
+          .expireAfterWrite(REMEMBERED)
+          .executor(Runnable::run)
+          .build();
+
+  private final Cache<BlockId, Boolean> streamed =
+      Caffeine.newBuilder()
+          .maximumSize(STREAMED_MAX)
+          .expireAfterAccess(REMEMBERED)
+          .executor(Runnable::run)
+          .build();
+
+  /**
+   * Counts a miss, and returns whether the misses amount to more than half of the block.
+   *
+   * @param fillsDisk whether loading the block would add it to the disk cache
+   */
+  boolean isWorthLoading(BlockId id, int length, boolean fillsDisk) {
+    long weight = length >= LARGE_BYTES ? LARGE_MISS_WEIGHT : SMALL_MISS_WEIGHT;
+    int counted =
+        fillsDisk && id.length() == BlockId.BYTES_MAX ? (int) Math.max(length, weight) : length;
+    return count(id, counted) > id.length() / 2;
+  }
+
+  @CanIgnoreReturnValue
+  int count(BlockId id, int length) {
+    return bytes.asMap().merge(id, length, (before, more) -> Math.min(before + more, id.length()));
+  }
+
+  /** A warmup will load the block, so a single large range makes it worth loading now. */
+  void expect(BlockId id) {
+    int almostHalf = id.length() / 2 - LARGE_BYTES + 1;
+    if (almostHalf > 0) {
+      bytes.put(id, almostHalf);
+    }
+  }
+
+  /** A stream has begun the block in ranges; loading it later would fetch those bytes twice. */
+  void streamInRanges(BlockId id) {
+    streamed.put(id, true);
+  }
+
+  boolean isStreamedInRanges(BlockId id) {
+    return streamed.getIfPresent(id) != null;
+  }
+
+  void forget(BlockId id) {
+    bytes.invalidate(id);
+  }
+
+  void clear() {
+    bytes.invalidateAll();
+    streamed.invalidateAll();
+  }
+}

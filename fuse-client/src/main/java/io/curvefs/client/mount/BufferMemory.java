@@ -1,0 +1,80 @@
+package io.curvefs.client.mount;
+
+import com.kenai.jffi.MemoryIO;
+import com.kenai.jffi.PageManager;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.SlabSource;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.nio.ByteBuffer;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import jnr.ffi.LibraryLoader;
+
+/**
+ * The mount's page pool over anonymous mappings, which cost nothing until they are used, have huge
+ * pages where the kernel offers them, and go back to the system when idle. Thread-safe.
+ */
+final class BufferMemory implements SlabSource, AutoCloseable {
+  private static final int TRIM_SECONDS = 15;
+  private static final long HUGE_PAGE_BYTES = 2L << 20;
+
+  // Of madvise(2).
+  private static final int MADV_DONTNEED = 4;
+  private static final int MADV_HUGEPAGE = 14;
+
+  /** Slabs are cut from regions of this size, which keeps the number of mappings small. */
+  private static final long REGION_BYTES = 256L << 20;
+
+  /** The function of libc that jffi does not offer. */
+  public interface Libc {
+
+    int madvise(long address, long length, int advice);
+  }
+
+  private final Libc libc = LibraryLoader.create(Libc.class).load("c");
+  private final ScheduledExecutorService timer =
+      Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("memory-trim", true));
+  private final PagePool pool;
+  private long next;
+  private long regionEnd;
+
+  BufferMemory(long budgetBytes) {
+    this.pool = new PagePool(budgetBytes, this);
+    timer.scheduleWithFixedDelay(pool::trim, TRIM_SECONDS, TRIM_SECONDS, TimeUnit.SECONDS);
+  }
+
+  PagePool pool() {
+    return pool;
+  }
+
+  @Override
+  public synchronized ByteBuffer allocate(int bytes) {
+    if (next + bytes > regionEnd) {
+      PageManager pages = PageManager.getInstance();
+      int count = Math.toIntExact((REGION_BYTES + HUGE_PAGE_BYTES) / pages.pageSize());
+      long region = pages.allocatePages(count, PageManager.PROT_READ | PageManager.PROT_WRITE);
+      if (region == -1 || region == 0) {
+        throw new OutOfMemoryError("mmap failed");
+      }
+      next = (region + HUGE_PAGE_BYTES - 1) & -HUGE_PAGE_BYTES;
+      regionEnd = next + REGION_BYTES;
+      libc.madvise(next, REGION_BYTES, MADV_HUGEPAGE);
+    }
+    ByteBuffer slab = MemoryIO.getInstance().newDirectByteBuffer(next, bytes);
+    next += bytes;
+    return slab;
+  }
+
+  @Override
+  public void discard(ByteBuffer slab) {
+    libc.madvise(
+        MemoryIO.getInstance().getDirectBufferAddress(slab), slab.capacity(), MADV_DONTNEED);
+  }
+
+  /** The mappings stay: a thread that hangs on a disk may still use its pages. */
+  @Override
+  public void close() {
+    timer.shutdownNow();
+  }
+}

@@ -1,0 +1,35 @@
+package io.curvefs.client.mount;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Raises the kernel's read-ahead for a mount from 128 KiB, so that sequential reads and page faults
+ * arrive in fewer and larger requests. FUSE itself can only lower it.
+ */
+final class KernelReadAhead {
+  private static final Logger log = LoggerFactory.getLogger(KernelReadAhead.class);
+
+  /** A page fault reads this much around its page, so more would hurt random access to mappings. */
+  private static final int KIB = 512;
+
+  private KernelReadAhead() {}
+
+  /**
+   * Needs root and a writable /sys; without them the mount works with smaller requests.
+   *
+   * @param device of the mount, as MAJOR:MINOR
+   */
+  static void raise(String device) {
+    try {
+      Files.writeString(
+          Path.of("/sys/class/bdi", device, "read_ahead_kb"), KIB + "\n", StandardOpenOption.WRITE);
+    } catch (IOException e) {
+      log.debug("the kernel's read-ahead stays as it is: {}", e.toString());
+    }
+  }
+}
