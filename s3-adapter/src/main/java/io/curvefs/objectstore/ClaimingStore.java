@@ -90,6 +90,11 @@ public final class ClaimingStore implements ObjectStore {
   }
 
   @Override
+  public long uploadWindowBytes() {
+    return store.uploadWindowBytes();
+  }
+
+  @Override
   public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
       throws ObjectStoreException {
     store.get(key, objectLength, offset, length, into);

@@ -33,6 +33,16 @@ public interface ObjectStore extends AutoCloseable {
    */
   CompletableFuture<Void> put(String key, List<ByteBuffer> body);
 
+  /**
+   * The bytes of puts that the store keeps in flight at present; further puts queue. A caller
+   * saturates the link by offering about twice as much. Does not block.
+   *
+   * @return 0 if the store does not measure its link
+   */
+  default long uploadWindowBytes() {
+    return 0;
+  }
+
   /** Writes one object and waits for it; otherwise as {@link #put}. */
   default void putAndWait(String key, List<ByteBuffer> body) throws ObjectStoreException {
     CompletableFuture<Void> put = put(key, body);

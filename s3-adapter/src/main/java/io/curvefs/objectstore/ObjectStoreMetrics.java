@@ -27,6 +27,7 @@ public final class ObjectStoreMetrics {
 
   private final Map<Verb, Attempts> attempts = new EnumMap<>(Verb.class);
   private final LongAdder retries = new LongAdder();
+  private final LongAdder reissuedGets = new LongAdder();
   private final LongAdder errors = new LongAdder();
   private final LongAdder bytesSent = new LongAdder();
   private final LongAdder bytesReceived = new LongAdder();
@@ -69,6 +70,15 @@ public final class ObjectStoreMetrics {
   /** An attempt failed and another one will follow. */
   public void retry() {
     retries.increment();
+  }
+
+  /** A GET took far longer than its peers and is sent again; this is not a retry. */
+  public void getReissued() {
+    reissuedGets.increment();
+  }
+
+  public long reissuedGets() {
+    return reissuedGets.sum();
   }
 
   /** A call ended in an {@link ObjectStoreException}. */

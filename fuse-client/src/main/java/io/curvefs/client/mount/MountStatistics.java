@@ -79,6 +79,7 @@ final class MountStatistics {
     requests(objects, Verb.LIST, Snapshot::lists);
     requests(objects, Verb.HEAD, Snapshot::heads);
     counter("curvefs.s3.retries", () -> objects.snapshot().retries());
+    counter("curvefs.s3.reissued", objects::reissuedGets);
     counter("curvefs.s3.errors", () -> objects.snapshot().errors());
     counter("curvefs.s3.outages", objects::outages);
     gauge("curvefs.s3.outage.seconds", objects::outageSeconds);

@@ -199,7 +199,7 @@ final class ObjectDataPath implements DataPath {
   private static ObjectStore bucket(
       FileSystem fileSystem, Supplier<S3Location> location, MountOptions options)
       throws IOException {
-    S3Limits limits = S3Limits.DEFAULTS.withTotalBound(options.objectStoreMax());
+    S3Limits limits = S3Limits.forMount().withTotalBound(options.objectStoreMax());
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     try (ObjectStore check =
         S3ObjectStore.open(location, limits.withTotalBound(options.startMax()))) {

@@ -88,6 +88,28 @@ final class Answer {
       count = readPiece(piece);
       into.put(piece, 0, Math.max(0, count));
     }
+    consumed(count);
+    return count;
+  }
+
+  /** As {@link #read(ByteBuffer)}, into the buffers from {@code first} on, which has room. */
+  long read(ByteBuffer[] into, int first) throws IOException {
+    int end = first;
+    long room = left;
+    while (end < into.length
+        && end - first < TcpWire.FAST_PIECES_MAX
+        && into[end].remaining() <= room) {
+      room -= into[end++].remaining();
+    }
+    if (end - first < 2 || open != null || buffer.hasBufferedData()) {
+      return read(into[first]);
+    }
+    long count = wire.read(into, first, end - first);
+    consumed(count);
+    return count;
+  }
+
+  private void consumed(long count) throws EOFException {
     if (open != null) {
       left = count < 0 ? 0 : 1;
     } else if (count < 0) {
@@ -95,7 +117,6 @@ final class Answer {
     } else {
       left -= count;
     }
-    return count;
   }
 
   private int readPiece(byte[] piece) throws IOException {

@@ -4,6 +4,7 @@ import io.curvefs.objectstore.ObjectStoreMetrics;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 import java.util.List;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
@@ -34,9 +35,7 @@ record BodyReader(
     requireExpected(answer);
     CRC32C crc = new CRC32C();
     try {
-      for (ByteBuffer buffer : into) {
-        fill(buffer.duplicate(), answer, crc);
-      }
+      fill(answer, crc);
       if (answer.read(ByteBuffer.allocate(1)) >= 0) {
         throw new DamagedBodyException("more than the " + length + " bytes asked for");
       }
@@ -61,16 +60,19 @@ record BodyReader(
     }
   }
 
-  private void fill(ByteBuffer target, Answer answer, CRC32C crc) throws IOException {
-    while (target.hasRemaining()) {
-      int from = target.position();
-      int count = answer.read(target);
-      if (count < 0) {
-        throw new DamagedBodyException("its body ends early");
+  private void fill(Answer answer, CRC32C crc) throws IOException {
+    ByteBuffer[] targets = new ByteBuffer[into.size()];
+    Arrays.setAll(targets, i -> into.get(i).slice());
+    for (int at = 0; at < targets.length; at++) {
+      while (targets[at].hasRemaining()) {
+        long count = answer.read(targets, at);
+        if (count < 0) {
+          throw new DamagedBodyException("its body ends early");
+        }
+        metrics.received(count);
       }
-      metrics.received(count);
       if (whole()) {
-        crc.update(target.duplicate().flip().position(from));
+        crc.update(targets[at].flip());
       }
     }
   }

@@ -19,12 +19,11 @@ import org.jspecify.annotations.Nullable;
 
 /** HTTP/1.1 over one {@link TcpWire}: one request after the other. Used by one thread at a time. */
 final class HttpConnection {
+  static final String EXPECT = "expect";
+
   private static final int LINE_BYTES_MAX = 8 << 10;
   private static final Http1Config BOUNDS =
       Http1Config.custom().setMaxLineLength(LINE_BYTES_MAX).setMaxHeaderCount(200).build();
-
-  /** A server may refuse a larger body before it is sent. */
-  private static final long ASK_FIRST_BYTES = 1 << 20;
 
   /** Some servers never give leave to send. */
   private static final Duration LEAVE_MAX = Duration.ofSeconds(1);
@@ -49,7 +48,8 @@ final class HttpConnection {
    * Sends a request and waits for the head of its answer.
    *
    * @param target path or URL
-   * @param headers with the length of the body
+   * @param headers with the length of the body; with {@link #EXPECT} the server may reject the body
+   *     before it is sent
    * @param body buffers whose positions stay
    */
   Answer ask(String method, String target, Map<String, String> headers, List<ByteBuffer> body)
@@ -57,10 +57,9 @@ final class HttpConnection {
     StringBuilder text = new StringBuilder(1024);
     text.append(method).append(' ').append(target).append(" HTTP/1.1\r\n");
     headers.forEach((name, value) -> text.append(name).append(": ").append(value).append("\r\n"));
-    boolean askFirst = body.stream().mapToLong(ByteBuffer::remaining).sum() > ASK_FIRST_BYTES;
-    text.append(askFirst ? "expect: 100-continue\r\n\r\n" : "\r\n");
+    text.append("\r\n");
     ByteBuffer head = ByteBuffer.wrap(text.toString().getBytes(StandardCharsets.ISO_8859_1));
-    if (askFirst) {
+    if (headers.containsKey(EXPECT)) {
       wire.write(List.of(head));
       ClassicHttpResponse refusal = refusalOfBody();
       return refusal == null ? sendAndReceive(body) : answer(refusal);

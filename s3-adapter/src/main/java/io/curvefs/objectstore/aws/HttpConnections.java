@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.aws;
 
 import java.io.IOException;
+import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Base64;
@@ -11,6 +12,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
+import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,6 +43,8 @@ final class HttpConnections {
   private final Deque<Idle> idle = new ConcurrentLinkedDeque<>();
 
   private final Set<TcpWire> busy = ConcurrentHashMap.newKeySet();
+  private final EndpointAddresses addresses =
+      new EndpointAddresses(ThreadLocalRandom.current().nextInt(1 << 16), System::nanoTime);
   private volatile boolean closed;
 
   HttpConnections(BucketUrl to, @Nullable HttpProxy proxy, S3Limits limits) {
@@ -55,14 +59,23 @@ final class HttpConnections {
    * @param timeLeft it ends by itself after that, or after a stall
    */
   HttpConnection take(Duration timeLeft) throws IOException {
-    for (Idle next = idle.pollFirst(); next != null; next = idle.pollFirst()) {
+    for (Idle next : idle) {
       TcpWire wire = next.connection.wire();
+      InetAddress address = wire.address();
+      if ((address != null && addresses.isAvoided(address)) || !idle.removeFirstOccurrence(next)) {
+        continue;
+      }
       begin(wire, timeLeft);
       if (!next.isLongerThan(IDLE_MAX) && !(next.isLongerThan(TRUSTED) && wire.isStale())) {
         return next.connection;
       }
       giveUp(wire);
     }
+    return takeNew(timeLeft);
+  }
+
+  /** As {@link #take}, but always a new connection. */
+  HttpConnection takeNew(Duration timeLeft) throws IOException {
     TcpWire wire = new TcpWire();
     begin(wire, timeLeft);
     boolean open = false;
@@ -71,11 +84,20 @@ final class HttpConnections {
       open = true;
       return connection;
     } catch (IOException e) {
+      failed(wire);
       throw wire.cause(e);
     } finally {
       if (!open) {
         giveUp(wire);
       }
+    }
+  }
+
+  /** The server behind this connection has failed: other addresses are preferred for a while. */
+  void failed(TcpWire wire) {
+    InetAddress address = wire.address();
+    if (address != null && !Thread.currentThread().isInterrupted()) {
+      addresses.failed(address, EndpointAddresses.AFTER_REQUEST_FAILURE);
     }
   }
 
@@ -111,11 +133,11 @@ final class HttpConnections {
       throw new IOException("the store is closed");
     }
     if (proxy == null) {
-      wire.connect(to.host(), to.port(), limits.connectTimeout());
+      wire.connect(to.host(), to.port(), limits.connectTimeout(), addresses);
     } else {
       String host = proxy.address().getHost();
       int port = proxy.address().getPort();
-      wire.connect(host, port, limits.connectTimeout());
+      wire.connect(host, port, limits.connectTimeout(), addresses);
       if ("https".equals(proxy.address().getScheme())) {
         wire.secure(host, port);
       }

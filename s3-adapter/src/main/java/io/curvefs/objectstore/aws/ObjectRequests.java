@@ -35,12 +35,22 @@ final class ObjectRequests {
   /** Services allow five or fifteen minutes. */
   private static final Duration CLOCKS_APART = Duration.ofMinutes(4);
 
+  /** A smaller body fits into the socket buffers, so asking first would save nothing. */
+  private static final long EXPECT_BYTES_MIN = (1 << 20) + 1;
+
   private final BucketUrl bucket;
   private final HttpConnections connections;
   private final Supplier<AwsCredentials> credentials;
   private final Signer signer;
   private final ObjectStoreMetrics metrics;
   private final Semaphore reads;
+  private final Stragglers stragglers = new Stragglers(System::nanoTime);
+
+  /** Whether the last PUT succeeded; if so, the next one does not wait for 100 Continue. */
+  private volatile boolean acceptsPuts;
+
+  /** Whether the store has answered 417 Expectation Failed. */
+  private volatile boolean rejectsExpect;
 
   /** How much the store's clock is ahead of ours, once it has refused a request for its time. */
   private volatile Duration clockAhead = Duration.ZERO;
@@ -64,13 +74,24 @@ final class ObjectRequests {
     this.reads = new Semaphore(readsMax, true);
   }
 
-  /** What is asked of the store; it is signed when it is sent. */
+  /**
+   * What is asked of the store; it is signed when it is sent.
+   *
+   * @param readBytes of an object that are asked for; 0 for other requests
+   * @param reissued whether it replaces a straggler
+   */
   private record Request(
       Verb verb,
       String path,
       String query,
       SortedMap<String, String> headers,
-      List<ByteBuffer> body) {
+      List<ByteBuffer> body,
+      int readBytes,
+      boolean reissued) {
+
+    Request(Verb verb, String path, String query, List<ByteBuffer> body) {
+      this(verb, path, query, new TreeMap<>(), body, 0, false);
+    }
 
     String method() {
       return verb == Verb.PUT ? "PUT" : "GET";
@@ -86,23 +107,32 @@ final class ObjectRequests {
    * Writes an object.
    *
    * @param body buffers whose positions stay
-   * @param crc its {@link BodyChecksum}
    */
-  void put(String key, List<ByteBuffer> body, String crc, Duration timeLeft) throws IOException {
+  void put(String key, List<ByteBuffer> body, Duration timeLeft) throws IOException {
     long length = body.stream().mapToLong(ByteBuffer::remaining).sum();
-    Request request = new Request(Verb.PUT, bucket.pathOf(key), "", new TreeMap<>(), body);
+    Request request = new Request(Verb.PUT, bucket.pathOf(key), "", body);
     request.headers.put("content-length", Long.toString(length));
     request.headers.put("content-type", "application/octet-stream");
-    request.headers.put(BodyChecksum.HEADER, crc);
-    send(request, length, timeLeft, answer -> answer.rest(1));
+    request.headers.put(BodyChecksum.HEADER, BodyChecksum.of(body));
+    boolean expect = length >= EXPECT_BYTES_MIN && !acceptsPuts && !rejectsExpect;
+    boolean accepted = false;
+    try {
+      send(request, length, expect, timeLeft, answer -> answer.rest(1));
+      accepted = true;
+    } catch (AwsServiceException e) {
+      if (!expect || e.statusCode() != HttpStatus.SC_EXPECTATION_FAILED) {
+        throw e;
+      }
+      rejectsExpect = true;
+      put(key, body, timeLeft);
+    } finally {
+      acceptsPuts = accepted;
+    }
   }
 
-  /** Reads an object or a part of it. */
+  /** Reads an object or a part of it. A straggler is re-issued once, on a new connection. */
   void get(String key, BodyReader reader, Duration timeLeft) throws IOException {
-    Request request = new Request(Verb.GET, bucket.pathOf(key), "", new TreeMap<>(), List.of());
-    if (!reader.whole()) {
-      request.headers.put("range", reader.range());
-    }
+    long deadline = System.nanoTime() + timeLeft.toNanos();
     try {
       if (!reads.tryAcquire(timeLeft.toNanos(), TimeUnit.NANOSECONDS)) {
         throw new IOException("other reads take all the time", new TimeoutException());
@@ -112,10 +142,35 @@ final class ObjectRequests {
       throw new IOException(e);
     }
     try {
-      send(request, 0, timeLeft, reader::read);
+      sendGet(key, reader, false, timeLeft);
+    } catch (Stragglers.AbortedException e) {
+      metrics.getReissued();
+      sendGet(key, reader, true, Duration.ofNanos(deadline - System.nanoTime()));
     } finally {
       reads.release();
     }
+  }
+
+  private void sendGet(String key, BodyReader reader, boolean reissued, Duration timeLeft)
+      throws IOException {
+    Request request =
+        new Request(
+            Verb.GET,
+            bucket.pathOf(key),
+            "",
+            new TreeMap<>(),
+            List.of(),
+            reader.length(),
+            reissued);
+    if (!reader.whole()) {
+      request.headers.put("range", reader.range());
+    }
+    send(request, 0, false, timeLeft, reader::read);
+  }
+
+  /** To be called often. */
+  void abortStragglers() {
+    stragglers.abortOverdue();
   }
 
   /**
@@ -126,12 +181,12 @@ final class ObjectRequests {
   Listing list(SortedMap<String, String> query, Duration timeLeft) throws IOException {
     StringJoiner text = new StringJoiner("&");
     query.forEach((name, value) -> text.add(name + "=" + BucketUrl.encoded(value, false)));
-    Request request =
-        new Request(Verb.LIST, bucket.pathOfBucket(), text.toString(), new TreeMap<>(), List.of());
-    return new Listing(send(request, 0, timeLeft, answer -> answer.rest(LISTING_BYTES_MAX)));
+    Request request = new Request(Verb.LIST, bucket.pathOfBucket(), text.toString(), List.of());
+    return new Listing(send(request, 0, false, timeLeft, answer -> answer.rest(LISTING_BYTES_MAX)));
   }
 
-  private <T> T send(Request request, long length, Duration timeLeft, Taker<T> taker)
+  private <T> T send(
+      Request request, long length, boolean expect, Duration timeLeft, Taker<T> taker)
       throws IOException {
     request.headers.put("host", bucket.authority());
     signer.sign(
@@ -144,6 +199,9 @@ final class ObjectRequests {
         request.verb == Verb.PUT ? Signer.UNSIGNED : Signer.EMPTY);
     request.headers.put("user-agent", USER_AGENT);
     request.headers.putAll(connections.headers());
+    if (expect) {
+      request.headers.put(HttpConnection.EXPECT, "100-continue");
+    }
     metrics.request(request.verb);
     metrics.sent(length);
     long begun = System.nanoTime();
@@ -157,14 +215,28 @@ final class ObjectRequests {
 
   private <T> T exchange(Request request, String target, Duration timeLeft, Taker<T> taker)
       throws IOException {
-    HttpConnection connection = connections.take(timeLeft);
+    HttpConnection connection =
+        request.reissued ? connections.takeNew(timeLeft) : connections.take(timeLeft);
+    TcpWire wire = connection.wire();
+    Stragglers.Get get =
+        request.verb != Verb.GET
+            ? null
+            : stragglers.began(
+                request.readBytes,
+                !request.reissued,
+                () -> wire.end(new Stragglers.AbortedException()));
+    boolean success = false;
     boolean free = false;
     try {
       Answer answer = connection.ask(request.method(), target, request.headers, request.body);
       if (answer.status() / 100 == 2) {
         T taken = taker.take(answer);
         free = connection.isFreeAfter(answer);
+        success = true;
         return taken;
+      }
+      if (answer.status() >= HttpStatus.SC_SERVER_ERROR) {
+        connections.failed(wire);
       }
       if (answer.status() == HttpStatus.SC_FORBIDDEN) {
         compareClocks(answer.header("date"));
@@ -173,8 +245,15 @@ final class ObjectRequests {
       free = connection.isFreeAfter(answer);
       throw refusal;
     } catch (IOException e) {
-      throw connection.wire().cause(e);
+      IOException cause = wire.cause(e);
+      if (!(cause instanceof Stragglers.AbortedException)) {
+        connections.failed(wire);
+      }
+      throw cause;
     } finally {
+      if (get != null) {
+        stragglers.ended(get, success);
+      }
       connections.giveBack(connection, free);
     }
   }

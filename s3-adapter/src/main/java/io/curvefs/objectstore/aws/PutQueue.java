@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.aws;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.flow.ConcurrencyLimit;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import java.time.Duration;
@@ -15,45 +16,46 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Sends puts in the order in which they came, only so many bytes at once that they do not starve
- * each other on a thin line: eight blocks, on a line that takes long for its puts down to one.
- * Thread-safe; calls puts without its lock.
+ * Decides when each put is sent. Small and large puts have a lane each, so that a log's fsync does
+ * not wait behind the blocks of a checkpoint. A lane sends in order of arrival, within a window
+ * that follows bandwidth times latency. Thread-safe; calls puts without its lock.
  */
 final class PutQueue {
-  /** Eight blocks of 4 MiB reach what an endpoint can take from one client. */
-  static final long BYTES_MAX = 32L << 20;
+  /** The unit of the windows. */
+  private static final long BLOCK_BYTES = 4L << 20;
 
-  /** A block. */
-  static final long BYTES_MIN = 4L << 20;
+  private static final long SMALL_BYTES_MAX = 1L << 20;
 
-  /** A put that took less of its bound lets more be sent at once. */
+  /** The least that a put takes of its window: a request has a cost besides its bytes. */
+  private static final long CHARGE_BYTES_MIN = BLOCK_BYTES / 8;
+
+  /** A put that took less than this part of its timeout raises the ceiling. */
   private static final int FAST_PART = 12;
 
-  /** A put that took more of its bound lets less be sent at once. */
+  /** A put that took more than this part of its timeout lowers the ceiling. */
   private static final int SLOW_PART = 6;
 
   /** A longer timeout is for outages, and does not make a slow put acceptable. */
   private static final Duration PACE_MAX = Duration.ofSeconds(60);
 
-  private final int countMax;
+  private final int laneCountMax;
   private final long fastNanos;
   private final long slowNanos;
   private final long hopelessNanos;
   private final LongSupplier nanoClock;
 
   @GuardedBy("this")
-  private final Deque<Waiting> waiting = new ArrayDeque<>();
-
-  /** What has been sent and is not done, with when it was. */
-  @GuardedBy("this")
-  private final Map<Put, Long> sent = new HashMap<>();
+  private final Lane small;
 
   @GuardedBy("this")
-  private long sentBytes;
+  private final Lane large;
 
-  /** Bytes that may be under way at once; a single put always may. */
+  /**
+   * Bytes in flight per lane that the link has shown it can carry well within the timeout. It only
+   * matters before the first put has completed, and on a slow link. A single put is always sent.
+   */
   @GuardedBy("this")
-  private long window = BYTES_MIN;
+  private long ceiling = BLOCK_BYTES;
 
   @GuardedBy("this")
   private long lastSuccessNanos;
@@ -62,6 +64,26 @@ final class PutQueue {
   private final AtomicInteger senders = new AtomicInteger();
 
   private record Waiting(Put put, long sinceNanos) {}
+
+  /** Puts of one size class; guarded by the queue. */
+  private static final class Lane {
+    final ConcurrencyLimit blocks;
+    final Deque<Waiting> waiting = new ArrayDeque<>();
+
+    /** The puts in flight, with the time at which each was sent. */
+    final Map<Put, Long> sent = new HashMap<>();
+
+    long sentBytes;
+    long chargedBytes;
+
+    Lane(long blocksMax) {
+      blocks = new ConcurrencyLimit((int) Math.max(1, blocksMax));
+    }
+
+    long windowBytes() {
+      return blocks.limit() * BLOCK_BYTES;
+    }
+  }
 
   /** Something to send, by identity. */
   interface Put {
@@ -75,22 +97,39 @@ final class PutQueue {
   }
 
   /**
-   * @param countMax puts under way at once
+   * @param countMax puts in flight, half of them in each lane
    * @param bound of one put that is sent
    */
   PutQueue(int countMax, Duration bound, LongSupplier nanoClock) {
-    this.countMax = countMax;
     long paceNanos = Math.min(bound.toNanos(), PACE_MAX.toNanos());
     this.fastNanos = paceNanos / FAST_PART;
     this.slowNanos = paceNanos / SLOW_PART;
+    this.laneCountMax = Math.max(1, countMax / 2);
+    this.small = new Lane(laneCountMax * CHARGE_BYTES_MIN / BLOCK_BYTES);
+    this.large = new Lane(laneCountMax);
     this.hopelessNanos = bound.toNanos() / 2;
     this.nanoClock = nanoClock;
     this.lastSuccessNanos = nanoClock.getAsLong();
   }
 
+  /** The bytes that may be in flight now. */
+  synchronized long windowBytes() {
+    long smallBytes = small.sent.isEmpty() ? 0 : small.windowBytes();
+    return Math.min(ceiling, Math.max(smallBytes, large.windowBytes()));
+  }
+
+  @GuardedBy("this")
+  private Lane laneOf(Put put) {
+    return put.bytes() <= SMALL_BYTES_MAX ? small : large;
+  }
+
+  private static long charge(Put put) {
+    return Math.max(CHARGE_BYTES_MIN, put.bytes());
+  }
+
   void add(Put put) {
     synchronized (this) {
-      waiting.add(new Waiting(put, nanoClock.getAsLong()));
+      laneOf(put).waiting.add(new Waiting(put, nanoClock.getAsLong()));
     }
     sendWhatMay();
   }
@@ -102,12 +141,14 @@ final class PutQueue {
   void done(Put put, @Nullable ObjectStoreException failure) {
     List<Put> hopeless = List.of();
     synchronized (this) {
-      Long sentNanos = sent.remove(put);
+      Lane lane = laneOf(put);
+      Long sentNanos = lane.sent.remove(put);
       if (sentNanos == null) {
-        waiting.removeIf(other -> other.put == put);
+        lane.waiting.removeIf(other -> other.put == put);
       } else {
-        sentBytes -= put.bytes();
-        adapt(put, nanoClock.getAsLong() - sentNanos, failure == null);
+        adapt(lane, put, sentNanos, failure == null);
+        lane.sentBytes -= put.bytes();
+        lane.chargedBytes -= charge(put);
         if (failure == null) {
           lastSuccessNanos = nanoClock.getAsLong();
         } else if (failure.kind() == Kind.UNREACHABLE || failure.kind() == Kind.OVERLOADED) {
@@ -122,11 +163,19 @@ final class PutQueue {
   }
 
   @GuardedBy("this")
-  private void adapt(Put put, long nanos, boolean success) {
+  private void adapt(Lane lane, Put put, long sentNanos, boolean success) {
+    long now = nanoClock.getAsLong();
+    long nanos = Math.max(1, now - sentNanos);
     if (nanos > slowNanos) {
-      window = Math.max(BYTES_MIN, window / 2);
+      ceiling = Math.max(BLOCK_BYTES, Math.min(ceiling, lane.windowBytes()) / 2);
     } else if (success && nanos < fastNanos) {
-      window = Math.min(BYTES_MAX, window + put.bytes());
+      double carried = (double) put.bytes() * (double) fastNanos / (double) nanos;
+      ceiling = (long) Math.min((double) (laneCountMax * BLOCK_BYTES), (double) ceiling + carried);
+    }
+    if (success) {
+      boolean limited =
+          !lane.waiting.isEmpty() && lane.chargedBytes + charge(put) > lane.windowBytes();
+      lane.blocks.completed(sentNanos, now, limited);
     }
   }
 
@@ -137,8 +186,10 @@ final class PutQueue {
       return List.of();
     }
     List<Put> hopeless = new ArrayList<>();
-    while (!waiting.isEmpty() && now - waiting.getFirst().sinceNanos >= hopelessNanos) {
-      hopeless.add(waiting.removeFirst().put);
+    for (Deque<Waiting> waiting : List.of(small.waiting, large.waiting)) {
+      while (!waiting.isEmpty() && now - waiting.getFirst().sinceNanos >= hopelessNanos) {
+        hopeless.add(waiting.removeFirst().put);
+      }
     }
     return hopeless;
   }
@@ -158,15 +209,27 @@ final class PutQueue {
   }
 
   private synchronized @Nullable Put next() {
-    Waiting first = waiting.peekFirst();
-    if (first == null
-        || sent.size() >= countMax
-        || (!sent.isEmpty() && sentBytes + first.put.bytes() > window)) {
+    Put put = next(small);
+    return put != null ? put : next(large);
+  }
+
+  @GuardedBy("this")
+  private @Nullable Put next(Lane lane) {
+    Waiting first = lane.waiting.peekFirst();
+    if (first == null) {
       return null;
     }
-    waiting.removeFirst();
-    sent.put(first.put, nanoClock.getAsLong());
-    sentBytes += first.put.bytes();
+    boolean fits =
+        lane.sent.size() < laneCountMax
+            && lane.sentBytes + first.put.bytes() <= ceiling
+            && lane.chargedBytes + charge(first.put) <= lane.windowBytes();
+    if (!fits && !lane.sent.isEmpty()) {
+      return null;
+    }
+    lane.waiting.removeFirst();
+    lane.sent.put(first.put, nanoClock.getAsLong());
+    lane.sentBytes += first.put.bytes();
+    lane.chargedBytes += charge(first.put);
     return first.put;
   }
 }

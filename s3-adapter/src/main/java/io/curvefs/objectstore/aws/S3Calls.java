@@ -114,6 +114,10 @@ final class S3Calls {
     return put.result;
   }
 
+  long uploadWindowBytes() {
+    return queue.windowBytes();
+  }
+
   /** Lets no further attempt begin. */
   void close() {
     closed = true;

@@ -109,7 +109,11 @@ final class S3Clients {
 
   /** Ends connections that are silent or take too long. To be called often. */
   void look() {
-    all.forEach(clients -> clients.connections.look());
+    all.forEach(
+        clients -> {
+          clients.connections.look();
+          clients.objects.abortStragglers();
+        });
   }
 
   /** Ends the clients, their connections and what the default credential chain has started. */

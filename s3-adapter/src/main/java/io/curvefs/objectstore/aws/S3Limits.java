@@ -1,5 +1,8 @@
 package io.curvefs.objectstore.aws;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 
 /**
@@ -21,8 +24,11 @@ public record S3Limits(
     Duration stallTimeout,
     Duration totalBound) {
 
-  /** With 32 MiB under way at once and 60 s, a line of 112 KB/s will do. */
+  /** With one block in flight and 60 s, a link of 14 KB/s is enough. */
   static final int MOVING_PUT_BOUNDS = 5;
+
+  /** 100 Gbit/s at 200 ms take about 750 blocks in flight. */
+  private static final int MOUNT_CONNECTIONS_MAX = 4096;
 
   /** 64 connections each way, 5 s to connect, 20 s of silence, 60 s in all. */
   public static final S3Limits DEFAULTS =
@@ -44,6 +50,27 @@ public record S3Limits(
           "timeouts must be positive and the total bound no less than a stall, not connect %s, stall %s, total %s"
               .formatted(connectTimeout, stallTimeout, totalBound));
     }
+  }
+
+  /** The defaults with as many connections as this process can afford. */
+  public static S3Limits forMount() {
+    try {
+      for (String line : Files.readAllLines(Path.of("/proc/self/limits"))) {
+        if (line.startsWith("Max open files")) {
+          return forOpenFiles(Long.parseLong(line.split(" +", -1)[3]));
+        }
+      }
+      return DEFAULTS;
+    } catch (IOException | NumberFormatException e) {
+      return DEFAULTS;
+    }
+  }
+
+  /** Puts and reads may each take a quarter of the file descriptors. */
+  static S3Limits forOpenFiles(long openFilesMax) {
+    int each = (int) Math.max(1, Math.min(MOUNT_CONNECTIONS_MAX, openFilesMax / 4));
+    return new S3Limits(
+        each, each, DEFAULTS.connectTimeout, DEFAULTS.stallTimeout, DEFAULTS.totalBound);
   }
 
   /** The longest time of a put whose bytes move. */

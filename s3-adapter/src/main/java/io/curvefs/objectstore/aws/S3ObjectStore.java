@@ -38,7 +38,9 @@ public final class S3ObjectStore implements ObjectStore {
   private static final Duration THREADS_END = Duration.ofSeconds(2);
 
   private static final int LOOK_MILLIS_MIN = 10;
-  private static final int LOOK_MILLIS_MAX = 1000;
+
+  /** Short enough to find a straggler soon after it is overdue. */
+  private static final int LOOK_MILLIS_MAX = 200;
 
   private final ObjectStoreMetrics metrics = new ObjectStoreMetrics();
   private final S3Limits limits;
@@ -112,14 +114,18 @@ public final class S3ObjectStore implements ObjectStore {
   @Override
   public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
     List<ByteBuffer> content = List.copyOf(body);
-    String crc = BodyChecksum.of(content);
     return calls.start(
         "writing '" + key + "'",
         content.stream().mapToLong(ByteBuffer::remaining).sum(),
         timeLeft -> {
-          clients.now().objects().put(key, content, crc, timeLeft);
+          clients.now().objects().put(key, content, timeLeft);
           return key;
         });
+  }
+
+  @Override
+  public long uploadWindowBytes() {
+    return calls.uploadWindowBytes();
   }
 
   @Override

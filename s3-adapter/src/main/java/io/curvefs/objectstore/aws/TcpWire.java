@@ -32,6 +32,13 @@ final class TcpWire {
   private static final int PIECE_BYTES = 64 << 10;
 
   private static final int PIECES_MAX = 4;
+
+  /** Buffers per system call for reads, and for writes on a link that has proved fast. */
+  static final int FAST_PIECES_MAX = 16;
+
+  /** A link is fast if it accepts a write of more than {@link #FAST_PIECES_MAX} pieces so soon. */
+  private static final Duration FAST_WRITE = Duration.ofSeconds(1);
+
   private static final int SILENT_MAX = 2;
 
   /** TLS needs heap arrays; one per thread is enough. */
@@ -45,6 +52,9 @@ final class TcpWire {
 
   private InputStream in = InputStream.nullInputStream();
   private OutputStream out = OutputStream.nullOutputStream();
+
+  private @Nullable InetAddress address;
+  private int piecesPerWrite = PIECES_MAX;
 
   /** When bytes last moved. */
   private volatile long movedNanos = System.nanoTime();
@@ -87,10 +97,11 @@ final class TcpWire {
   }
 
   /** Tries the addresses of the host, until {@value #SILENT_MAX} have not answered. */
-  void connect(String host, int port, Duration perAddress) throws IOException {
+  void connect(String host, int port, Duration perAddress, EndpointAddresses addresses)
+      throws IOException {
     IOException last = null;
     int silent = 0;
-    for (InetAddress address : InetAddress.getAllByName(host)) {
+    for (InetAddress next : addresses.order(List.of(InetAddress.getAllByName(host)))) {
       if (silent == SILENT_MAX) {
         break;
       }
@@ -99,20 +110,29 @@ final class TcpWire {
       }
       requireOpen();
       movedNanos = System.nanoTime();
+      address = next;
       try {
         channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
-        channel.socket().connect(new InetSocketAddress(address, port), millis(perAddress));
+        channel.socket().connect(new InetSocketAddress(next, port), millis(perAddress));
         use(channel.socket());
         return;
       } catch (SocketTimeoutException e) {
-        last = new ConnectException("no connection to " + address + " within " + perAddress);
+        last = new ConnectException("no connection to " + next + " within " + perAddress);
         silent++;
       } catch (IOException e) {
         last = e;
       }
       close();
+      if (!Thread.currentThread().isInterrupted()) {
+        addresses.failed(next, EndpointAddresses.AFTER_CONNECT_FAILURE);
+      }
     }
     throw last == null ? new ConnectException(host + " has no address") : last;
+  }
+
+  /** The address that it is connected to, or tried last; null before that. */
+  @Nullable InetAddress address() {
+    return address;
   }
 
   private static int millis(Duration time) {
@@ -205,6 +225,16 @@ final class TcpWire {
     return count;
   }
 
+  /** As {@link #read(ByteBuffer)}, into several buffers, of which the first has room. */
+  long read(ByteBuffer[] into, int first, int count) throws IOException {
+    if (tls != null) {
+      return read(into[first]);
+    }
+    long bytes = channel.read(into, first, count);
+    movedNanos = System.nanoTime();
+    return bytes;
+  }
+
   /** Sends all that remains in the buffers, whose positions stay. */
   void write(List<ByteBuffer> buffers) throws IOException {
     if (tls != null) {
@@ -218,12 +248,16 @@ final class TcpWire {
       }
     }
     ByteBuffer[] pieces = split.toArray(new ByteBuffer[0]);
+    long began = System.nanoTime();
     for (int at = 0; at < pieces.length; ) {
-      channel.write(pieces, at, Math.min(PIECES_MAX, pieces.length - at));
+      channel.write(pieces, at, Math.min(piecesPerWrite, pieces.length - at));
       movedNanos = System.nanoTime();
       while (at < pieces.length && !pieces[at].hasRemaining()) {
         at++;
       }
+    }
+    if (pieces.length > FAST_PIECES_MAX) {
+      piecesPerWrite = movedNanos - began < FAST_WRITE.toNanos() ? FAST_PIECES_MAX : PIECES_MAX;
     }
   }
 

@@ -20,7 +20,7 @@ class PutQueueTest {
   private final List<TestPut> sent = new ArrayList<>();
   private final List<TestPut> givenUp = new ArrayList<>();
   private long now;
-  private final PutQueue queue = new PutQueue(64, BOUND, () -> now);
+  private final PutQueue queue = new PutQueue(4096, BOUND, () -> now);
 
   private final class TestPut implements PutQueue.Put {
     private final long bytes;
@@ -56,42 +56,79 @@ class PutQueueTest {
     queue.done(put, failure);
   }
 
+  /** Completes the puts in flight together, after as long as the link takes for them. */
+  private int roundTrip(Duration latency, long bytesPerSecond) {
+    List<TestPut> inFlight = List.copyOf(sent);
+    sent.clear();
+    long bytes = inFlight.stream().mapToLong(TestPut::bytes).sum();
+    now += Math.max(latency.toNanos(), (long) (1e9 * (double) bytes / (double) bytesPerSecond));
+    inFlight.forEach(put -> queue.done(put, null));
+    return inFlight.size();
+  }
+
+  private List<Integer> roundTrips(int count, Duration latency, long bytesPerSecond) {
+    return IntStream.range(0, count).mapToObj(i -> roundTrip(latency, bytesPerSecond)).toList();
+  }
+
   @Test
-  void on_a_fast_line_eight_blocks_are_soon_under_way_and_never_more() {
-    List<TestPut> puts = add(40, BLOCK);
-    assertThat(sent).isEqualTo(puts.subList(0, 1));
-    for (int i = 0; i < 20; i++) {
-      done(puts.get(i), Duration.ofMillis(100), null);
+  void a_distant_fast_store_has_hundreds_of_blocks_in_flight_within_a_few_round_trips() {
+    add(5000, BLOCK);
+    List<Integer> inFlight = roundTrips(6, Duration.ofMillis(200), 12_500_000_000L);
+    assertThat(inFlight.subList(0, 2)).containsExactly(1, 8);
+    assertThat(inFlight.get(5)).isGreaterThan(500);
+    assertThat(queue.windowBytes()).isEqualTo(sent.size() * BLOCK);
+  }
+
+  @Test
+  void a_saturated_link_keeps_the_window_near_bandwidth_times_latency() {
+    add(20_000, BLOCK);
+    List<Integer> inFlight = roundTrips(60, Duration.ofMillis(100), 300 * BLOCK); // 30 blocks
+    assertThat(inFlight.subList(20, 60)).allSatisfy(count -> assertThat(count).isBetween(25, 120));
+  }
+
+  @Test
+  void a_window_that_is_not_used_does_not_grow() {
+    for (int i = 0; i < 50; i++) {
+      add(2, BLOCK);
+      roundTrips(2, Duration.ofMillis(100), Long.MAX_VALUE);
     }
-    assertThat(sent).isEqualTo(puts.subList(0, 28));
+    assertThat(queue.windowBytes()).isEqualTo(8 * BLOCK);
   }
 
   @Test
   void on_a_thin_line_one_block_is_under_way() {
-    List<TestPut> puts = add(40, BLOCK);
+    List<TestPut> puts = add(100, BLOCK);
     for (int i = 0; i < 6; i++) {
       done(puts.get(i), Duration.ofMillis(100), null);
     }
-    assertThat(sent).hasSize(13);
-    for (int i = 6; i < 20; i++) {
+    int sentWhileFast = sent.size();
+    assertThat(sentWhileFast).isGreaterThanOrEqualTo(13);
+    for (int i = 6; i < 40; i++) {
       done(puts.get(i), Duration.ofSeconds(11), null);
+      assertThat(sent).isEqualTo(puts.subList(0, Math.max(sentWhileFast, i + 2)));
     }
-    assertThat(sent).isEqualTo(puts.subList(0, 21));
   }
 
   @Test
-  void small_puts_are_bounded_by_their_number_and_one_that_is_too_large_goes_alone() {
-    List<TestPut> small = add(100, 4096);
-    assertThat(sent).isEqualTo(small.subList(0, 64));
-    TestPut large = add(1, 1L << 30).get(0);
-    for (TestPut put : small) {
-      assertThat(sent).doesNotContain(large);
-      done(put, Duration.ofMillis(1), null);
-    }
-    TestPut behind = add(1, 1).get(0);
-    assertThat(sent).contains(large).doesNotContain(behind);
-    done(large, Duration.ofSeconds(50), null);
-    assertThat(sent).contains(behind);
+  void a_link_that_is_slow_from_the_start_never_has_more_than_two_blocks_in_flight() {
+    add(100, BLOCK);
+    assertThat(roundTrips(30, Duration.ofMillis(100), 1_000_000)).isSubsetOf(1, 2);
+  }
+
+  @Test
+  void small_puts_begin_with_64_in_flight_and_grow_with_demand() {
+    add(10_000, 4096);
+    List<Integer> inFlight = roundTrips(3, Duration.ofMillis(100), Long.MAX_VALUE);
+    assertThat(inFlight.get(0)).isEqualTo(64);
+    assertThat(inFlight.get(2)).isBetween(1000, 2048);
+  }
+
+  @Test
+  void a_small_put_overtakes_queued_blocks_and_one_that_is_too_large_goes_alone() {
+    TestPut huge = add(1, 1L << 30).get(0);
+    add(1000, BLOCK);
+    TestPut small = add(1, 4096).get(0);
+    assertThat(sent).containsExactly(huge, small);
   }
 
   @Test

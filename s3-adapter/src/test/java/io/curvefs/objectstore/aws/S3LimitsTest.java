@@ -3,6 +3,8 @@ package io.curvefs.objectstore.aws;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.sun.management.UnixOperatingSystemMXBean;
+import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
@@ -16,6 +18,16 @@ class S3LimitsTest {
         .isEqualTo(
             new S3Limits(
                 64, 64, Duration.ofSeconds(5), Duration.ofSeconds(20), Duration.ofSeconds(60)));
+  }
+
+  @Test
+  void a_mount_has_thousands_of_connections_within_its_file_descriptor_limit() {
+    assertThat(S3Limits.forOpenFiles(524_288).concurrentPutsMax()).isEqualTo(4096);
+    assertThat(S3Limits.forOpenFiles(1024).concurrentReadsMax()).isEqualTo(256);
+    UnixOperatingSystemMXBean system =
+        (UnixOperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
+    assertThat(S3Limits.forMount())
+        .isEqualTo(S3Limits.forOpenFiles(system.getMaxFileDescriptorCount()));
   }
 
   @Test

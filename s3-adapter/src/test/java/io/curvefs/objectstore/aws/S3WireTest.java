@@ -173,6 +173,56 @@ class S3WireTest {
   }
 
   @Test
+  void blocks_wait_for_100_continue_only_at_first_and_after_a_failure() throws Exception {
+    handler =
+        (head, in, client) -> {
+          if (!value(head, "expect").isEmpty()) {
+            say(client, "HTTP/1.1 100 Continue\r\n\r\n");
+          }
+          return take(head, in)
+              && say(client, heads.size() == 3 ? error("503 Slow Down", "SlowDown") : OK);
+        };
+    for (int i = 0; i < 4; i++) {
+      store.putAndWait("k", body(BLOCK_BYTES));
+    }
+    assertThat(heads)
+        .map(head -> value(head, "expect"))
+        .containsExactly("100-continue", "", "", "100-continue", "");
+  }
+
+  @Test
+  void a_server_that_rejects_expect_gets_blocks_without_it() throws Exception {
+    handler =
+        (head, in, client) ->
+            value(head, "expect").isEmpty()
+                ? take(head, in) && say(client, OK)
+                : say(client, error("417 Expectation Failed", "ExpectationFailed"));
+    store.putAndWait("k", body(BLOCK_BYTES));
+    store.putAndWait("k", body(BLOCK_BYTES));
+    assertThat(heads).map(head -> value(head, "expect")).containsExactly("100-continue", "", "");
+  }
+
+  @Test
+  void a_get_that_hangs_is_reissued_on_a_new_connection_and_is_no_failure() throws Exception {
+    handler =
+        (head, in, client) ->
+            head.contains("/hangs") && connections.get() == 1
+                ? in.read() >= 0
+                : say(client, "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx");
+    for (int i = 0; i < Stragglers.GETS_PER_ABORT; i++) {
+      store.get("k", 1, 0, 1, body(1));
+    }
+    ByteBuffer into = ByteBuffer.allocate(1);
+    store.get("hangs", 1, 0, 1, List.of(into));
+
+    assertThat(into.array()).containsExactly('x');
+    assertThat(connections).hasValue(2);
+    assertThat(store.metrics().reissuedGets()).isEqualTo(1);
+    assertThat(store.metrics().snapshot().retries()).isZero();
+    assertThat(store.metrics().outages()).isZero();
+  }
+
+  @Test
   void a_server_that_never_gives_leave_gets_the_block_all_the_same() throws Exception {
     store.putAndWait("k", body(BLOCK_BYTES));
     assertThat(heads).hasSize(1);
