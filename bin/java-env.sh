@@ -76,10 +76,97 @@ find_tmp() {
   CURVEFS_TMP= # other commands do without
 }
 
-# For mounts: the JVM's second compiler, which optimizes, only sees to what compiler.json names. It is asked early, since code
-# that waits for its verdict is slow. Who sets the level of compilers has chosen; 4 is both, for all.
-# compile_little [FLAG] : the JVM says on standard output that it has read the file, or where the flag wants it.
-compile_little() {
+# cgroup_directories CONTROLLER ROOT : prints this process's cgroup and its ancestors, for cgroup v1 and v2. A container may
+# see only some of them.
+cgroup_directories() {
+  local controllers path top
+  while IFS=: read -r _ controllers path; do
+    case ,$controllers, in
+      ,,) top=$2/sys/fs/cgroup ;;
+      *,"$1",*) top=$2/sys/fs/cgroup/$1 ;;
+      *) continue ;;
+    esac
+    while [[ $path == /?* ]]; do
+      echo "$top$path"
+      path=${path%/*}
+    done
+    echo "$top"
+  done 2> /dev/null < "$2/proc/self/cgroup"
+}
+
+# usable_cores [ROOT] : prints the cores that this process may use, given its CPU affinity and cgroup quota.
+usable_cores() {
+  local cores directory quota period
+  if [[ ${CURVEFS_JAVA_FLAGS:-} =~ .*-XX:ActiveProcessorCount=([1-9][0-9]*) ]]; then
+    echo "${BASH_REMATCH[1]}"
+    return
+  fi
+  cores=$(unset OMP_NUM_THREADS OMP_THREAD_LIMIT && nproc) # training jobs set these, and nproc obeys them
+  while read -r directory; do
+    quota='' period=''
+    {
+      read -r quota period < "$directory/cpu.max" \
+        || { read -r quota < "$directory/cpu.cfs_quota_us" && read -r period < "$directory/cpu.cfs_period_us"; } || true
+    } 2> /dev/null
+    if [[ $quota/$period =~ ^[1-9][0-9]*/[1-9][0-9]*$ ]] && ((quota < cores * period)); then
+      cores=$(((quota + period - 1) / period))
+    fi
+  done < <(cgroup_directories cpu "${1:-}")
+  echo "$cores"
+}
+
+# usable_memory_mib [ROOT] : prints the host's memory or the cgroup's limit, whichever is less.
+usable_memory_mib() {
+  local mib directory limit
+  mib=$(awk '/^MemTotal/ { print int($2 / 1024) }' "${1:-}/proc/meminfo")
+  while read -r directory; do
+    limit=
+    { read -r limit < "$directory/memory.max" || read -r limit < "$directory/memory.limit_in_bytes" || true; } 2> /dev/null
+    if [[ $limit =~ ^[1-9][0-9]{0,17}$ ]] && ((limit >> 20 < mib)); then
+      mib=$((limit >> 20))
+    fi
+  done < <(cgroup_directories memory "${1:-}")
+  echo "$mib"
+}
+
+# Whether the user has selected a garbage collector; the JVM refuses to start with two.
+user_selects_collector() {
+  [[ "${CURVEFS_JAVA_FLAGS:-} ${JAVA_TOOL_OPTIONS:-} ${JDK_JAVA_OPTIONS:-} ${_JAVA_OPTIONS:-}" \
+    =~ -XX:\+Use(Serial|Parallel|G1|Z|Shenandoah|Epsilon)GC ]]
+}
+
+# heap_mib DEFAULT : prints the heap limit, which the user's -Xmx overrides.
+heap_mib() {
+  if [[ ! ${CURVEFS_JAVA_FLAGS:-} =~ .*-Xmx([1-9][0-9]*)([kKmMgGtT]?) ]]; then
+    echo "$1"
+    return
+  fi
+  case ${BASH_REMATCH[2]} in
+    '') echo $((BASH_REMATCH[1] >> 20)) ;;
+    [kK]) echo $((BASH_REMATCH[1] >> 10)) ;;
+    [mM]) echo "${BASH_REMATCH[1]}" ;;
+    [gG]) echo $((BASH_REMATCH[1] << 10)) ;;
+    [tT]) echo $((BASH_REMATCH[1] << 20)) ;;
+  esac
+}
+
+# choose_collector CORES HEAP_MIB [SERIAL_FLAG...] : for mounts and metaservers. The serial collector takes the least CPU
+# time, but its pauses stop all cores and grow with the heap.
+choose_collector() {
+  if (($1 >= 8 || ($1 > 2 && $(heap_mib "$2") >= 2048))); then
+    collector=(-XX:+UseG1GC)
+  else
+    collector=(-XX:+UseSerialGC "${@:3}")
+  fi
+}
+collector=(-XX:+UseSerialGC)
+
+# choose_compiler CORES [FLAG] : for mounts. With few cores, C2 compiles only what compiler.json names, and is asked early,
+# because code that waits for it is slow. A compilation level set by the user takes precedence.
+# The JVM reports on standard output that it has read the file, unless FLAG redirects that.
+choose_compiler() {
+  (($1 < 8)) || return 0
+  shift
   case ${CURVEFS_JAVA_FLAGS:-} in *TieredStopAtLevel=* | *TieredCompilation* | *CompilationMode=* | *-Xint*) return ;; esac
   compiler=(-XX:+UnlockDiagnosticVMOptions -XX:CompilerDirectivesFile="$CURVEFS_HOME/bin/compiler.json"
     -XX:Tier4InvocationThreshold=400 -XX:Tier4MinInvocationThreshold=200 -XX:Tier4CompileThreshold=1000 "$@")
@@ -102,11 +189,13 @@ curvefs_java() {
     exit 1
   fi
   find_tmp
-  flags=(-XX:+UseSerialGC -Xss512k -XX:MaxDirectMemorySize=64g "-Xmx${heap}m" -XX:+ExitOnOutOfMemoryError -Xshare:auto
+  flags=(-Xss512k -XX:MaxDirectMemorySize=64g "-Xmx${heap}m" -XX:+ExitOnOutOfMemoryError -Xshare:auto
     -Dsun.jnu.encoding=UTF-8 -Dio.netty.tryReflectionSetAccessible=false --enable-native-access=ALL-UNNAMED
     -Dcurvefs.home="$CURVEFS_HOME" "${compiler[@]+"${compiler[@]}"}")
+  user_selects_collector || flags+=("${collector[@]}")
   archive=$(class_archive "$java" "$CURVEFS_LIB")
-  if [ -e "$archive" ]; then
+  # The archive needs compressed object pointers, which ZGC and heaps of about 32 GiB or more do not have.
+  if [ -e "$archive" ] && (($(heap_mib "$heap") <= 31 << 10)) && [[ ${CURVEFS_JAVA_FLAGS:-} != *+UseZGC* ]]; then
     flags+=(-XX:SharedArchiveFile="$archive")
   fi
   if [ -n "$CURVEFS_TMP" ]; then

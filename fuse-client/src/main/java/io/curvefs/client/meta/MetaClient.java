@@ -59,7 +59,10 @@ public final class MetaClient implements AutoCloseable {
   public static final int LIST_PAGE = 2048;
 
   private static final int INODES_PER_REQUEST = 1000;
-  private static final int IO_THREADS = 1;
+
+  /** A connection stays on one thread, so more threads than metaservers would be idle. */
+  private static final int IO_THREADS =
+      Math.max(1, Math.min(8, Runtime.getRuntime().availableProcessors() / 4));
 
   private final RpcClient rpc;
   private final ScheduledExecutorService timer;

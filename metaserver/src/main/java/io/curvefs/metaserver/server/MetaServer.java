@@ -68,8 +68,9 @@ import org.slf4j.LoggerFactory;
 /** One metaserver process, wired. */
 public final class MetaServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MetaServer.class);
-  private static final int RPC_THREADS = 2;
-  private static final int READER_THREADS = 4;
+  private static final int CORES = Runtime.getRuntime().availableProcessors();
+  private static final int RPC_THREADS = Math.max(2, CORES / 2);
+  private static final int READER_THREADS = Math.max(4, CORES / 2);
   private static final int PROBE_THREADS = 16;
   private static final Duration HELLO_MAX = Duration.ofSeconds(1);
 
