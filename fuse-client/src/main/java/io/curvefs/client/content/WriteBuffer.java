@@ -22,17 +22,22 @@ import org.slf4j.LoggerFactory;
  * The bytes of all files that are written but not yet in the object store, bounded. When too much
  * of it is gathered without being on its way, the files written to longest ago are sent as they
  * are; what is on its way frees its pages by itself, and writers wait for that when the buffer is
- * full. Thread-safe.
+ * full, or when enough is queued to keep the link busy. Thread-safe.
  */
 public final class WriteBuffer {
   private static final Logger log = LoggerFactory.getLogger(WriteBuffer.class);
 
   private static final Duration PATIENCE = Duration.ofSeconds(200);
 
+  /** Sealed data that may always be in flight or queued, however small the upload window. */
+  private static final long SENDING_BYTES_MIN = 96L << 20;
+
   private final PagePool pool;
   private final int pagesMax;
   private final Duration patience;
   private final LongSupplier nanoTime;
+
+  private volatile LongSupplier sendingBytesMax = () -> Long.MAX_VALUE;
 
   /** When pages of any file last arrived, or this began. */
   @GuardedBy("this")
@@ -95,6 +100,16 @@ public final class WriteBuffer {
     this.arrivedAt = nanoTime.getAsLong();
   }
 
+  /**
+   * Makes writers wait while twice the upload window is in flight or queued. More would not speed
+   * up the upload; it would only take memory and make close slower.
+   *
+   * @param windowBytes called with this buffer's lock held
+   */
+  public void followUploadWindow(LongSupplier windowBytes) {
+    sendingBytesMax = () -> Math.max(SENDING_BYTES_MIN, 2 * windowBytes.getAsLong());
+  }
+
   /** How long is waited for something to move. */
   public Duration patience() {
     return patience;
@@ -144,15 +159,23 @@ public final class WriteBuffer {
         sendOldest(deadline);
       }
       synchronized (this) {
-        while (pagesUsed + count > pagesMax && arrivals == arrivalsBefore) {
+        while (!hasRoom(count) && arrivals == arrivalsBefore) {
           awaitChange(deadline, stallsBefore);
         }
-        if (pagesUsed + count <= pagesMax) {
+        if (hasRoom(count)) {
           pagesUsed += count;
           return;
         }
       }
     }
+  }
+
+  /** Pages whose upload keeps failing do not hold up other files while memory is left. */
+  @GuardedBy("this")
+  private boolean hasRoom(int count) {
+    long sendingBytes = (long) (pagesSending - pagesFailing) * PagePool.PAGE_BYTES;
+    return pagesUsed + count <= pagesMax
+        && (sendingBytes < SENDING_BYTES_MIN || sendingBytes < sendingBytesMax.getAsLong());
   }
 
   @GuardedBy("this")
@@ -220,8 +243,8 @@ public final class WriteBuffer {
     pagesFailing += count;
     if (pagesFailing == pagesSending) {
       stalls++;
-      notifyAll();
     }
+    notifyAll();
   }
 
   /** Pages that had {@link #failed} are uploaded or dropped; {@link #arrived} follows. */

@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The data path of a mount. Thread-safe. */
 public final class DataClient implements Contents {
-  private static final int BACKGROUND_THREADS = 4;
+  private static final int COMMIT_THREADS_MAX = 128;
 
   private final FileStore store;
   private final ExecutorService background;
@@ -62,9 +62,8 @@ public final class DataClient implements Contents {
       ContentListener listener,
       BlockPlaces.Opener opener) {
     this.listener = listener;
-    this.background =
-        Executors.newFixedThreadPool(
-            BACKGROUND_THREADS, new DefaultThreadFactory("data-commit", true));
+    buffer.followUploadWindow(objects::uploadWindowBytes);
+    this.background = GrowingPool.of("data-commit", COMMIT_THREADS_MAX);
     this.timer =
         Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("data-timer", true));
     this.store =

@@ -42,8 +42,12 @@ import org.slf4j.LoggerFactory;
 final class StagedUploads implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(StagedUploads.class);
 
-  private static final int BLOCKS_MAX = 64;
-  private static final long BYTES_MAX = 24L << 20;
+  /** What may always be in flight, however small the upload window or the budget. */
+  static final long BYTES_MIN = 24L << 20;
+
+  /** The least that a block counts for, which bounds the number of small ones. */
+  private static final long CHARGE_BYTES_MIN = BYTES_MIN / 64;
+
   private static final Duration PAGES_MAX = Duration.ofSeconds(30);
   private static final int SETTLING_THREADS = 4;
   static final Duration PAUSE_MIN = Duration.ofMillis(500);
@@ -67,6 +71,7 @@ final class StagedUploads implements AutoCloseable {
   private final Journal journal;
   private final ObjectStore objects;
   private final PagePool pool;
+  private final long budgetBytes;
   private final Copies copies;
   private final Function<BlockId, String> keys;
   private final WallClock clock;
@@ -100,9 +105,6 @@ final class StagedUploads implements AutoCloseable {
    */
   @GuardedBy("this")
   private final TreeMap<Long, PendingBlock> notUploaded = new TreeMap<>();
-
-  @GuardedBy("this")
-  private int blocksUnderWay;
 
   @GuardedBy("this")
   private long bytesUnderWay;
@@ -178,6 +180,7 @@ final class StagedUploads implements AutoCloseable {
   }
 
   /**
+   * @param budgetBytes of the pool that blocks in flight may take
    * @param copies asked for what the journal cannot read; may ask the journal once more
    * @param deadline age of the oldest block from which on writers are held up
    * @param pauseMin before what has failed is tried again; each time it doubles
@@ -187,6 +190,7 @@ final class StagedUploads implements AutoCloseable {
       Journal journal,
       ObjectStore objects,
       PagePool pool,
+      long budgetBytes,
       Copies copies,
       Function<BlockId, String> keys,
       WallClock clock,
@@ -196,6 +200,7 @@ final class StagedUploads implements AutoCloseable {
     this.journal = journal;
     this.objects = objects;
     this.pool = pool;
+    this.budgetBytes = budgetBytes;
     this.copies = copies;
     this.keys = keys;
     this.clock = clock;
@@ -262,17 +267,19 @@ final class StagedUploads implements AutoCloseable {
       return null;
     }
     Item item = waiting.remove();
-    blocksUnderWay++;
-    bytesUnderWay += item.block.id.length();
+    bytesUnderWay += charge(item);
     return item;
   }
 
   @GuardedBy("this")
   private boolean fits(@Nullable Item item) {
-    return item != null
-        && (blocksUnderWay == 0
-            || (blocksUnderWay < BLOCKS_MAX
-                && bytesUnderWay + item.block.id.length() <= BYTES_MAX));
+    // The store's window grows only while more is offered than it sends.
+    long bytesMax = Math.max(BYTES_MIN, Math.min(budgetBytes, 2 * objects.uploadWindowBytes()));
+    return item != null && bytesUnderWay + charge(item) <= bytesMax;
+  }
+
+  private static long charge(Item item) {
+    return Math.max(CHARGE_BYTES_MIN, item.block.id.length());
   }
 
   private void send(Item item) {
@@ -356,8 +363,7 @@ final class StagedUploads implements AutoCloseable {
   }
 
   private synchronized void arrived(Item item) {
-    blocksUnderWay--;
-    bytesUnderWay -= item.block.id.length();
+    bytesUnderWay -= charge(item);
     notifyAll();
   }
 

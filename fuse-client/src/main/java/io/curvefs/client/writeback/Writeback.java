@@ -42,6 +42,7 @@ public final class Writeback implements BlockPlaces {
   private Writeback(
       Journal journal,
       Duration deadline,
+      long uploadBytesMax,
       Duration pauseMin,
       FileStore store,
       ScheduledExecutorService timer,
@@ -53,6 +54,7 @@ public final class Writeback implements BlockPlaces {
             journal,
             store.objects(),
             store.buffer().pool(),
+            uploadBytesMax,
             store.cache()::read,
             store::key,
             store.clock(),
@@ -76,17 +78,19 @@ public final class Writeback implements BlockPlaces {
    *
    * @param journal stays the caller's
    * @param deadline age of what waits there from which on writers are held up
+   * @param uploadBytesMax memory for blocks that are being uploaded; at least 24 MiB are used
    */
-  public static Opener over(Journal journal, Duration deadline) {
-    return over(journal, deadline, StagedUploads.PAUSE_MIN);
+  public static Opener over(Journal journal, Duration deadline, long uploadBytesMax) {
+    return over(journal, deadline, uploadBytesMax, StagedUploads.PAUSE_MIN);
   }
 
   /**
    * @param pauseMin before what could not be uploaded is tried again; each time it doubles
    */
-  public static Opener over(Journal journal, Duration deadline, Duration pauseMin) {
+  public static Opener over(
+      Journal journal, Duration deadline, long uploadBytesMax, Duration pauseMin) {
     return (store, timer, drained) ->
-        new Writeback(journal, deadline, pauseMin, store, timer, drained);
+        new Writeback(journal, deadline, uploadBytesMax, pauseMin, store, timer, drained);
   }
 
   /**

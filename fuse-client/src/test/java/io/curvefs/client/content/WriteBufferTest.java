@@ -1,6 +1,7 @@
 package io.curvefs.client.content;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.error.Refusal;
@@ -46,6 +47,27 @@ class WriteBufferTest {
         });
     assertThat(buffer.acquire(1)).as("there is room left").hasSize(1);
     assertThat(asked).hasValue(1);
+  }
+
+  @Test
+  void a_large_buffer_holds_only_twice_the_upload_window_of_sealed_data() throws IOException {
+    WriteBuffer large = new WriteBuffer(new PagePool(1 << 20), 8L << 30, Duration.ZERO, now::get);
+    AtomicLong window = new AtomicLong(4 << 20);
+    large.followUploadWindow(window::get);
+    int pagesOf96Mib = (96 << 20) / PagePool.PAGE_BYTES;
+
+    large.sending(pagesOf96Mib - 1);
+    assertThat(large.acquire(1)).hasSize(1);
+    large.sending(1);
+    assertThatThrownBy(() -> large.acquire(1)).isInstanceOf(RefusedException.class);
+
+    window.set(96 << 20);
+    assertThat(large.acquire(1)).hasSize(1);
+    large.sending(pagesOf96Mib);
+    assertThatThrownBy(() -> large.acquire(1)).isInstanceOf(RefusedException.class);
+
+    large.failed(pagesOf96Mib);
+    assertThat(large.acquire(1)).as("failing uploads do not count").hasSize(1);
   }
 
   @Test

@@ -181,7 +181,7 @@ public final class LocalMount implements AutoCloseable {
             seen.listener(),
             journal == null
                 ? BlockPlaces.BUCKET
-                : Writeback.over(journal, deadline, Duration.ofMillis(20)));
+                : Writeback.over(journal, deadline, writeBufferBytes / 4, Duration.ofMillis(20)));
     vfs =
         new Vfs(
             namespace, data, seen, new NoControl(), new VfsOptions(InodeId.ROOT, false, 32 << 20));

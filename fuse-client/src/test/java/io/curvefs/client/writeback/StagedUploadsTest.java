@@ -72,6 +72,13 @@ class StagedUploadsTest {
 
     final BlockingQueue<Put> puts = new LinkedBlockingQueue<>();
 
+    volatile long windowBytes;
+
+    @Override
+    public long uploadWindowBytes() {
+      return windowBytes;
+    }
+
     Put await() throws InterruptedException {
       Put put = puts.poll(10, TimeUnit.SECONDS);
       assertThat(put).as("a put").isNotNull();
@@ -131,6 +138,7 @@ class StagedUploadsTest {
             journal,
             objects,
             pool,
+            4 * StagedUploads.BYTES_MIN,
             this::copy,
             id -> Long.toString(id.slice()),
             CLOCK,
@@ -223,6 +231,29 @@ class StagedUploadsTest {
     again.run();
     underWay.values().forEach(put -> put.end().complete(null));
     assertThat(objects.await().key()).isEqualTo("100");
+  }
+
+  @Test
+  void uploads_in_flight_follow_the_window_of_the_store_within_the_budget() throws Exception {
+    objects.windowBytes = StagedUploads.BYTES_MIN;
+    for (long slice = 1; slice <= 5 * UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+    }
+    HeldPuts.Put first = awaitExactly(2 * UNDER_WAY_MAX);
+
+    objects.windowBytes = 1L << 30;
+    first.end().complete(null);
+    awaitExactly(2 * UNDER_WAY_MAX + 1);
+  }
+
+  /** Returns the first of the puts. */
+  private HeldPuts.Put awaitExactly(int count) throws InterruptedException {
+    HeldPuts.Put first = objects.await();
+    for (int i = 1; i < count; i++) {
+      objects.await();
+    }
+    assertThat(objects.puts.poll(100, TimeUnit.MILLISECONDS)).as("a further put").isNull();
+    return first;
   }
 
   @Test

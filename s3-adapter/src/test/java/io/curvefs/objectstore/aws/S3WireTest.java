@@ -23,10 +23,12 @@ import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -188,6 +190,29 @@ class S3WireTest {
     assertThat(heads)
         .map(head -> value(head, "expect"))
         .containsExactly("100-continue", "", "", "100-continue", "");
+  }
+
+  @Test
+  void uploads_to_a_distant_store_grow_beyond_eight_blocks_in_flight() throws Exception {
+    AtomicInteger inFlight = new AtomicInteger();
+    AtomicInteger peak = new AtomicInteger();
+    handler =
+        (head, in, client) -> {
+          peak.accumulateAndGet(inFlight.incrementAndGet(), Math::max);
+          in.skipNBytes(Long.parseLong(value(head, "content-length")));
+          LockSupport.parkNanos(Duration.ofMillis(500).toNanos());
+          inFlight.decrementAndGet();
+          return say(client, OK);
+        };
+    store.putAndWait("k", body(1));
+    List<ByteBuffer> block = body(BLOCK_BYTES);
+    List<CompletableFuture<Void>> puts = new ArrayList<>();
+    for (int i = 0; i < 40; i++) {
+      puts.add(store.put("k", block));
+    }
+    puts.forEach(CompletableFuture::join);
+    assertThat(peak).hasValueGreaterThan(8);
+    assertThat(store.uploadWindowBytes()).isGreaterThan(BLOCK_BYTES);
   }
 
   @Test
