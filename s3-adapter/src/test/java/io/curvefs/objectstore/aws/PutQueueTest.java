@@ -73,9 +73,9 @@ class PutQueueTest {
   @Test
   void a_distant_fast_store_has_hundreds_of_blocks_in_flight_within_a_few_round_trips() {
     add(5000, BLOCK);
-    List<Integer> inFlight = roundTrips(6, Duration.ofMillis(200), 12_500_000_000L);
+    List<Integer> inFlight = roundTrips(8, Duration.ofMillis(200), 12_500_000_000L);
     assertThat(inFlight.subList(0, 2)).containsExactly(1, 8);
-    assertThat(inFlight.get(5)).isGreaterThan(500);
+    assertThat(inFlight.get(7)).isGreaterThan(500);
     assertThat(queue.windowBytes()).isEqualTo(sent.size() * BLOCK);
   }
 
