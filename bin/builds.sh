@@ -24,7 +24,8 @@ archive_classes() {
   archive=$(class_archive "$java" "$PWD/$build")
   gunzip -c bin/classes.gz > "$build/classes/list"
   "$java" -Xshare:dump -XX:SharedClassListFile="$build/classes/list" -XX:SharedArchiveFile="$archive" \
-    -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$PWD/$build/*" > "$build/classes/log" 2>&1 \
+    -XX:+UseSerialGC -XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED \
+    -cp "$PWD/$build/*" > "$build/classes/log" 2>&1 \
     || { rm -f "$archive"; echo "cannot create the class data archive (see $PWD/$build/classes/log): everything works, but starts more slowly" >&2; }
   rm "$build/classes/list"
 }
