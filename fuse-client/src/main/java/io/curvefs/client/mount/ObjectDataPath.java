@@ -114,7 +114,8 @@ final class ObjectDataPath implements DataPath {
       BlockPlaces.Opener places =
           journal == null
               ? BlockPlaces.BUCKET
-              : Writeback.over(journal, options.writeback().deadline(), budget.transferBytes() / 4 * 3);
+              : Writeback.over(
+                  journal, options.writeback().deadline(), budget.transferBytes() / 4 * 3);
       this.data =
           opened(
               new DataClient(
