@@ -71,7 +71,7 @@ find_tmp() {
       return
     fi
   done
-  echo "curvefs: no directory for temporary files that programs can be run from: /tmp and /var/tmp are read-only" \
+  echo "curvefs: no temporary directory allows executing files: /tmp and /var/tmp are read-only" \
     "or mounted noexec. Metaservers and mounts need one: set TMPDIR" >&2
   CURVEFS_TMP= # other commands do without
 }

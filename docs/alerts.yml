@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Raft group {{ $labels.group }} has no leader'
-          description: Its files can be neither looked up nor changed. Start the metaservers that 'curvefs cluster' shows as down.
+          description: Its files cannot be looked up or changed. Start the metaservers that 'curvefs cluster' shows as down.
 
       # This also fires when all metaservers are down and none is left to report the missing majority.
       - alert: CurveFSMetaserverDown
@@ -17,8 +17,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: 'The metaserver at {{ $labels.instance }} does not answer'
-          description: Start it again; its log says why it has ended.
+          summary: 'The metaserver at {{ $labels.instance }} is not responding'
+          description: Restart it, and check its log for why it stopped.
 
       - alert: CurveFSDiskFilling
         expr: |
@@ -31,7 +31,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: 'The disk of metaserver {{ $labels.server_id }} is filling: {{ $value | humanizePercentage }} free'
+          summary: 'The disk of metaserver {{ $labels.server_id }} is filling up: {{ $value | humanizePercentage }} free'
           description: Enlarge the disk of its --data-dir, add a metaserver, or remove files.
 
       - alert: CurveFSDiskFull
@@ -40,7 +40,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Metaserver {{ $labels.server_id }} has {{ $value | humanize1024 }}B free'
-          description: Below 1 GiB it creates nothing new. Enlarge the disk of its --data-dir, or remove files.
+          description: Below 1 GiB it rejects requests that create files. Enlarge the disk of its --data-dir, or remove files.
 
   - name: curvefs-mounts
     rules:
@@ -48,16 +48,16 @@ groups:
         expr: curvefs_s3_outage_seconds > 30
         labels: {severity: critical}
         annotations:
-          summary: 'The object store of {{ $labels.file_system }} does not answer {{ $labels.instance }}'
-          description: Programs get EIO after s3_timeout. The log of the mount names the cause.
+          summary: 'The object store of {{ $labels.file_system }} is not responding to {{ $labels.instance }}'
+          description: Applications get EIO after s3_timeout. See the mount's log for the cause.
 
       - alert: CurveFSJournalGrowing
         expr: curvefs_writeback_oldest_seconds > 300 and delta(curvefs_writeback_bytes[10m]) >= 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} does not drain'
-          description: Its bytes are on this host alone. Uploads fail, or are slower than the writers; see the log of the mount.
+          summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} is not draining'
+          description: This host has the only copy of its data. Uploads are failing or are slower than the writers; see the mount's log.
 
       - alert: CurveFSJournalFull
         expr: curvefs_writeback_journal_bytes / (curvefs_writeback_journal_bytes_max > 0) > 0.9
@@ -65,14 +65,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} is {{ $value | humanizePercentage }} full'
-          description: Writers wait for uploads. Raise writeback_size, or look at the line to the object store.
+          description: Writers wait for uploads. Raise writeback_size, or check the bandwidth to the object store.
 
       - alert: CurveFSJournalDamaged
         expr: curvefs_writeback_damaged > 0
         labels: {severity: critical}
         annotations:
-          summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} has lost bytes'
-          description: "'curvefs stats --once' on that host names each file, with the remedy."
+          summary: 'The write-back journal of {{ $labels.mount_point }} at {{ $labels.instance }} has lost data'
+          description: "'curvefs stats --once' on that host lists each affected file and how to repair it."
 
       # A cache that is still being filled misses too, but it neither evicts nor rejects blocks.
       - alert: CurveFSCacheUseless
@@ -84,13 +84,13 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: 'The disk cache of {{ $labels.mount_point }} at {{ $labels.instance }} answers {{ $value | humanizePercentage }} of the reads'
-          description: What is read does not fit, or is read only once. Raise cache_size, or share a cache in memcached.
+          summary: 'The disk cache of {{ $labels.mount_point }} at {{ $labels.instance }} serves only {{ $value | humanizePercentage }} of the reads'
+          description: The working set does not fit in the cache, or data is read only once. Raise cache_size, or share a cache in memcached.
 
       - alert: CurveFSCacheFailing
         expr: rate(curvefs_cache_errors_total[10m]) > 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: 'The {{ $labels.tier }} cache of {{ $labels.mount_point }} at {{ $labels.instance }} fails'
-          description: Reads go to the object store instead. A disk or a server fails, or a stranger writes to memcached.
+          summary: 'The {{ $labels.tier }} cache of {{ $labels.mount_point }} at {{ $labels.instance }} is failing'
+          description: Reads go to the object store instead. A cache disk or memcached server is failing, or an unauthorized client is writing to memcached.

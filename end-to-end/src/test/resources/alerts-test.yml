@@ -19,7 +19,7 @@ tests:
           - exp_labels: {severity: critical, job: 'c', group: '1'}
             exp_annotations:
               summary: "Raft group 1 has no leader"
-              description: "Its files can be neither looked up nor changed. Start the metaservers that 'curvefs cluster' shows as down."
+              description: "Its files cannot be looked up or changed. Start the metaservers that 'curvefs cluster' shows as down."
 
   - name: a metaserver that is down is told, a mount that has ended is not
     interval: 1m
@@ -35,8 +35,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: 'c', instance: 's1'}
             exp_annotations:
-              summary: "The metaserver at s1 does not answer"
-              description: "Start it again; its log says why it has ended."
+              summary: "The metaserver at s1 is not responding"
+              description: "Restart it, and check its log for why it stopped."
 
   - name: a disk that is nearly full, or will be within a day, is told; one that stays as it is is not
     interval: 1m
@@ -54,11 +54,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: 'c', instance: 's1', server_id: '1'}
             exp_annotations:
-              summary: "The disk of metaserver 1 is filling: 10% free"
+              summary: "The disk of metaserver 1 is filling up: 10% free"
               description: "Enlarge the disk of its --data-dir, add a metaserver, or remove files."
           - exp_labels: {severity: warning, job: 'c', instance: 's2', server_id: '2'}
             exp_annotations:
-              summary: "The disk of metaserver 2 is filling: 40% free"
+              summary: "The disk of metaserver 2 is filling up: 40% free"
               description: "Enlarge the disk of its --data-dir, add a metaserver, or remove files."
 
   - name: the last two GiB are told
@@ -75,7 +75,7 @@ tests:
           - exp_labels: {severity: critical, job: 'c', instance: 's1', server_id: '1'}
             exp_annotations:
               summary: "Metaserver 1 has 1GiB free"
-              description: "Below 1 GiB it creates nothing new. Enlarge the disk of its --data-dir, or remove files."
+              description: "Below 1 GiB it rejects requests that create files. Enlarge the disk of its --data-dir, or remove files."
 
   - name: an outage is told while it lasts, a pause is not
     interval: 1m
@@ -88,8 +88,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: 'c', instance: 'away', file_system: 'train', mount_point: '/mnt'}
             exp_annotations:
-              summary: "The object store of train does not answer away"
-              description: "Programs get EIO after s3_timeout. The log of the mount names the cause."
+              summary: "The object store of train is not responding to away"
+              description: "Applications get EIO after s3_timeout. See the mount's log for the cause."
       - {eval_time: 4m, alertname: CurveFSStoreAway, exp_alerts: []}
 
   - name: a journal that grows or is stuck is told; one that drains, or is young, is not
@@ -110,12 +110,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: 'c', instance: 'grows', file_system: 'train', mount_point: '/mnt'}
             exp_annotations:
-              summary: "The write-back journal of /mnt at grows does not drain"
-              description: "Its bytes are on this host alone. Uploads fail, or are slower than the writers; see the log of the mount."
+              summary: "The write-back journal of /mnt at grows is not draining"
+              description: "This host has the only copy of its data. Uploads are failing or are slower than the writers; see the mount's log."
           - exp_labels: {severity: warning, job: 'c', instance: 'stuck', file_system: 'train', mount_point: '/mnt'}
             exp_annotations:
-              summary: "The write-back journal of /mnt at stuck does not drain"
-              description: "Its bytes are on this host alone. Uploads fail, or are slower than the writers; see the log of the mount."
+              summary: "The write-back journal of /mnt at stuck is not draining"
+              description: "This host has the only copy of its data. Uploads are failing or are slower than the writers; see the mount's log."
 
   - name: a full journal is told; one that an earlier mount has left is not
     interval: 1m
@@ -133,7 +133,7 @@ tests:
           - exp_labels: {severity: warning, job: 'c', instance: 'full', file_system: 'train', mount_point: '/mnt'}
             exp_annotations:
               summary: "The write-back journal of /mnt at full is 95% full"
-              description: "Writers wait for uploads. Raise writeback_size, or look at the line to the object store."
+              description: "Writers wait for uploads. Raise writeback_size, or check the bandwidth to the object store."
 
   - name: lost bytes are told at once
     interval: 1m
@@ -146,8 +146,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: 'c', instance: 'm', file_system: 'train', mount_point: '/mnt'}
             exp_annotations:
-              summary: "The write-back journal of /mnt at m has lost bytes"
-              description: "'curvefs stats --once' on that host names each file, with the remedy."
+              summary: "The write-back journal of /mnt at m has lost data"
+              description: "'curvefs stats --once' on that host lists each affected file and how to repair it."
 
   - name: a full cache without hits is told; a first epoch, a cache that helps and an idle one are not
     interval: 1m
@@ -179,12 +179,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: 'c', instance: 'evicts', file_system: 'train', mount_point: '/mnt', tier: 'disk'}
             exp_annotations:
-              summary: "The disk cache of /mnt at evicts answers 1% of the reads"
-              description: "What is read does not fit, or is read only once. Raise cache_size, or share a cache in memcached."
+              summary: "The disk cache of /mnt at evicts serves only 1% of the reads"
+              description: "The working set does not fit in the cache, or data is read only once. Raise cache_size, or share a cache in memcached."
           - exp_labels: {severity: warning, job: 'c', instance: 'refuses', file_system: 'train', mount_point: '/mnt', tier: 'disk'}
             exp_annotations:
-              summary: "The disk cache of /mnt at refuses answers 0% of the reads"
-              description: "What is read does not fit, or is read only once. Raise cache_size, or share a cache in memcached."
+              summary: "The disk cache of /mnt at refuses serves only 0% of the reads"
+              description: "The working set does not fit in the cache, or data is read only once. Raise cache_size, or share a cache in memcached."
 
   - name: errors that go on are told, a single one is not
     interval: 1m
@@ -197,5 +197,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: 'c', instance: 'forged', file_system: 'train', mount_point: '/mnt', tier: 'memcached'}
             exp_annotations:
-              summary: "The memcached cache of /mnt at forged fails"
-              description: "Reads go to the object store instead. A disk or a server fails, or a stranger writes to memcached."
+              summary: "The memcached cache of /mnt at forged is failing"
+              description: "Reads go to the object store instead. A cache disk or memcached server is failing, or an unauthorized client is writing to memcached."

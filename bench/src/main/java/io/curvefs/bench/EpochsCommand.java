@@ -19,11 +19,10 @@ import picocli.CommandLine.Option;
     name = "epochs",
     hidden = true,
     description = {
-      "Measure shuffled epochs of a training set on an installation of its own: S3 with latency,",
-      "a metaserver, memcached, two mounts. Cold, with a warmup running ahead, on a second host"
-          + " from",
-      "memcached, from disk, from the page cache; beside a local directory. All that is read is",
-      "checked. Takes eight minutes on two cores. Ends and removes all it started."
+      "Measure shuffled epochs over a training dataset on a temporary cluster: S3 with added latency,",
+      "a metaserver, memcached and two mounts. Reads run cold, behind a warmup, on a second host from",
+      "memcached, from the disk cache and from the page cache, with a local directory as the baseline. All data",
+      "is verified. Takes eight minutes on two cores. Stops and removes everything that it started."
     },
     mixinStandardHelpOptions = true)
 final class EpochsCommand implements Callable<Integer> {
@@ -36,54 +35,56 @@ final class EpochsCommand implements Callable<Integer> {
 
   @Option(
       names = "--short",
-      description = "4000 small files, and large ones of 128 MiB: less than ten minutes.")
+      description = "Use 4000 small files and large files of 128 MiB; takes less than ten minutes.")
   private boolean brief;
 
   @Option(
       names = "--files",
       paramLabel = "N",
-      description = "Small files. Default: 20000; with --short 4000")
+      description = "Number of small files. Default: 20000; with --short 4000")
   private @Nullable Integer files;
 
   @Option(
       names = "--large-files",
       paramLabel = "N",
       defaultValue = "4",
-      description = "Large files. Default: ${DEFAULT-VALUE}")
+      description = "Number of large files. Default: ${DEFAULT-VALUE}")
   private int largeFiles;
 
   @Option(
       names = "--large-size",
       paramLabel = "SIZE",
-      description = "Of each large file. Default: 256M; with --short 128M")
+      description = "Size of each large file. Default: 256M; with --short 128M")
   private @Nullable String largeSize;
 
   @Option(
       names = "--readers",
       paramLabel = "N",
       defaultValue = "8",
-      description = "Threads that read. Default: ${DEFAULT-VALUE}")
+      description = "Number of reader threads. Default: ${DEFAULT-VALUE}")
   private int readers;
 
   @Option(
       names = "--warmup-threads",
       paramLabel = "N",
       defaultValue = "16",
-      description = "Of a warmup, and of S3 alone beside it. Default: ${DEFAULT-VALUE}")
+      description =
+          "Number of threads of the warmup and of the S3-only baseline. Default: ${DEFAULT-VALUE}")
   private int warmupThreads;
 
   @Option(
       names = "--rounds",
       paramLabel = "N",
       defaultValue = "3",
-      description = "Of warm epochs, whose medians are told. Default: ${DEFAULT-VALUE}")
+      description =
+          "Number of rounds of warm epochs; the median is reported. Default: ${DEFAULT-VALUE}")
   private int rounds;
 
   @Option(
       names = "--latency-millis",
       paramLabel = "N",
       defaultValue = "20",
-      description = "That S3 adds to each request. Default: ${DEFAULT-VALUE}")
+      description = "Latency that S3 adds to each request. Default: ${DEFAULT-VALUE}")
   private int latencyMillis;
 
   @Option(
@@ -91,26 +92,24 @@ final class EpochsCommand implements Callable<Integer> {
       paramLabel = "SIZE",
       defaultValue = "256M",
       description =
-          "Bytes per second that S3's line carries; 0: no limit. Default: ${DEFAULT-VALUE}, about"
-              + " 2 Gbit/s")
+          "S3 bandwidth in bytes per second; 0: no limit. Default: ${DEFAULT-VALUE}, about 2 Gbit/s")
   private String s3Bandwidth;
 
   @Option(
       names = "--mount-options",
       paramLabel = "OPT,...",
       description =
-          "Options of the mounts that read. Default: those for a set that does not change,"
-              + " passthrough,"
+          "Mount options of the readers. Default: those for an immutable dataset, passthrough,"
               + UNCHANGING
-              + "; no_open instead of passthrough where the kernel is older than 6.9. With"
-              + " 'defaults' names, attributes and opens are asked for.")
+              + "; no_open instead of passthrough on kernels older than 6.9. With 'defaults',"
+              + " lookups, attributes and opens are requested from the mount.")
   private @Nullable String mountOptions;
 
   @Option(
       names = "--seed",
       paramLabel = "N",
       defaultValue = "1",
-      description = "Of content and orders. Default: ${DEFAULT-VALUE}")
+      description = "Random seed for file contents and read order. Default: ${DEFAULT-VALUE}")
   private long seed;
 
   @Mixin private MeasuringPlace place;
@@ -131,7 +130,7 @@ final class EpochsCommand implements Callable<Integer> {
       System.out.print(report.text());
     }
     if (report.wrongBytes() > 0) {
-      throw new IOException(report.wrongBytes() + " bytes were not what had been written");
+      throw new IOException(report.wrongBytes() + " bytes read differ from the data written");
     }
     return 0;
   }

@@ -16,10 +16,10 @@ final class MeasuringPlace {
   @Option(
       names = "--data",
       paramLabel = "DIR",
-      description = "For all files meanwhile; empty or new. Default: a new one in /var/tmp")
+      description = "Working directory; must be empty or new. Default: a new one in /var/tmp")
   private @Nullable Path data;
 
-  @Option(names = "--keep", description = "Leave these files behind; logs are among them.")
+  @Option(names = "--keep", description = "Keep the working directory, including the logs.")
   private boolean keep;
 
   /**
@@ -31,7 +31,9 @@ final class MeasuringPlace {
     Path directory = directory(name);
     if (directory.toString().matches(".*[\\s,].*")) {
       throw new IllegalArgumentException(
-          "--data " + directory + ": blanks and commas are not possible in mount options");
+          "--data "
+              + directory
+              + ": the path is used in mount options and must not contain spaces or commas");
     }
     return new Installation(Home.ofThisProcess(), directory, keep, commandMax);
   }

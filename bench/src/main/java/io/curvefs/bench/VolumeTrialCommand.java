@@ -17,14 +17,14 @@ import picocli.CommandLine.Option;
     name = "volume-trial",
     hidden = true,
     description = {
-      "Try a file system on a volume, in an installation of its own: three metaservers, two mounts, a",
-      "sparse file. Round by round it is filled to the last block; then files are changed at random and",
-      "moved by 'curvefs volume defrag', and half of all is deleted. Metaservers, mounts and defragmentations",
-      "die meanwhile, most of them at a named step on the way of blocks. After each death every block must",
-      "have one owner or none, and all files that are changed are compared with a model; those that fill the",
-      "volume are when it is full. Exits with 1 when a block is lost or given twice, a byte is wrong, a",
-      "full volume has free blocks, deleted ones stay on the disk beneath, or 'curvefs fsck' finds anything",
-      "else. Takes some minutes. Ends and removes all it started."
+      "Crash-test a file system on a volume, on a temporary cluster: three metaservers, two mounts and a",
+      "sparse file. Each round fills the volume to the last block, changes files at random, moves them with",
+      "'curvefs volume defrag' and deletes half of the data. Meanwhile metaservers, mounts and defragmentations",
+      "are killed, mostly at named crash points in the life cycle of a block. After each kill every block must",
+      "have at most one owner, and all changed files are compared with a model; the files that fill the volume",
+      "are compared when it is full. Exits with 1 if a block is leaked or allocated twice, a byte is wrong, a",
+      "full volume has free blocks, deleted blocks stay in the backing file, or 'curvefs fsck' finds any other",
+      "problem. Takes a few minutes. Stops and removes everything that it started."
     },
     mixinStandardHelpOptions = true)
 final class VolumeTrialCommand implements Callable<Integer> {
@@ -32,14 +32,14 @@ final class VolumeTrialCommand implements Callable<Integer> {
       names = "--fill-rounds",
       paramLabel = "N",
       defaultValue = "2",
-      description = "How often the volume is filled. Default: ${DEFAULT-VALUE}")
+      description = "Number of times the volume is filled. Default: ${DEFAULT-VALUE}")
   private int fillRounds;
 
   @Option(
       names = "--kills",
       paramLabel = "N",
       defaultValue = "16",
-      description = "Deaths of metaservers and mounts, at least. Default: ${DEFAULT-VALUE}")
+      description = "Minimum number of kills of metaservers and mounts. Default: ${DEFAULT-VALUE}")
   private int kills;
 
   @Option(
@@ -47,7 +47,7 @@ final class VolumeTrialCommand implements Callable<Integer> {
       paramLabel = "S",
       defaultValue = "60",
       description =
-          "Of random changes, in all rounds, or as long as the kills take. Default: ${DEFAULT-VALUE}")
+          "Total duration of random changes over all rounds; longer if the kills need it. Default: ${DEFAULT-VALUE}")
   private int seconds;
 
   @Option(
@@ -55,15 +55,14 @@ final class VolumeTrialCommand implements Callable<Integer> {
       paramLabel = "M",
       defaultValue = "1000000",
       description =
-          "Begin no further round after that time; the report says how many there were. Default: no"
-              + " limit")
+          "Start no further round after this time; the report shows how many ran. Default: no limit")
   private int minutes;
 
   @Option(
       names = "--volume-mib",
       paramLabel = "N",
       defaultValue = "1024",
-      description = "Of the volume. Default: ${DEFAULT-VALUE}")
+      description = "Size of the volume. Default: ${DEFAULT-VALUE}")
   private int volumeMib;
 
   @Option(
@@ -71,14 +70,13 @@ final class VolumeTrialCommand implements Callable<Integer> {
       paramLabel = "N",
       defaultValue = "100",
       description =
-          "Length of the file that is truncated, of which 2 MiB of each GiB are written. Default:"
-              + " ${DEFAULT-VALUE}")
+          "Length of the sparse file that is truncated; 2 MiB of each GiB are written. Default: ${DEFAULT-VALUE}")
   private int sparseGib;
 
   @Option(
       names = "--seed",
       paramLabel = "N",
-      description = "Of everything that is random. Default: another one each time")
+      description = "Random seed. Default: a new one for each run")
   private @Nullable Long seed;
 
   @Mixin private MeasuringPlace place;

@@ -106,10 +106,10 @@ class BadInputTest {
     Path file = Files.createFile(dir.resolve("file"));
     assertThat(mountError(spec, file, "")).contains("not a directory");
     assertThat(mountError(spec, mount.root(), "")).contains("mounted already", "curvefs umount");
-    assertThat(mountError(spec, dir, "")).contains("not empty", "local disk", "Move it away");
+    assertThat(mountError(spec, dir, "")).contains("not empty", "local disk", "Move them away");
     Path empty = Files.createDirectory(dir.resolve("empty"));
     assertThat(mountError(spec, empty, ",writeback,writeback_dir=" + empty.resolve("journal")))
-        .contains("writeback_dir=", "lies in the mount itself");
+        .contains("writeback_dir=", "is inside the mount itself");
     assertThat(empty).isEmptyDirectory();
   }
 

@@ -304,7 +304,7 @@ class CacheClusterTest {
     write(without);
     awaitFilled(reader);
     Map<Mount, String> again =
-        Map.of(reader, "memcached server " + server.address() + " is used again");
+        Map.of(reader, "memcached server " + server.address() + " is back in service");
 
     server.suspend();
     assertThat(coldEpoch(reader)).isGreaterThan(FILES);

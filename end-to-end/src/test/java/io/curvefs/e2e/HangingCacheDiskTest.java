@@ -54,7 +54,8 @@ class HangingCacheDiskTest {
     Cluster cluster = SharedCluster.get();
     Shell.run("fsfreeze", "-f", disk).ok();
     mount = cluster.mount(SharedCluster.newFileSystem(), "cache_dir=" + disk);
-    assertThat(mount.log()).contains("cache directory " + disk + " is left out");
+    assertThat(mount.log())
+        .contains("cache directory " + disk + " is out of service until it works");
     Files.write(mount.path("file"), content);
     mount.dropCaches();
     assertThat(Files.readAllBytes(mount.path("file"))).isEqualTo(content);

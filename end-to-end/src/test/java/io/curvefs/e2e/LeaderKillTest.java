@@ -147,7 +147,7 @@ class LeaderKillTest {
     assertThat(impatient.tryMount().oneLineError()).contains("mounted already", "curvefs umount");
     assertThat(impatient.isMounted()).isTrue();
     Shell.Result unmounted = InThisJvm.curvefs("umount", impatient.root()).ok();
-    assertThat(unmounted.err()).doesNotContain("dead", "does not answer");
+    assertThat(unmounted.err()).doesNotContain("dead", "does not answer", "failed (errno");
     Mount.awaitEnd(process);
     assertThat(impatient.isMounted()).isFalse();
   }

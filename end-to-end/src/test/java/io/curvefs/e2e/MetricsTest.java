@@ -494,7 +494,7 @@ class MetricsTest {
     String options = "cache_size=0,log_file=" + dir.resolve("log") + ",access_log=";
     assertThat(
             InThisJvm.curvefs("mount", spec, dir, "-o", options + dir.resolve("a")).oneLineError())
-        .contains("access_log", "in the mount itself");
+        .contains("access_log", "inside the mount itself");
     assertThat(InThisJvm.curvefs("mount", spec, dir, "-o", options + "/absent/a").oneLineError())
         .contains("access_log=/absent/a");
   }

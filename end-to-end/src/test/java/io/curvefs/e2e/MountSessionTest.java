@@ -34,7 +34,7 @@ class MountSessionTest {
                     directory.resolve("log")));
     assertThat(said)
         .isEqualTo(
-            "mount.curvefs: warning: option writeback_size does nothing without option writeback\n");
+            "mount.curvefs: warning: option writeback_size has no effect without option writeback\n");
     ProcessHandle process = ProcessHandle.of(MountHandle.containing(root).pid()).orElseThrow();
     try (DirectoryStream<Path> inUse = Files.newDirectoryStream(root)) {
       assertThat(Shell.run("ps", "-o", "sid=", "-p", process.pid()).ok().out().strip())

@@ -284,7 +284,8 @@ class QuotaTest {
   void bad_input_is_refused_in_one_line_and_names_may_be_any_bytes() {
     run(one, "mkdir input; touch input/file");
     assertThat(quota("set", one, "/input").oneLineError()).contains("--bytes SIZE");
-    assertThat(quota("set", one, "/input", "--bytes", "much").oneLineError()).contains("no size");
+    assertThat(quota("set", one, "/input", "--bytes", "much").oneLineError())
+        .contains("not a size");
     assertThat(quota("set", one, "/input", "--inodes", -1).oneLineError()).contains("negative");
     assertThat(quota("set", one, "", "--inodes", 1).oneLineError()).contains("empty");
     for (String path : List.of("/input/file", "/input/file/x", "/input/none", "/input/..")) {

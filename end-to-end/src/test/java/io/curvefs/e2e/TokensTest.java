@@ -186,7 +186,7 @@ class TokensTest {
       assertThat(cluster.members("close").ok().out())
           .isEqualTo("authentication is already enabled\n");
 
-      Matcher kept = Pattern.compile("which is kept in (.*)").matcher(mount.log());
+      Matcher kept = Pattern.compile("continues with .*, saved in (.*)").matcher(mount.log());
       assertThat(kept.find()).isTrue();
       assertThat(cluster.fs("info", "train", "--token-file", kept.group(1)).ok().out())
           .contains("train");

@@ -284,7 +284,7 @@ class VolumeTest {
     String sum = Shell.bash(mount.root(), "md5sum < f");
     mount.dropCaches();
     assertThat(Shell.bash(mount.root(), "md5sum < f")).isEqualTo(sum);
-    assertThat(mount.log()).contains("volume 2 is not reached", second.toString());
+    assertThat(mount.log()).contains("volume 2 is unreachable", second.toString());
 
     Files.move(elsewhere, second);
     Await.until(

@@ -14,7 +14,7 @@ public record BlockKey(String fsUuid, long sliceId, int blockIndex, int blockLen
     ObjectKeys.requireUuid(fsUuid);
     if (sliceId < 0 || blockIndex < 0 || blockLength < 1) {
       throw new IllegalArgumentException(
-          "no block: slice " + sliceId + ", index " + blockIndex + ", length " + blockLength);
+          "invalid block: slice " + sliceId + ", index " + blockIndex + ", length " + blockLength);
     }
   }
 }

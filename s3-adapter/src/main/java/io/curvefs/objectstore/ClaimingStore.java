@@ -144,7 +144,9 @@ public final class ClaimingStore implements ObjectStore {
               .toList());
     } catch (ObjectStoreException e) {
       log.info(
-          "the journal's claims stay in the bucket until a later mount ends: {}", e.getMessage());
+          "cannot delete the journal's claims from the bucket; a later mount deletes them"
+              + " when it exits: {}",
+          e.getMessage());
     }
   }
 }

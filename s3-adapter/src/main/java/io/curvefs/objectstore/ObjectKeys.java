@@ -91,7 +91,7 @@ public final class ObjectKeys {
   static void requireUuid(String fsUuid) {
     if (!UUID_PATTERN.matcher(fsUuid).matches()) {
       throw new IllegalArgumentException(
-          "'" + fsUuid + "' is no UUID in canonical lower-case form");
+          "'" + fsUuid + "' is not a UUID in canonical lower-case form");
     }
   }
 }

@@ -30,11 +30,11 @@ public record S3Location(
       throw new IllegalArgumentException(
           "'"
               + bucket
-              + "' is no bucket name (3 to 63 letters, digits, dots and dashes): check --bucket");
+              + "' is not a valid bucket name (3 to 63 letters, digits, dots and dashes): check --bucket");
     }
     if (!REGION.matcher(region).matches()) {
       throw new IllegalArgumentException(
-          "'" + region + "' is no region such as us-east-1: check --region");
+          "'" + region + "' is not a region such as us-east-1: check --region");
     }
     if (!endpoint.isEmpty()) {
       requireServiceUrl(endpoint);
@@ -42,7 +42,7 @@ public record S3Location(
     String obstacle = virtualHost ? hostObstacle(bucket, endpoint) : "";
     if (!obstacle.isEmpty()) {
       throw new IllegalArgumentException(
-          "the bucket cannot stand in the host name: "
+          "virtual-hosted addressing is not possible: "
               + obstacle
               + ": use --addressing-style path");
     }
@@ -65,11 +65,11 @@ public record S3Location(
 
   private static String hostObstacle(String bucket, String endpoint) {
     if (!HOST_LABEL.matcher(bucket).matches()) {
-      return "'" + bucket + "' has other characters than lower-case letters, digits and dashes";
+      return "'" + bucket + "' has characters other than lower-case letters, digits and dashes";
     }
     String host = endpoint.isEmpty() ? "" : URI.create(endpoint).getHost();
     return ADDRESS.matcher(host).matches()
-        ? "'" + host + "' is an address, give --endpoint the service's name"
+        ? "'" + host + "' is an IP address, and --endpoint would need a host name"
         : "";
   }
 
@@ -92,7 +92,7 @@ public record S3Location(
     }
     if (uri.getRawUserInfo() != null) {
       throw new IllegalArgumentException(
-          "the endpoint must not hold credentials: give them with --access-key and --secret-key");
+          "the endpoint must not contain credentials: pass them with --access-key and --secret-key");
     }
     if (uri.getHost() == null && String.valueOf(uri.getRawAuthority()).contains("_")) {
       throw new IllegalArgumentException(
@@ -111,7 +111,7 @@ public record S3Location(
 
   private static IllegalArgumentException badEndpoint(String endpoint, @Nullable Throwable cause) {
     return new IllegalArgumentException(
-        "'" + endpoint + "' is no endpoint such as http://host:9000: check --endpoint", cause);
+        "'" + endpoint + "' is not an endpoint such as http://host:9000: check --endpoint", cause);
   }
 
   /** Of a file system's bucket; without stored keys, with the credentials of this process. */

@@ -82,8 +82,8 @@ class S3LocationTest {
 
   @ParameterizedTest
   @CsvSource({
-    "bucket, http://127.0.0.1:9000, is an address",
-    "bucket, http://[::1]:9000, is an address",
+    "bucket, http://127.0.0.1:9000, is an IP address",
+    "bucket, http://[::1]:9000, is an IP address",
     "my.bucket, https://s3.example.com, my.bucket",
     "Bucket, https://s3.example.com, Bucket",
     "my_bucket, '', my_bucket"

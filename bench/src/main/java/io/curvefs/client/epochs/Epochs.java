@@ -139,7 +139,7 @@ public final class Epochs {
         copy.read(nextOrder());
       }
     }
-    installation.say("practised on " + host.root());
+    installation.say("warmed up the code on " + host.root());
   }
 
   private void cold(Workload workload, List<Part> parts, Reader first) throws IOException {

@@ -76,7 +76,7 @@ final class Host implements AutoCloseable {
       throw new IOException(root + " cannot be unmounted: is it in use?");
     }
     if (process.isPresent() && !ProcessEnd.await(process.get(), END_MAX)) {
-      throw new IOException("the process of the mount at " + root + " does not end");
+      throw new IOException("the process of the mount at " + root + " does not exit");
     }
   }
 }

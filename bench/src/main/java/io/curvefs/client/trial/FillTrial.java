@@ -82,7 +82,8 @@ final class FillTrial {
     findings.freeBlocksWhenFull.accumulateAndGet(full.free(), Math::max);
     if (full.free() > 0) {
       findings.say(
-          "%s: no file takes any more, and %d blocks are free".formatted(name, full.free()));
+          "%s: all files fail with ENOSPC although %d blocks are free"
+              .formatted(name, full.free()));
     }
     checks.fsck("when " + name + " is full");
     verify();

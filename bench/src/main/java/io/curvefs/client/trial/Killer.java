@@ -111,8 +111,7 @@ final class Killer {
       if (at.isPresent()) {
         dead.put(one, at);
       } else if (!one.isAlive()) {
-        throw new IOException(
-            one.name() + " has died, and nobody killed it: --keep leaves its log");
+        throw new IOException(one.name() + " died without being killed: --keep preserves its log");
       }
     }
     bury(dead);

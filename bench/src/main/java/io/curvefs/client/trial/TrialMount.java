@@ -33,7 +33,7 @@ final class TrialMount implements Mortal {
 
   private static ProcessHandle serving(Path root) throws IOException {
     return ProcessHandle.of(MountHandle.containing(root).pid())
-        .orElseThrow(() -> new IOException("the mount at " + root + " did not live long"));
+        .orElseThrow(() -> new IOException("the mount at " + root + " exited early"));
   }
 
   Path root() {
@@ -79,7 +79,7 @@ final class TrialMount implements Mortal {
       }
       Children.pause(POLL_MILLIS);
     }
-    throw new IOException(name() + " has died, and nobody brings it back: --keep leaves its log");
+    throw new IOException(name() + " died and was not restarted: --keep preserves its log");
   }
 
   /** The kernel and the mount forget what they may. */

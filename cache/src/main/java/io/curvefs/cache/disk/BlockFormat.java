@@ -82,7 +82,7 @@ final class BlockFormat {
   static ByteBuffer tailOf(UUID namespace, BlockId id, ByteBuffer attribute)
       throws CorruptBlockException {
     if (attribute.remaining() != attributeBytes(id)) {
-      throw new CorruptBlockException("no checksums, or not those of block " + id);
+      throw new CorruptBlockException("checksums are missing or do not belong to block " + id);
     }
     int last = attributeBytes(id) - Integer.BYTES;
     ByteBuffer tail = ByteBuffer.allocate(tailBytes(id)).put(attribute.slice(0, last));
@@ -109,7 +109,7 @@ final class BlockFormat {
    */
   static void checkTail(UUID namespace, BlockId id, ByteBuffer tail) throws CorruptBlockException {
     if (tail.remaining() != tailBytes(id)) {
-      throw new CorruptBlockException("too many or too few bytes for block " + id);
+      throw new CorruptBlockException("wrong length for block " + id);
     }
     ByteBuffer expected = ByteBuffer.allocate(tailBytes(id));
     expected.put(tail.slice(0, tailBytes(id) - FOOTER_BYTES));

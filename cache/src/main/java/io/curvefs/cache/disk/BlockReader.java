@@ -87,7 +87,7 @@ final class BlockReader {
 
   private static void requireMore(long read) throws CorruptBlockException {
     if (read < 0) {
-      throw new CorruptBlockException("file was cut short");
+      throw new CorruptBlockException("file is truncated");
     }
   }
 }

@@ -458,10 +458,10 @@ final class BlockWriter {
           return;
         }
       }
-      throw new IOException("a thread that writes or deletes there does not end");
+      throw new IOException("a thread that writes or deletes cache files does not stop");
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new InterruptedIOException("interrupted while waiting for who writes");
+      throw new InterruptedIOException("interrupted while waiting for the cache writer");
     }
   }
 

@@ -125,7 +125,7 @@ final class CacheDirectory {
         Files.readAttributes(directory, PosixFileAttributes.class, NOFOLLOW_LINKS);
     String remedy = null;
     if (is.isSymbolicLink()) {
-      remedy = "is a symbolic link: give the directory that it points to";
+      remedy = "is a symbolic link: specify the directory that it points to";
     } else if (!is.isDirectory()) {
       remedy = "is not a directory: choose another";
     } else {

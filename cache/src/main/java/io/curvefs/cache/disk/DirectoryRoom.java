@@ -129,7 +129,7 @@ final class DirectoryRoom {
 
   /** Why there is no room for a block. */
   String whyFull(BlockId id) {
-    String giveUp = ", or give some up with 'curvefs warmup evict' or 'curvefs warmup unpin'";
+    String giveUp = ", or release some with 'curvefs warmup evict' or 'curvefs warmup unpin'";
     int filesMax = filesMax();
     if (index.heldFiles() >= filesMax) {
       return "%s is full: all of its %s files are pinned or being warmed; mount with a larger cache_files%s"
@@ -150,7 +150,6 @@ final class DirectoryRoom {
   private String diskIsFull() {
     return "the disk of "
         + directory.root()
-        + " is full but for what must stay free: free some space, or mount with a smaller"
-        + " cache_free";
+        + " is full up to its cache_free limit: free some space, or mount with a smaller cache_free";
   }
 }

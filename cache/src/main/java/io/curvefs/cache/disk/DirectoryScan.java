@@ -76,7 +76,7 @@ final class DirectoryScan {
         continue;
       }
       if (Thread.currentThread().isInterrupted()) {
-        throw new InterruptedIOException("no longer wanted");
+        throw new InterruptedIOException("the scan was cancelled");
       }
       lookedAt.add(shard);
       for (Path file : hangs.call(() -> CacheDirectory.filesOf(path))) {

@@ -183,7 +183,7 @@ final class DirectoryWatch implements AutoCloseable {
       onError.run();
       if (!failing) {
         log.warn(
-            "cannot look through {}; what is there is served, and looked for again: {}",
+            "cannot scan {}; its cached blocks are still served, and the scan will be retried: {}",
             directory.root(),
             e.toString());
       }

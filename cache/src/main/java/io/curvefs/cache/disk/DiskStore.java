@@ -343,7 +343,9 @@ final class DiskStore implements AutoCloseable {
 
   private IOException outOfService() {
     return new IOException(
-        "cache directory " + directory.root() + " is out of service: its disk has failed or hangs");
+        "cache directory "
+            + directory.root()
+            + " is out of service: its disk has failed or is hung");
   }
 
   /**

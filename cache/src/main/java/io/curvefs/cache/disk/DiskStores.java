@@ -155,7 +155,7 @@ final class DiskStores implements AutoCloseable {
     long begunAt = nanoTime.getAsLong();
     for (Map.Entry<Path, CompletableFuture<Boolean>> attempt : beginAttempts().entrySet()) {
       if (!awaitEnd(attempt.getValue(), begunAt)) {
-        String why = "no answer for " + HangWatch.OPERATION_MAX.toSeconds() + " s";
+        String why = "no response for " + HangWatch.OPERATION_MAX.toSeconds() + " s";
         failed(attempt.getKey(), new FileSystemException(attempt.getKey().toString(), null, why));
       }
     }
@@ -175,15 +175,15 @@ final class DiskStores implements AutoCloseable {
       return "permission denied";
     }
     if (why instanceof NoSuchFileException) {
-      return "it cannot be made";
+      return "it cannot be created";
     }
     if (why instanceof FileAlreadyExistsException) {
-      return "it is no directory";
+      return "it is not a directory";
     }
     if (why instanceof FileSystemException failure && failure.getReason() != null) {
       return failure.getReason();
     }
-    return why == null ? "no answer" : why.toString();
+    return why == null ? "no response" : why.toString();
   }
 
   synchronized boolean areAllOpen() {
@@ -213,7 +213,9 @@ final class DiskStores implements AutoCloseable {
     } catch (IOException e) {
       failed(directory, e);
     } catch (RuntimeException e) {
-      failed(directory, new IOException("a defect at cache directory " + directory + ": " + e, e));
+      failed(
+          directory,
+          new IOException("internal error in cache directory " + directory + ": " + e, e));
     }
     return false;
   }
@@ -256,8 +258,7 @@ final class DiskStores implements AutoCloseable {
     state.why = why;
     if (isNew && (started || isOfDisk(why))) {
       log.warn(
-          "cache directory {} is left out, and taken into service once it works; it is tried every"
-              + " {} s: {}",
+          "cache directory {} is out of service until it works; retrying every {} s: {}",
           directory,
           retryAfter.toSeconds(),
           why.toString());
@@ -293,7 +294,7 @@ final class DiskStores implements AutoCloseable {
           CompletableFuture.allOf(ends.toArray(CompletableFuture<?>[]::new)),
           CLOSE_MAX);
     } catch (IOException e) {
-      log.warn("the cache is left as it is: {}", e.getMessage());
+      log.warn("the disk cache was not closed cleanly: {}", e.getMessage());
     }
   }
 

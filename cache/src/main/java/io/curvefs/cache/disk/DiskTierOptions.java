@@ -43,7 +43,7 @@ public record DiskTierOptions(
         "cache directories must be 1 to " + DIRECTORIES_MAX + ": " + directories.size());
     require(
         new HashSet<>(directories).size() == directories.size(),
-        "a cache directory is named twice: " + directories);
+        "a cache directory is listed twice: " + directories);
     require(
         bytesMax >= directories.size(),
         "size of the disk cache must be at least 1 byte for each directory: " + bytesMax);

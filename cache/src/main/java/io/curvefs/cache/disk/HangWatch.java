@@ -177,7 +177,7 @@ final class HangWatch {
       hanging = true;
       probedAt = now;
       log.warn(
-          "{} has not answered for {} s and is left alone; next try in {} s",
+          "{} has not responded for {} s and is out of service; next try in {} s",
           what,
           OPERATION_MAX.toSeconds(),
           retryAfter.toSeconds());
@@ -207,7 +207,7 @@ final class HangWatch {
       OwnThread.daemon("curvefs-cache-probe", this::probe).start();
       probes++;
     } catch (OutOfMemoryError e) { // no thread to be had: later
-      log.debug("no thread to probe {} with", what, e);
+      log.debug("cannot start a thread to probe {}", what, e);
     }
   }
 
@@ -242,7 +242,7 @@ final class HangWatch {
     if (hanging) {
       writeOff(nanoTime.getAsLong());
       hanging = false;
-      log.info("{} answers again", what);
+      log.info("{} is responding again", what);
     }
   }
 }

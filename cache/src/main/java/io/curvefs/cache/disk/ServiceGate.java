@@ -85,7 +85,7 @@ final class ServiceGate {
     closedSince = clock.instant();
     if (errors == ERRORS_MAX) {
       log.warn(
-          "{} failed {} times in a row and is left alone; next try in {} s: {}",
+          "{} failed {} times in a row and is out of service; next try in {} s: {}",
           what,
           errors,
           retryAfter.toSeconds(),

@@ -25,7 +25,7 @@ final class AnswerLine {
       }
     }
     if (buffer.remaining() >= BYTES_MAX) {
-      throw new MemcachedDecodeException("not an answer of memcached");
+      throw new MemcachedDecodeException("invalid memcached response");
     }
     return null;
   }

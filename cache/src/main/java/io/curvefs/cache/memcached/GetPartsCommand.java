@@ -102,7 +102,7 @@ final class GetPartsCommand extends Command {
     try {
       bytes = Integer.toUnsignedLong(Integer.parseUnsignedInt(words[words.length - 1]));
     } catch (NumberFormatException e) {
-      throw new MemcachedDecodeException("not an answer of memcached: " + line, e);
+      throw new MemcachedDecodeException("invalid memcached response: " + line, e);
     }
     IncomingPart part = parts.get(words[1]);
     taker = part != null && part.begin(bytes) ? part : null;

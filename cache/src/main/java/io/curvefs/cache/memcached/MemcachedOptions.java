@@ -49,7 +49,7 @@ public record MemcachedOptions(
     }
     if (Math.min(readBytesMax, Math.min(storeBytesMax, fillBytesMax)) < BlockId.BYTES_MAX) {
       throw new IllegalArgumentException(
-          "bytes on their way from and to memcached must hold one block of 4 MiB: %d, %d, %d"
+          "the limits on bytes in flight from and to memcached must hold one block of 4 MiB: %d, %d, %d"
               .formatted(readBytesMax, storeBytesMax, fillBytesMax));
     }
   }

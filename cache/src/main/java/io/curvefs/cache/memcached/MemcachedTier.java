@@ -213,7 +213,7 @@ public final class MemcachedTier implements AutoCloseable {
       node.use(connection -> connection.delete(damaged));
     }
     if (!whole) {
-      throw new PartsMissingException("not all of block " + id);
+      throw new PartsMissingException("incomplete data for block " + id);
     }
     pages.forEach(page -> page.position(page.limit()));
   }
@@ -333,7 +333,7 @@ public final class MemcachedTier implements AutoCloseable {
     try {
       if (!storeBytes.tryAcquire(bytes, options.storeWaitMax().toMillis(), TimeUnit.MILLISECONDS)) {
         throw new IOException(
-            "the memcached servers took in less than %s bytes within %s s"
+            "the memcached servers accepted less than %s bytes within %s s"
                 .formatted(options.storeBytesMax(), options.storeWaitMax().toSeconds()));
       }
     } catch (InterruptedException e) {

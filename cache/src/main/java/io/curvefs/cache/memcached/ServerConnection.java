@@ -183,7 +183,7 @@ final class ServerConnection extends XMemcachedClient {
     for (String answer : ask(commands, answered)) {
       if (!answer.equals("STORED")) {
         throw new IOException(
-            "memcached server %s refused block %s: %s".formatted(server, id, answer));
+            "memcached server %s rejected block %s: %s".formatted(server, id, answer));
       }
     }
   }
@@ -205,7 +205,7 @@ final class ServerConnection extends XMemcachedClient {
     // A full server that evicts nothing refuses it too, and is as good as before.
     if (ask(List.of(set), answered).contains(TOO_LARGE)) {
       throw new ServerLostException(
-          server, "parts of blocks are too large for it: start it with '-I 1m' or more");
+          server, "its item size limit is too small: start it with '-I 1m' or more");
     }
     IncomingPart part = new IncomingPart(format, id, 0, content);
     long asked = System.nanoTime();
@@ -238,7 +238,7 @@ final class ServerConnection extends XMemcachedClient {
           batch.stream().map(key -> request.of(key, answered, this::heard)).toList();
       for (String answer : ask(commands, answered)) {
         if (!answer.equals(yes) && !answer.equals("NOT_FOUND")) {
-          throw new IOException("memcached server " + server + " said: " + answer);
+          throw new IOException("memcached server " + server + " responded: " + answer);
         }
         answers.add(answer.equals(yes));
       }
@@ -288,7 +288,7 @@ final class ServerConnection extends XMemcachedClient {
     while (!answered.await(left, TimeUnit.NANOSECONDS)) {
       left = patience.nanosLeft(asked, lastByte, System.nanoTime());
       if (left <= 0) {
-        throw new ServerLostException(server, "does not answer in time");
+        throw new ServerLostException(server, "timed out");
       }
     }
   }

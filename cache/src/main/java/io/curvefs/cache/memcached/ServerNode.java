@@ -133,7 +133,7 @@ final class ServerNode {
       current = reopened(current);
     }
     if (current == null) {
-      throw new ServerLostException(server, "does not answer");
+      throw new ServerLostException(server, "does not respond");
     }
     try {
       return work.on(current);
@@ -155,7 +155,7 @@ final class ServerNode {
   <T> T useToRead(int bytes, Reading<T> work) throws IOException {
     try {
       if (!readBytes.tryAcquire(bytes, options.readWaitMax().toMillis(), TimeUnit.MILLISECONDS)) {
-        throw new IOException("too much is asked of memcached server " + server);
+        throw new IOException("too many requests are in flight to memcached server " + server);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
@@ -290,7 +290,7 @@ final class ServerNode {
   private InetSocketAddress probed() throws IOException {
     InetSocketAddress address = new InetSocketAddress(server.host(), server.port());
     if (address.isUnresolved()) {
-      throw new ServerLostException(server, "no address of that name is known");
+      throw new ServerLostException(server, "unknown host name");
     }
     try (Socket socket = new Socket()) {
       socket.connect(address, (int) options.connectMax().toMillis());
@@ -298,7 +298,7 @@ final class ServerNode {
       socket.getOutputStream().write("version\r\n".getBytes(StandardCharsets.US_ASCII));
       byte[] answer = socket.getInputStream().readNBytes("VERSION ".length());
       if (!new String(answer, StandardCharsets.ISO_8859_1).equals("VERSION ")) {
-        throw new IOException("what answers is no memcached");
+        throw new IOException("the server is not memcached");
       }
     } catch (IOException e) {
       throw new ServerLostException(server, e);
@@ -322,7 +322,7 @@ final class ServerNode {
   }
 
   private ServerLostException tooSlow() {
-    return new ServerLostException(server, "takes too long for each answer");
+    return new ServerLostException(server, "responds too slowly");
   }
 
   private synchronized void connected(ServerConnection made) {
@@ -335,7 +335,7 @@ final class ServerNode {
     changes.incrementAndGet();
     if (toldOfFailure) {
       toldOfFailure = false;
-      log.info("memcached server {} is used again", server);
+      log.info("memcached server {} is back in service", server);
     }
   }
 
@@ -351,7 +351,7 @@ final class ServerNode {
   private void tellOnce(IOException why) {
     if (!toldOfFailure) {
       toldOfFailure = true;
-      log.warn("left alone for now: {}", why.getMessage());
+      log.warn("out of service for now: {}", why.getMessage());
     }
   }
 

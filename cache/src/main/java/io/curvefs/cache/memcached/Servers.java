@@ -107,7 +107,7 @@ final class Servers implements AutoCloseable {
       throw new IOException(
           asked.isEmpty()
               ? "no memcached servers are bound to this file system"
-              : "none of the memcached servers answers: "
+              : "none of the memcached servers responds: "
                   + asked.stream().map(ServerNode::toString).sorted().collect(joining(", ")));
     }
     return node;

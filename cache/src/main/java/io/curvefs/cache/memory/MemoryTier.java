@@ -54,7 +54,7 @@ public final class MemoryTier implements AutoCloseable {
    */
   public MemoryTier(PagePool pool, long bytesMax, long aheadBytesMax, LongSupplier nanoTime) {
     if (bytesMax < 0) {
-      throw new IllegalArgumentException("not a size of the memory cache: " + bytesMax + " bytes");
+      throw new IllegalArgumentException("invalid memory cache size: " + bytesMax + " bytes");
     }
     this.pool = pool;
     this.lasting =

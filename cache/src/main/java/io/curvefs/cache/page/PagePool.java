@@ -51,7 +51,7 @@ public final class PagePool {
   public PagePool(long budgetBytes, SlabSource memory) {
     long pages = budgetBytes / PAGE_BYTES;
     if (pages < 1 || pages > Integer.MAX_VALUE) {
-      throw new IllegalArgumentException("not a memory budget: " + budgetBytes + " bytes");
+      throw new IllegalArgumentException("invalid memory budget: " + budgetBytes + " bytes");
     }
     this.capacity = (int) pages;
     this.slabs = new Slabs(capacity, memory);
@@ -90,7 +90,7 @@ public final class PagePool {
   Page[] acquire(int count, Duration waitMax) throws IOException {
     if (count > capacity) {
       throw new PagesExhaustedException(
-          count + " pages asked of a pool of " + capacity + ": raise the memory budget");
+          count + " pages requested from a pool of " + capacity + ": raise the memory budget");
     }
     if (!take(count)) {
       await(count, waitMax);

@@ -28,7 +28,7 @@ public final class OwnThread {
     private static final long serialVersionUID = 1;
 
     private NoAnswerException(String what, Duration waited, TimeoutException cause) {
-      super(what + " has not answered for " + waited.toSeconds() + " s", cause);
+      super(what + " has not responded for " + waited.toSeconds() + " s", cause);
     }
   }
 
@@ -54,7 +54,7 @@ public final class OwnThread {
     try {
       daemon(threadName, () -> run(work, outcome)).start();
     } catch (OutOfMemoryError e) {
-      outcome.completeExceptionally(new IOException("no thread is to be had", e));
+      outcome.completeExceptionally(new IOException("cannot start a thread", e));
     }
     return outcome;
   }
@@ -82,7 +82,7 @@ public final class OwnThread {
       if (e.getCause() instanceof IOException failure) {
         throw failure;
       }
-      throw new IOException("a defect at " + what + ": " + e.getCause(), e.getCause());
+      throw new IOException("internal error in " + what + ": " + e.getCause(), e.getCause());
     } catch (TimeoutException e) {
       throw new NoAnswerException(what, waitMax, e);
     } catch (InterruptedException e) {

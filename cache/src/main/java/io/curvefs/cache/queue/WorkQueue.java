@@ -68,7 +68,7 @@ public final class WorkQueue implements AutoCloseable {
       try {
         work.run();
       } catch (Throwable e) { // the thread goes on, for others wait
-        log.error("a defect at {}", what, e);
+        log.error("internal error in {}", what, e);
       } finally {
         end();
       }
@@ -196,7 +196,7 @@ public final class WorkQueue implements AutoCloseable {
       throw new IOException("work for " + what + " failed: " + e.getCause(), e);
     } catch (TimeoutException e) {
       if (done.cancel(false)) {
-        throw new IOException(what + " did not answer within " + waitMax.toSeconds() + " s", e);
+        throw new IOException(what + " did not respond within " + waitMax.toSeconds() + " s", e);
       }
       await(done, waitMax); // it has just been done
     } catch (InterruptedException e) {

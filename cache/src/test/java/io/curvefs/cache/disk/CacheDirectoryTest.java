@@ -64,7 +64,7 @@ class CacheDirectoryTest {
   void a_symbolic_link_is_refused() throws IOException {
     Path real = Files.createDirectory(parent.resolve("real"), owner());
     Path link = Files.createSymbolicLink(parent.resolve("link"), real);
-    assertRefused(link, "is a symbolic link: give the directory that it points to");
+    assertRefused(link, "is a symbolic link: specify the directory that it points to");
     Files.createSymbolicLink(real.resolve(NAMESPACE.toString()), parent);
     assertRefused(real, "is a symbolic link");
   }

@@ -345,6 +345,6 @@ class DirectoriesTest {
   @Test
   void a_directory_named_twice_is_refused() {
     assertThatThrownBy(() -> TierFixture.options(List.of(first, first), 1 << 20, 10))
-        .hasMessageContaining("named twice");
+        .hasMessageContaining("listed twice");
   }
 }

@@ -197,7 +197,7 @@ class HangingDiskTest {
     assertThat(tier.isStuck(stuck.thread.get())).isTrue();
     assertThat(tier.isStuck(Thread.currentThread())).isFalse();
     assertThatThrownBy(() -> fixture.warm(tier, small(2), new Hold(1, false)))
-        .hasMessageContaining("is out of service: its disk has failed or hangs");
+        .hasMessageContaining("is out of service: its disk has failed or is hung");
     long dropped = tier.statistics().drops();
     fixture.offer(tier, small(3));
     assertThat(tier.statistics().drops()).isEqualTo(dropped + 1);

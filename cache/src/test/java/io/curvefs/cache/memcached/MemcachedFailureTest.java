@@ -109,7 +109,7 @@ class MemcachedFailureTest {
     assertThat(readAll()).isZero();
     assertThat(tier.statistics().errors()).isLessThanOrEqualTo(1);
     assertThatThrownBy(() -> store(block(0)))
-        .hasMessage("none of the memcached servers answers: " + servers.get(0).server());
+        .hasMessage("none of the memcached servers responds: " + servers.get(0).server());
     long without = tier.generation();
     servers.get(0).restart();
     untilInService(1);

@@ -266,7 +266,7 @@ class MemcachedTierTest {
                 }
               })
           .isInstanceOf(IOException.class)
-          .hasMessageStartingWith("memcached server " + full.server() + " refused block 2_")
+          .hasMessageStartingWith("memcached server " + full.server() + " rejected block 2_")
           .hasMessageContaining("SERVER_ERROR");
       tier.use(List.of());
       tier.use(List.of(full.server()));

@@ -38,7 +38,7 @@ class OwnThreadTest {
             });
     assertThatThrownBy(() -> OwnThread.await("it", work, Duration.ofMillis(1)))
         .isInstanceOf(OwnThread.NoAnswerException.class)
-        .hasMessageStartingWith("it has not answered");
+        .hasMessageStartingWith("it has not responded");
     answer.countDown();
     assertThat(OwnThread.await("it", work, LONG)).isTrue();
   }

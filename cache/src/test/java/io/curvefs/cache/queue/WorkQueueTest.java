@@ -123,7 +123,7 @@ class WorkQueueTest {
                     Duration.ofMillis(1),
                     () -> Threads.await(diskHangs),
                     undone::incrementAndGet))
-        .hasMessage("the disk did not answer within 0 s");
+        .hasMessage("the disk did not respond within 0 s");
   }
 
   @Test

@@ -248,7 +248,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
       cache.readRange(LARGE, 0, dst);
       assertThat(source.loads(BLOCK)).isEqualTo(2);
       assertThatThrownBy(() -> tiers().warm(BLOCK, CacheTier.MEMCACHED, HOLD))
-          .hasMessage("none of the memcached servers answers: " + dying.server());
+          .hasMessage("none of the memcached servers responds: " + dying.server());
     }
   }
 

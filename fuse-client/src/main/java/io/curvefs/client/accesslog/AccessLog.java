@@ -173,7 +173,7 @@ public final class AccessLog implements AutoCloseable {
   /** For a while every line is dropped. */
   private void failed(String what, IOException why) {
     if (!failing) {
-      log.warn("the access log {} {}, its lines are dropped: {}", file, what, why.toString());
+      log.warn("the access log {} {}; dropping its lines: {}", file, what, why.toString());
     }
     failing = true;
     failedAt = System.nanoTime();
@@ -186,7 +186,7 @@ public final class AccessLog implements AutoCloseable {
         out.close();
       }
     } catch (IOException e) {
-      log.warn("the access log {} was not closed in order: {}", file, e.toString());
+      log.warn("the access log {} was not closed cleanly: {}", file, e.toString());
     }
     out = null;
   }

@@ -131,7 +131,7 @@ public final class OpenContents<F extends FileContent> {
       file.flush();
       return Optional.empty();
     } catch (IOException e) {
-      log.error("lost at the end: {}", e.getMessage());
+      log.error("dirty data was lost in the final flush: {}", e.getMessage());
       return Optional.of(String.valueOf(e.getMessage()));
     }
   }

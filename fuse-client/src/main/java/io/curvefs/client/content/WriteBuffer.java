@@ -215,7 +215,7 @@ public final class WriteBuffer {
         wanted -= writer.send();
       }
     } catch (RefusedException e) {
-      log.warn("what was written cannot be sent yet: {}", e.getMessage());
+      log.warn("cannot upload dirty data yet: {}", e.getMessage());
       failed(0);
     }
   }

@@ -73,7 +73,7 @@ public final class ChunkMap {
         }
       }
       if (asked == ASKED_MAX) {
-        throw new RefusedException(Refusal.BUSY, "inode " + inode + " changes all the time");
+        throw new RefusedException(Refusal.BUSY, "inode " + inode + " keeps changing concurrently");
       }
       long askedAt = LeaseClock.nanos();
       ReadReply reply = namespace.chunks(inode, index, CHUNKS_PER_REQUEST);
@@ -82,7 +82,9 @@ public final class ChunkMap {
         if (born >= 0 && born != now.getBorn()) {
           throw new RefusedException(
               Refusal.ESTALE,
-              "inode " + inode + " is another file since the metadata was put back from a copy");
+              "inode "
+                  + inode
+                  + " is a different file since the metadata was restored from a backup");
         }
         take(
             now.getDataVersion(),

@@ -205,7 +205,7 @@ public class FileCommits implements BlockPlace {
         }
       }
     } catch (RefusedException e) {
-      log.error("inode {}: what was written could not be committed: {}", inode, e.getMessage());
+      log.error("inode {}: cannot commit written data: {}", inode, e.getMessage());
       lookAgain();
     }
   }
@@ -375,7 +375,7 @@ public class FileCommits implements BlockPlace {
     }
     if (refused == null || WriteRetry.isPermanent(refused)) {
       log.error(
-          "inode {}: a commit failed, and what was not committed is lost: {}",
+          "inode {}: a commit failed; uncommitted data is lost: {}",
           inode,
           refused == null ? "internal error" : refused.getMessage());
       state.fail();
@@ -478,7 +478,7 @@ public class FileCommits implements BlockPlace {
   public void abandon() {
     synchronized (state) {
       if (state.hasUndurable()) {
-        log.error("inode {}: what was written last could not be sent and is lost", inode);
+        log.error("inode {}: the last writes could not be uploaded and are lost", inode);
         state.fail();
       }
     }
@@ -486,7 +486,7 @@ public class FileCommits implements BlockPlace {
 
   /** The file is gone: nobody wants its bytes any more. */
   protected void vanished() {
-    log.debug("inode {} was removed; what was written to it is dropped", inode);
+    log.debug("inode {} was removed; discarding the data written to it", inode);
     synchronized (state) {
       state.fail();
       state.gone();

@@ -102,7 +102,7 @@ final class FileWriter implements WriteBuffer.Writer {
         sendWindow(number);
       }
     } catch (RefusedException e) {
-      log.warn("inode {}: what was written cannot be sent yet: {}", inode, e.getMessage());
+      log.warn("inode {}: cannot upload dirty data yet: {}", inode, e.getMessage());
     }
   }
 

@@ -89,7 +89,7 @@ public final class PendingBlock {
   /** Its bytes, which must still be here. */
   public Window requireWindow() {
     if (window == null) {
-      throw new IllegalStateException("the bytes of block " + id + " are gone already");
+      throw new IllegalStateException("the data of block " + id + " was already released");
     }
     return window;
   }

@@ -39,7 +39,8 @@ public final class SliceIds {
     long number = given.getAndIncrement();
     if (number >= COUNT) {
       throw new RefusedException(
-          Refusal.EIO, "this mount has written 2^32 pieces: unmount it, and mount it again");
+          Refusal.EIO,
+          "this mount has used all of its 2^32 slice IDs: unmount it and mount it again");
     }
     return SliceId.of(session, 1 + (first + number) % COUNT);
   }

@@ -77,7 +77,7 @@ public final class Window {
       int start = at % PagePool.PAGE_BYTES;
       int count = Math.min(PagePool.PAGE_BYTES - start, range.to() - at);
       if (page == null) {
-        throw new IllegalStateException("written, but without a page");
+        throw new IllegalStateException("a written range has no page");
       }
       pieces.add(page.buffer().position(start).limit(start + count).slice());
       at += count;

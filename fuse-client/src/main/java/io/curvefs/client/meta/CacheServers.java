@@ -67,7 +67,7 @@ final class CacheServers {
       return;
     }
     if (servers.isEmpty()) {
-      log.info("the file system uses no memcached cluster any more");
+      log.info("the file system no longer uses a memcached cluster");
     } else {
       log.info(
           "memcached cluster '{}', version {}: {}",

@@ -181,7 +181,7 @@ final class LeaseKeeper implements AutoCloseable {
         && refused.refusal() == Refusal.SESSION_EXPIRED) {
       sessions.lost(session.id);
     }
-    log.debug("no lease of group {}: {}", group, failure.getMessage());
+    log.debug("cannot get a lease from group {}: {}", group, failure.getMessage());
     askLater(group, 0, FAILED_PAUSE_MILLIS);
   }
 

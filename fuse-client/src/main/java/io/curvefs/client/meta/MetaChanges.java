@@ -261,15 +261,14 @@ final class MetaChanges {
       if (owner != null && !owner.equals(session.id)) {
         throw new RefusedException(
             Refusal.EIO,
-            "session %s was lost, and with it the reserved blocks of inode %s: open the file anew"
+            "session %s was lost, and with it the reserved blocks of inode %s: open the file again"
                 .formatted(owner, where));
       }
       if (claim != null && !holds(claim, session, deadline)) {
         // A journal tries again after any other refusal, until the fence is gone and it succeeds.
         throw request.getCommit().getStagedCount() > 0
             ? new RefusedException(
-                Refusal.ENOENT,
-                "inode %s as it was locked is gone with the session".formatted(where))
+                Refusal.ENOENT, "the lock on inode %s was lost with the session".formatted(where))
             : claim.lostError();
       }
       return change(group, session, request, deadline);

@@ -531,7 +531,8 @@ public final class MetaClient implements AutoCloseable {
         }
         if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
           throw new RefusedException(
-              Refusal.EIO, reply.getIdsLookedAt() + " of " + some.size() + " files answered");
+              Refusal.EIO,
+              reply.getIdsLookedAt() + " of " + some.size() + " files in the response");
         }
         left = left.subList(reply.getIdsLookedAt(), left.size());
       }

@@ -114,7 +114,7 @@ final class OpenReporter {
             known.addAll(held.getOrDefault(group, List.of()));
           } catch (RefusedException e) {
             files.closedUntold(closed.getOrDefault(group, List.of()));
-            log.debug("group {} does not hear what is open: {}", group, e.getMessage());
+            log.debug("cannot report open files to group {}: {}", group, e.getMessage());
           }
         });
   }

@@ -60,12 +60,13 @@ record OwnToken(Passport passport, Routes routes, ScheduledExecutorService timer
     try {
       Keyring.keep(file, token, note);
       log.info(
-          "the cluster is being closed: this mount goes on with {}, which is kept in {}",
+          "authentication is being enabled: this mount continues with {}, saved in {}",
           token,
           file);
     } catch (IOException e) {
       log.warn(
-          "this mount goes on with {}; the next one needs a token of an admin's making: {}",
+          "this mount continues with {} but cannot save it; the next mount needs a token"
+              + " created by an admin: {}",
           token,
           e.toString());
     }

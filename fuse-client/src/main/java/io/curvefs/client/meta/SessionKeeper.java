@@ -185,7 +185,7 @@ final class SessionKeeper implements AutoCloseable {
           Refusal.NO_SUCH_FILE_SYSTEM,
           "file system '"
               + fileSystem
-              + "' was deleted, and another of this name created: unmount the old one");
+              + "' was deleted and recreated under the same name: unmount the old one");
     }
     return latest;
   }
@@ -271,7 +271,7 @@ final class SessionKeeper implements AutoCloseable {
   /** The session of this id turned out to be over. */
   synchronized void lost(SessionId id) {
     if (current != null && current.id.equals(id)) {
-      log.warn("session {} has expired; registering anew", id);
+      log.warn("session {} has expired; registering a new one", id);
       current.slots.values().forEach(SessionSlots::expire);
       current = null;
       beatNow();
@@ -334,7 +334,7 @@ final class SessionKeeper implements AutoCloseable {
       if (e.refusal() == Refusal.SESSION_EXPIRED && session != null) {
         lost(session.id);
       } else {
-        log.warn("no answer to a heartbeat: {}", e.getMessage());
+        log.warn("no response to a heartbeat: {}", e.getMessage());
       }
       if (e.refusal() == Refusal.NO_SUCH_FILE_SYSTEM || RefusalReply.isOfToken(e)) {
         synchronized (this) {
@@ -379,7 +379,7 @@ final class SessionKeeper implements AutoCloseable {
                 .setCloseSession(CloseSessionRequest.newBuilder().setSession(session.id.value())),
             Deadline.in(Duration.ofSeconds(3)));
       } catch (RefusedException e) {
-        log.info("session {} will end by itself: {}", session.id, e.getMessage());
+        log.info("cannot close session {}; it will expire: {}", session.id, e.getMessage());
       }
     }
   }

@@ -8,6 +8,6 @@ public final class DeadMountException extends IOException {
   private static final long serialVersionUID = 1;
 
   DeadMountException(Path root) {
-    super("the process of the mount at " + root + " is dead: take it away with 'curvefs umount'");
+    super("the process of the mount at " + root + " is dead: unmount it with 'curvefs umount'");
   }
 }

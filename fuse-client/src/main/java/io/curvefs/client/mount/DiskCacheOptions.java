@@ -34,7 +34,7 @@ public record DiskCacheOptions(
     directories = List.copyOf(directories);
     if (directories.isEmpty() || new HashSet<>(directories).size() < directories.size()) {
       throw new IllegalArgumentException(
-          "option cache_dir must name directories, each once: " + directories);
+          "option cache_dir must list directories without duplicates: " + directories);
     }
     if (directories.size() > DiskTierOptions.DIRECTORIES_MAX) {
       throw new IllegalArgumentException(

@@ -51,10 +51,10 @@ final class GeneralOptions {
               + String.join(", ", PASSED)
               + ", "
               + String.join(", ", SEEN_TO)
-              + ". Without them a mount has nosuid,nodev.",
-          "With remount, mount.curvefs changes these and ro of what is mounted; all else needs an"
-              + " unmount.",
-          "For fstab(5) and systemd.mount(5), without effect on the mount itself: "
+              + ". The default is nosuid,nodev.",
+          "With remount, mount.curvefs changes these flags and ro on an existing mount;"
+              + " changing any other option requires an unmount.",
+          "Accepted for fstab(5) and systemd.mount(5), with no effect on the mount itself: "
               + String.join(", ", IGNORED)
               + ", x-...");
 

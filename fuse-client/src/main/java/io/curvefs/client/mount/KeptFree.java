@@ -23,6 +23,6 @@ record KeptFree(double ratio, long bytes) {
       // said below
     }
     throw new IllegalArgumentException(
-        "option " + option + "=" + text + " is no share such as 10% or size such as 50G");
+        "option " + option + "=" + text + " is not a percentage such as 10% or a size such as 50G");
   }
 }

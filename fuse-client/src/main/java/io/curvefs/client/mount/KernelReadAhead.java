@@ -29,7 +29,7 @@ final class KernelReadAhead {
       Files.writeString(
           Path.of("/sys/class/bdi", device, "read_ahead_kb"), KIB + "\n", StandardOpenOption.WRITE);
     } catch (IOException e) {
-      log.debug("the kernel's read-ahead stays as it is: {}", e.toString());
+      log.debug("cannot change the kernel's read-ahead: {}", e.toString());
     }
   }
 }

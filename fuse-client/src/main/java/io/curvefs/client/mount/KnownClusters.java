@@ -60,7 +60,7 @@ public final class KnownClusters {
       Files.write(next, lines.subList(Math.max(0, lines.size() - LINES_MAX), lines.size()));
       Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
     } catch (IOException e) {
-      log.debug("{} is not written: {}", file, e.toString());
+      log.debug("cannot write {}: {}", file, e.toString());
     }
   }
 
@@ -94,10 +94,10 @@ public final class KnownClusters {
           return before.endsWith(" " + now)
               ? Optional.empty()
               : Optional.of(
-                  "another cluster answers at "
+                  "the cluster at "
                       + server
-                      + " than when this host last used a file system there: is the disk of that"
-                      + " metaserver's --data-dir mounted?");
+                      + " is not the one that this host last used at that address: check that the disk of"
+                      + " that metaserver's --data-dir is mounted");
         }
       }
     } catch (IOException e) {

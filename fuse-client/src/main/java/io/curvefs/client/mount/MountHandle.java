@@ -262,12 +262,12 @@ public final class MountHandle {
     }
     if (errno == PERMISSION_DENIED || errno == NOT_PERMITTED) {
       return new AttributeException(
-          "permission denied: this is for who may write to the directory " + root, errno);
+          "permission denied: this requires write access to the directory " + root, errno);
     }
     return new AttributeException(
         errno == NOT_SUPPORTED || errno == NO_DATA
-            ? "the mount at " + root + " does not know this question: is it of an older version?"
-            : "the mount at " + root + " does not answer (errno " + errno + "): its log says why",
+            ? "the mount at " + root + " does not support this request: it may run an older version"
+            : "the request to the mount at " + root + " failed (errno " + errno + "): see its log",
         errno);
   }
 }

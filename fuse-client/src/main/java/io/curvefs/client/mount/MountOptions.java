@@ -83,14 +83,14 @@ public record MountOptions(
       throw new IllegalArgumentException("option s3_timeout must be more than 0 seconds");
     }
     if (readOnly && writeback.enabled()) {
-      throw new IllegalArgumentException("options ro and writeback contradict");
+      throw new IllegalArgumentException("options ro and writeback are mutually exclusive");
     }
     if (noOpen && !readOnly) {
       throw new IllegalArgumentException("option no_open needs option ro");
     }
     if (passthrough && (!readOnly || noOpen || diskCache.bytesMax() == 0)) {
       throw new IllegalArgumentException(
-          "option passthrough needs option ro and a disk cache, and cannot go with no_open");
+          "option passthrough needs option ro and a disk cache, and cannot be combined with no_open");
     }
     if (!subDirectory.startsWith("/")) {
       throw new IllegalArgumentException("option subdir must begin with '/': " + subDirectory);
@@ -162,7 +162,7 @@ public record MountOptions(
     for (String name : given.keySet()) {
       if (!OptionList.isKnown(name)) {
         throw new IllegalArgumentException(
-            "unknown mount option '" + name + "': 'mount.curvefs --help' lists those there are");
+            "unknown mount option '" + name + "': see 'mount.curvefs --help'");
       }
     }
     return options;
@@ -185,7 +185,8 @@ public record MountOptions(
     boolean asked = isOn(OptionList.ALLOW_OTHER, given);
     boolean refused = isOn(OptionList.NO_ALLOW_OTHER, given);
     if (asked && refused) {
-      throw new IllegalArgumentException("options allow_other and noallow_other contradict");
+      throw new IllegalArgumentException(
+          "options allow_other and noallow_other are mutually exclusive");
     }
     return asked || (privileged && !refused);
   }

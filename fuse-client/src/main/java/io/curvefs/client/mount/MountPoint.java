@@ -42,13 +42,13 @@ public final class MountPoint {
         throw new IOException(
             point + " is mounted already: unmount it first with 'curvefs umount " + point + "'");
       }
-      log.warn("the mount at {} is dead; taking it away", point);
+      log.warn("the mount at {} is dead; unmounting it", point);
       detach(point);
     }
     try {
       Path real = absolute.toRealPath();
       if (!Files.isDirectory(real)) {
-        throw new IOException(real + " is not a directory: mount on one");
+        throw new IOException(real + " is not a directory: the mount point must be a directory");
       }
       requireEmpty(real);
       return real;
@@ -63,12 +63,12 @@ public final class MountPoint {
       if (entries.iterator().hasNext()) {
         throw new IOException(
             directory
-                + " is not empty: what is in it lies on the local disk, written while nothing was"
-                + " mounted there perhaps. Move it away first; docs/using/mounting.md says how to prevent"
-                + " that");
+                + " is not empty: its files are on the local disk and may have been written while"
+                + " nothing was mounted. Move them away first; docs/using/mounting.md explains how"
+                + " to prevent this");
       }
     } catch (AccessDeniedException e) {
-      log.debug("{} cannot be looked into", directory, e);
+      log.debug("cannot list {}", directory, e);
     }
   }
 
@@ -86,7 +86,7 @@ public final class MountPoint {
     try {
       Files.deleteIfExists(directory);
     } catch (DirectoryNotEmptyException e) {
-      log.warn("{} has files in it and stays", directory);
+      log.warn("{} is not empty and is not removed", directory);
     }
   }
 
@@ -98,7 +98,7 @@ public final class MountPoint {
     } catch (DeadMountException e) {
       return true;
     } catch (IOException e) {
-      log.debug("{} does not say who serves it", mountPoint, e);
+      log.debug("cannot identify the process that serves {}", mountPoint, e);
       return false;
     }
   }

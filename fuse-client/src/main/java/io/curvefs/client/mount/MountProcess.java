@@ -63,7 +63,8 @@ public final class MountProcess implements AutoCloseable {
   private static final Duration CLOSE_MAX = Duration.ofSeconds(60);
 
   private static final String OLDER_SERVERS =
-      "locks of files count on this host alone: some metaservers are of an earlier version; upgrade them, then mount again";
+      "file locks apply to this host only, because some metaservers run an earlier"
+          + " version: upgrade them, then mount again";
 
   private final Deque<AutoCloseable> open = new ArrayDeque<>();
   private final Path mountPoint;
@@ -191,7 +192,7 @@ public final class MountProcess implements AutoCloseable {
               accessLog);
       this.entry =
           MountTable.at(this.mountPoint)
-              .orElseThrow(() -> new IOException(this.mountPoint + " was unmounted at once"));
+              .orElseThrow(() -> new IOException(this.mountPoint + " was unmounted immediately"));
       if (budget.streamBytes() > 0) {
         KernelReadAhead.raise(entry.device());
       }
@@ -276,7 +277,11 @@ public final class MountProcess implements AutoCloseable {
     for (Path directory : directories) {
       if (directory.startsWith(mountPoint)) {
         throw new IOException(
-            "option " + option + "=" + directory + " lies in the mount itself: name another place");
+            "option "
+                + option
+                + "="
+                + directory
+                + " is inside the mount itself: choose another directory");
       }
     }
   }
@@ -284,7 +289,9 @@ public final class MountProcess implements AutoCloseable {
   private AccessLog accessLog(Path file) throws IOException {
     if (file.normalize().startsWith(mountPoint)) {
       throw new IOException(
-          "option access_log=" + file + " lies in the mount itself: each line would make another");
+          "option access_log="
+              + file
+              + " is inside the mount itself, so each line would log another request: choose another file");
     }
     try {
       return AccessLog.open(file);
@@ -350,14 +357,14 @@ public final class MountProcess implements AutoCloseable {
     }
     leaveStaged = true;
     if (!isMountedStill()) {
-      log.info("{} is unmounted already; ending", mountPoint);
+      log.info("{} is already unmounted; exiting", mountPoint);
     } else if (!MountPoint.unmount(mountPoint)) {
-      log.warn("{} is in use; taking it out of the tree", mountPoint);
+      log.warn("{} is in use; detaching it (lazy unmount)", mountPoint);
       finalFlush.run();
       MountPoint.detach(mountPoint);
     }
     if (!ended.await(GRACE.toMillis(), TimeUnit.MILLISECONDS)) {
-      log.warn("files of {} are still open; they will fail", mountPoint);
+      log.warn("files of {} are still open; I/O on them will fail", mountPoint);
       close();
     }
   }

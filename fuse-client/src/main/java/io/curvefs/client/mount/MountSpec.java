@@ -22,7 +22,7 @@ public record MountSpec(List<HostPort> servers, String fileSystem) {
     int slash = text.indexOf('/');
     if (slash <= 0 || slash == text.length() - 1 || text.indexOf('/', slash + 1) >= 0) {
       throw new IllegalArgumentException(
-          "'" + text + "' does not say what to mount: write HOST:PORT[,HOST:PORT...]/FSNAME");
+          "'" + text + "' is not a valid mount source: use HOST:PORT[,HOST:PORT...]/FSNAME");
     }
     List<HostPort> servers = new ArrayList<>();
     for (String server : text.substring(0, slash).split(",", -1)) {
@@ -30,7 +30,7 @@ public record MountSpec(List<HostPort> servers, String fileSystem) {
         servers.add(HostPort.parse(server));
       } catch (IllegalArgumentException e) {
         throw new IllegalArgumentException(
-            "'" + server + "' is no metaserver address: write HOST:PORT[,HOST:PORT...]/FSNAME", e);
+            "'" + server + "' is not a metaserver address: use HOST:PORT[,HOST:PORT...]/FSNAME", e);
       }
     }
     return new MountSpec(servers, text.substring(slash + 1));

@@ -121,13 +121,15 @@ public final class MountTable {
     if (entry.isWhole()) {
       return entry;
     }
-    String what = entry.point + " is a bind mount of " + entry.root + " in a CurveFS mount: ask ";
+    String what =
+        entry.point + " is a bind mount of " + entry.root + " in a CurveFS mount: run the command ";
     for (Entry other : all()) {
       if (other.device.equals(entry.device)) {
         throw new IOException(what + "at " + other.point);
       }
     }
-    throw new IOException(what + "where all of it is mounted, perhaps outside of this container");
+    throw new IOException(
+        what + "where the whole file system is mounted, possibly outside this container");
   }
 
   /**

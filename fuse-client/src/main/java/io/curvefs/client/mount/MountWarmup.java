@@ -36,7 +36,7 @@ import org.slf4j.LoggerFactory;
 final class MountWarmup implements OpenListener, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountWarmup.class);
   private static final String NOTHING_TO_WARM =
-      "its files are on volumes, which mounts read directly: no cache is there to be filled";
+      "its files are on volumes, which mounts read directly: there is no cache to warm";
   private static final int READ_BYTES = 1 << 20;
   private static final long OPEN_AGAIN_NANOS = TimeUnit.SECONDS.toNanos(10);
 
@@ -98,7 +98,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
   void start() {
     String problem = problem();
     if (!problem.isEmpty() && tiers != null) {
-      log.warn("no warmups for now: {}", problem);
+      log.warn("warmup is unavailable for now: {}", problem);
       new DefaultThreadFactory("warmup-retry", true).newThread(this::openLater).start();
     }
   }
@@ -143,7 +143,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
   /** An attempt that has not failed. */
   private synchronized CompletableFuture<Open> opening() throws IOException {
     if (closed) {
-      throw new IOException("the mount is ending");
+      throw new IOException("the mount is shutting down");
     }
     LastingTiers filled = tiers;
     if (filled == null) {
@@ -172,7 +172,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
       }
     }
     jobs.close();
-    throw new IOException("the mount has ended");
+    throw new IOException("the mount has shut down");
   }
 
   WarmupAttributes attributes() throws IOException {

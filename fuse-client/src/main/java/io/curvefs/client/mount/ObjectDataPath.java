@@ -158,7 +158,7 @@ final class ObjectDataPath implements DataPath {
     return disk.leftOut().entrySet().stream()
         .map(
             left ->
-                "nothing is cached in cache_dir %s until that can be used: %s"
+                "cache_dir %s is unusable; nothing is cached there until it works: %s"
                     .formatted(left.getKey(), left.getValue()))
         .toList();
   }
@@ -206,8 +206,8 @@ final class ObjectDataPath implements DataPath {
         S3ObjectStore.open(location, limits.withTotalBound(options.startMax()))) {
       if (check.list(marker, null, 1).objects().isEmpty()) {
         throw new IOException(
-            ("bucket %s has nothing of file system '%s' (%s): has it been emptied, or is it another"
-                    + " bucket of that name?")
+            ("bucket %s has no objects of file system '%s' (%s): check whether it was emptied"
+                    + " or is a different bucket with the same name")
                 .formatted(display(fileSystem.getObjectStore()), fileSystem.getName(), marker));
       }
     } catch (ObjectStoreException e) {

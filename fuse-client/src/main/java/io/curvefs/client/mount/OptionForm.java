@@ -24,7 +24,7 @@ record OptionForm<T>(String sign, String meaning, BiFunction<String, String, T> 
   static final OptionForm<Long> SIZE =
       new OptionForm<>(
           "SIZE",
-          "such as 500M, 100G or 2T, in powers of 1024; without a unit it is in bytes",
+          "such as 500M, 100G or 2T, in powers of 1024; bytes if there is no unit",
           (name, text) -> ByteSize.parse(name, present(name, text)));
 
   static final OptionForm<Integer> COUNT =
@@ -64,7 +64,7 @@ record OptionForm<T>(String sign, String meaning, BiFunction<String, String, T> 
   private static boolean on(String name, String text) {
     if (!text.isEmpty()) {
       throw new IllegalArgumentException(
-          "option " + name + " takes no value: give it, or leave it out");
+          "option " + name + " takes no value: specify only its name, or omit it");
     }
     return true;
   }
@@ -73,7 +73,7 @@ record OptionForm<T>(String sign, String meaning, BiFunction<String, String, T> 
     try {
       return Integer.parseInt(present(name, text));
     } catch (NumberFormatException e) {
-      throw new IllegalArgumentException("option " + name + "=" + text + " is no number", e);
+      throw new IllegalArgumentException("option " + name + "=" + text + " is not a number", e);
     }
   }
 
@@ -96,7 +96,7 @@ record OptionForm<T>(String sign, String meaning, BiFunction<String, String, T> 
     for (String directory : present(name, text).split(":", -1)) {
       if (directory.isEmpty()) {
         throw new IllegalArgumentException(
-            "option " + name + "=" + text + " has an empty name: it is DIR or DIR:DIR:...");
+            "option " + name + "=" + text + " has an empty directory name: use DIR or DIR:DIR:...");
       }
       directories.add(directory(directory));
     }

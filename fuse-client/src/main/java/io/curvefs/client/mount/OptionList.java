@@ -13,72 +13,84 @@ import java.util.List;
  */
 final class OptionList {
 
-  private static final Section MOUNTED = new Section("What is mounted, and for whom");
+  private static final Section MOUNTED = new Section("Mounting and access");
 
   static final MountOption<Boolean> READ_ONLY = MOUNTED.toggle("ro", "read-only");
   static final MountOption<String> SUBDIR =
-      MOUNTED.add("subdir", OptionForm.TREE, "/", "show this directory as the root");
+      MOUNTED.add("subdir", OptionForm.TREE, "/", "mount this subdirectory as the root");
   static final MountOption<Path> TOKEN_FILE =
       MOUNTED.add(
           "token_file",
           OptionForm.FILE,
           "none",
-          "holds a token of the cluster, and is read again when that is refused; without it $CURVEFS_TOKEN counts, else the host's token files");
+          "file with the authentication token, read again if the token is rejected; without"
+              + " this option, $CURVEFS_TOKEN is used, then the host's token files");
   static final MountOption<Boolean> ALLOW_OTHER =
-      MOUNTED.add("allow_other", OptionForm.SWITCH, "root: on, else off", "other users may enter");
+      MOUNTED.add(
+          "allow_other",
+          OptionForm.SWITCH,
+          "root: on, else off",
+          "allow other users to access the mount");
   static final MountOption<Boolean> NO_ALLOW_OTHER =
       MOUNTED.add(
-          "noallow_other", OptionForm.SWITCH, "root: off, else on", "other users may not enter");
+          "noallow_other",
+          OptionForm.SWITCH,
+          "root: off, else on",
+          "deny other users access to the mount");
   static final MountOption<Boolean> LOCAL_LOCKS =
       MOUNTED.toggle(
           "local_locks",
-          "locks of flock and fcntl count on this host alone, and cost no request; so also with no_open");
+          "flock and fcntl locks apply to this host only and need no metaserver request;"
+              + " no_open implies this");
   static final MountOption<Boolean> NO_ACL =
       MOUNTED.toggle(
           "noacl",
-          "no ACL is shown, set or enforced, and the kernel need not ask for that of each file which another user owns");
+          "disable POSIX ACLs: none is shown, set or enforced, which saves the kernel an"
+              + " ACL request for each file that another user owns");
   static final MountOption<Duration> MOUNT_WAIT =
       MOUNTED.add(
           "mount_wait",
           OptionForm.SECONDS,
           "15",
-          "how long to wait at first for metaservers, and then for bucket or volumes; more in fstab");
+          "how long to wait at startup for the metaservers, and then for the bucket or"
+              + " volumes; raise it in fstab");
 
-  private static final Section CACHES = new Section("Caches of what files contain");
+  private static final Section CACHES = new Section("Data caches");
 
   static final MountOption<List<Path>> CACHE_DIR =
       CACHES.add(
           "cache_dir",
           OptionForm.DIRECTORIES,
           "root: /var/cache/curvefs, else ~/.cache/curvefs",
-          "where the disk cache is; made if it is not there, and not in the mount itself");
+          "directories of the disk cache; created if missing; must be outside the mount");
   static final MountOption<Long> CACHE_SIZE =
       CACHES.add(
           "cache_size",
           OptionForm.SIZE,
           "10G",
-          "limit of the disk cache, all directories together; 0: no disk cache");
+          "size limit of the disk cache across all directories; 0 disables the disk cache");
   static final MountOption<Integer> CACHE_FILES =
       CACHES.add(
           "cache_files",
           OptionForm.COUNT,
           "1000000",
-          "most blocks in the disk cache, of up to 4 MiB each, all directories together",
+          "maximum number of blocks (up to 4 MiB each) in the disk cache across all directories",
           "1");
   static final MountOption<KeptFree> CACHE_FREE =
       CACHES.add(
-          "cache_free", OptionForm.FREE_SPACE, "10%", "part of each cache disk that stays free");
+          "cache_free", OptionForm.FREE_SPACE, "10%", "free space to keep on each cache disk");
   static final MountOption<Boolean> CACHE_POPULATE =
       CACHES.add(
           "cache_populate",
           OptionForm.POPULATE,
           "all",
-          "keep on disk only what is read, or what is written too");
+          "data to store in the disk cache: only data that is read (read), or also written"
+              + " data (all)");
   static final MountOption<Boolean> PASSTHROUGH =
       CACHES.toggle(
           "passthrough",
-          "with ro, as root, on Linux 6.9 or later: the kernel reads files that are whole in the"
-              + " disk cache by itself, without checksums");
+          "FUSE passthrough: the kernel reads fully cached files directly from the disk"
+              + " cache, without verifying checksums; requires ro, root and Linux 6.9 or later");
   static final MountOption<Long> MEMORY_BUDGET =
       CACHES.add(
           "memory_budget",
@@ -107,28 +119,28 @@ final class OptionList {
           "memcached_populate",
           OptionForm.POPULATE,
           "read",
-          "keep in memcached only what is read, or what is written too");
+          "data to store in memcached: only data that is read (read), or also written data (all)");
 
-  private static final Section NAMES = new Section("Names and attributes");
+  private static final Section NAMES = new Section("Metadata caches");
 
   static final MountOption<Duration> ATTR_TIMEOUT =
       NAMES.add(
           "attr_timeout",
           OptionForm.SECONDS,
           text(MetaOptions.DEFAULTS.attributeTimeout()),
-          "how long attributes may be kept");
+          "how long file attributes are cached");
   static final MountOption<Duration> ENTRY_TIMEOUT =
       NAMES.add(
           "entry_timeout",
           OptionForm.SECONDS,
           text(MetaOptions.DEFAULTS.entryTimeout()),
-          "how long names may be kept");
+          "how long directory entries are cached");
   static final MountOption<Duration> NEGATIVE_TIMEOUT =
       NAMES.add(
           "negative_timeout",
           OptionForm.SECONDS,
           text(MetaOptions.DEFAULTS.negativeTimeout()),
-          "how long the absence of a name may be kept");
+          "how long failed lookups (negative entries) are cached");
   static final MountOption<Duration> OPEN_CACHE =
       NAMES.add(
           "open_cache",
@@ -145,13 +157,14 @@ final class OptionList {
           "known_files",
           OptionForm.COUNT,
           Integer.toString(MetaOptions.KNOWN_FILES),
-          "files whose names and attributes are kept, 1 KiB of heap each",
+          "maximum number of files in the metadata cache; each takes 1 KiB of heap",
           "1");
   static final MountOption<Boolean> NO_OPEN =
       NAMES.toggle(
           "no_open",
-          "with ro: the kernel opens and closes files without asking; what others change is seen"
-              + " when attributes are asked for (attr_timeout)");
+          "the kernel opens and closes files without a request to the mount; changes by"
+              + " other clients become visible when attributes are revalidated (attr_timeout);"
+              + " requires ro");
 
   private static final Section WRITING = new Section("Writing");
 
@@ -165,27 +178,27 @@ final class OptionList {
   static final MountOption<Boolean> WRITEBACK =
       WRITING.toggle(
           "writeback",
-          "close and fsync return when a local journal has the bytes; until they are uploaded, this"
-              + " host has the only copy");
+          "close and fsync return once the data is in a local journal; until it is"
+              + " uploaded, this host has the only copy");
   static final MountOption<Path> WRITEBACK_DIR =
       WRITING.add(
           "writeback_dir",
           OptionForm.DIRECTORY,
           "writeback in the first cache_dir",
-          "where the journal is");
+          "directory of the write-back journal");
   static final MountOption<Long> WRITEBACK_SIZE =
       WRITING.add(
           "writeback_size",
           OptionForm.SIZE,
           "4G",
-          "limit of the journal; beyond it, writes wait for the object store",
+          "size limit of the journal; when it is full, writes wait for the object store",
           "64M"); // several segments, each of at least one block
   static final MountOption<Duration> WRITEBACK_DEADLINE =
       WRITING.add(
           "writeback_deadline",
           OptionForm.SECONDS,
           "30",
-          "age of the journal's oldest bytes from which on writers are held up");
+          "writers are throttled once the oldest data in the journal reaches this age");
 
   /** A job waits through an outage of this length, as on a hard NFS mount. */
   private static final String OUTAGE_SECONDS = "1800";
@@ -211,7 +224,8 @@ final class OptionList {
           "threads",
           OptionForm.COUNT,
           "32",
-          "threads that serve the kernel, at most 256; when all are busy more start, up to 64 times as many",
+          "number of FUSE request threads, at most 256; more start when all are busy, up to"
+              + " 64 times as many",
           "1");
 
   /** {@code mount.curvefs} sees to it. */
@@ -220,20 +234,20 @@ final class OptionList {
           "log_file",
           OptionForm.FILE,
           "root: in /var/log/curvefs, else in ~/.cache/curvefs/log",
-          "log of the mount");
+          "log file of the mount process");
 
   static final MountOption<Path> ACCESS_LOG =
       RUNNING.add(
           "access_log",
           OptionForm.FILE,
           "none",
-          "a line for each request, for 'curvefs profile'; up to 300M, and one old one");
+          "log one line per request, for 'curvefs profile'; rotated at 300M, keeping one old file");
   static final MountOption<HostPort> METRICS =
       RUNNING.add(
           "metrics",
           OptionForm.ADDRESS,
           "none",
-          "serve http://HOST:PORT/metrics to Prometheus; port 0: any free one");
+          "serve Prometheus metrics at http://HOST:PORT/metrics; port 0 picks a free port");
 
   static final List<Section> SECTIONS = List.of(MOUNTED, CACHES, NAMES, WRITING, RUNNING);
 

@@ -55,7 +55,7 @@ final class OptionWarnings {
       long bytes = value.endsWith("%") ? 0 : ByteSize.parse(name, value);
       if (bytes > 0 && bytes < BYTES_MIN) {
         warnings.add(
-            "option %s=%s means no more than %s: write %s for larger units"
+            "option %s=%s is only %s: write %s for larger units"
                 .formatted(
                     name,
                     value,
@@ -67,7 +67,7 @@ final class OptionWarnings {
     long inFiles = disk.filesMax() * BLOCK_BYTES_MAX;
     if (OptionList.CACHE_SIZE.isIn(given) && disk.bytesMax() > inFiles) {
       warnings.add(
-          "option cache_size=%s is never reached: cache_files=%d blocks have at most %s; raise it to %d"
+          "option cache_size=%s is never reached: cache_files=%d blocks hold at most %s; raise cache_files to %d"
               .formatted(
                   given.get("cache_size"),
                   disk.filesMax(),
@@ -79,8 +79,8 @@ final class OptionWarnings {
     if (MEMORY.stream().anyMatch(option -> option.isIn(given))
         && heapBytes + buffers > memoryBytes) {
       warnings.add(
-          ("options memory_cache and write_buffer (%s) and what known_files and cache_files need (%s)"
-                  + " are more than the memory here, %s: the mount may be killed when it uses them")
+          ("memory_cache and write_buffer (%s) plus the heap for known_files and cache_files"
+                  + " (%s) exceed the available memory, %s: the mount may be killed when it uses them")
               .formatted(text(buffers), text(heapBytes), text(memoryBytes)));
     }
     if (!options.writeback().enabled()) {
@@ -103,7 +103,7 @@ final class OptionWarnings {
       String where) {
     for (MountOption<?> option : options) {
       if (option.isIn(given)) {
-        warnings.add("option " + option.name() + " does nothing " + where);
+        warnings.add("option " + option.name() + " has no effect " + where);
       }
     }
   }

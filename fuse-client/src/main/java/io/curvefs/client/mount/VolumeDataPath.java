@@ -38,13 +38,13 @@ final class VolumeDataPath implements DataPath {
       throws IOException {
     if (options.passthrough()) {
       throw new IOException(
-          "option passthrough is for buckets: files of '"
+          "option passthrough requires S3 storage: files of '"
               + namespace.meta().fileSystem().getName()
-              + "' are on volumes, and have no disk cache");
+              + "' are on volumes and have no disk cache");
     }
     if (options.writeback().enabled()) {
       throw new IOException(
-          "option writeback is for buckets: the volumes of file system '"
+          "option writeback requires S3 storage: the volumes of file system '"
               + namespace.meta().fileSystem().getName()
               + "' are written directly; mount without it");
     }
@@ -83,7 +83,7 @@ final class VolumeDataPath implements DataPath {
     } catch (IOException e) {
       if (!readOnly) {
         throw new IOException(
-            e.getMessage() + " To read what is on other volumes, mount with -o ro.", e);
+            e.getMessage() + " To read the data on other volumes, mount with -o ro.", e);
       }
     }
   }

@@ -44,7 +44,9 @@ final class WarmupRights {
   void require(Asker asker) throws RefusedException {
     if (asker.uid() != 0 && asker.uid() != mounter && !mayWrite(asker, root.attributes())) {
       throw new RefusedException(
-          Refusal.EACCES, "for root, who has mounted, and who may write to the root directory");
+          Refusal.EACCES,
+          "only root, the user who mounted, and users with write access to the root"
+              + " directory may do this");
     }
   }
 

@@ -75,8 +75,7 @@ final class WritebackJournal {
     } catch (OwnThread.NoAnswerException e) {
       throw new IOException(
           e.getMessage()
-              + ": look after it, choose another with -o writeback_dir=DIR, or mount without"
-              + " writeback",
+              + ": check the disk, choose another with -o writeback_dir=DIR, or mount without writeback",
           e);
     }
   }
@@ -87,9 +86,9 @@ final class WritebackJournal {
       return isToUpload(own) ? openUnlessInUse(own) : null;
     } catch (OwnThread.NoAnswerException e) {
       log.warn(
-          "{}. If an earlier mount with -o writeback has left something there, it is not uploaded"
-              + " now, and later it overwrites what is written meanwhile: mount anew once the disk"
-              + " answers",
+          "{}. If an earlier mount with -o writeback left data there, it is not uploaded"
+              + " now, and will later overwrite data written in the meantime: mount again once"
+              + " the disk responds",
           e.getMessage());
       return null;
     }
@@ -101,7 +100,9 @@ final class WritebackJournal {
     for (Path elsewhere : noted) {
       Journal left = elsewhere.equals(own) ? null : leftIn(elsewhere);
       if (left != null) {
-        log.warn("{} has what an earlier mount did not upload: it is this one's", elsewhere);
+        log.warn(
+            "{} holds data that an earlier mount did not upload: this mount takes over that journal",
+            elsewhere);
         noted.stream().filter(other -> !other.equals(elsewhere)).forEach(this::tellOfOther);
         return left;
       }
@@ -113,7 +114,7 @@ final class WritebackJournal {
     try {
       return register.noted();
     } catch (IOException e) {
-      log.error("what earlier mounts have left may not be uploaded: {}", e.toString());
+      log.error("data left by earlier mounts may not be uploaded: {}", e.toString());
       return List.of();
     }
   }
@@ -122,8 +123,8 @@ final class WritebackJournal {
     try {
       if (!ask(elsewhere, () -> Files.exists(elsewhere))) {
         log.warn(
-            "the journal {} of an earlier mount here is not there: if its disk is not mounted,"
-                + " mount that, and then this once more",
+            "the journal {} of an earlier mount on this host is missing: if its disk is not"
+                + " mounted, mount the disk, then mount this file system again",
             elsewhere);
         return null;
       }
@@ -140,7 +141,7 @@ final class WritebackJournal {
         register.forget(elsewhere); // all was uploaded, and nobody can add to it
       }
     } catch (IOException e) {
-      log.error("what an earlier mount has left may not be uploaded: {}", e.getMessage());
+      log.error("data left by an earlier mount may not be uploaded: {}", e.getMessage());
     }
     return null;
   }
@@ -149,12 +150,12 @@ final class WritebackJournal {
     try {
       if (ask(journal, () -> SegmentDirectory.bytesIn(journal)) > 0) {
         log.warn(
-            "{} has something too: unless another process uploads it now, mount once more when this"
-                + " journal is uploaded",
+            "{} also holds data to upload: unless another process is uploading it, mount"
+                + " again after the current journal is uploaded",
             journal);
       }
     } catch (IOException e) {
-      log.error("what is in {} may not be uploaded: {}", journal, e.getMessage());
+      log.error("the data in {} may not be uploaded: {}", journal, e.getMessage());
     }
   }
 
@@ -163,7 +164,7 @@ final class WritebackJournal {
     if (left > 0 && options.readOnly()) {
       log.warn(
           "{} holds {} bytes that an earlier mount of '{}' on this host has not uploaded; a"
-              + " read-only mount leaves them: mount it writable to upload them",
+              + " read-only mount does not upload them: mount it writable to upload them",
           directory,
           left,
           fileSystem.getName());
@@ -190,7 +191,7 @@ final class WritebackJournal {
     try {
       return open(directory);
     } catch (SegmentDirectory.InUseException e) {
-      log.info("what is in {} is uploaded by the process that has it", directory);
+      log.info("journal {} is in use by another process, which uploads it", directory);
       return null;
     }
   }

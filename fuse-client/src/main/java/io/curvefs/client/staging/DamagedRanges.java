@@ -94,9 +94,9 @@ final class DamagedRanges {
         stored.contentAt(),
         String.format(
             Locale.ROOT,
-            "bytes %d to %d of inode %s ('find DIR -inum %s' names the file) were damaged on the"
-                + " disk of the write-back journal; reading them fails everywhere until they are"
-                + " written anew. As the disk has them, 'dd %s%s' %s. Then 'rm %s*'",
+            "bytes %d to %d of inode %s ('find DIR -inum %s' names the file) were damaged on"
+                + " the disk of the write-back journal; reading them fails on all hosts until they"
+                + " are rewritten. To recover the damaged copy, 'dd %s%s' %s. Then 'rm %s*'",
             from,
             block.fileEnd(),
             block.inode(),
@@ -104,8 +104,8 @@ final class DamagedRanges {
             source,
             inOnePiece ? " bs=1M of=FILE oflag=seek_bytes seek=" + from + " conv=notrunc" : "",
             inOnePiece
-                ? "puts them into the file"
-                : "shows them, " + block.extents().size() + " pieces one behind the other",
+                ? "writes it into the file"
+                : "prints it as " + block.extents().size() + " consecutive extents",
             kept));
   }
 
@@ -122,9 +122,9 @@ final class DamagedRanges {
           from,
           String.format(
               Locale.ROOT,
-              "bytes %d to %d of %s, a segment of the write-back journal, were damaged on its disk."
-                  + " What was written there%s is not uploaded: look for files of that time that"
-                  + " are empty or have zeros. Then 'rm %s*'",
+              "bytes %d to %d of %s, a segment of the write-back journal, were damaged on its"
+                  + " disk. The data written there%s is not uploaded: look for files from that time"
+                  + " that are empty or contain zeros. Then 'rm %s*'",
               from,
               to,
               kept,
@@ -135,8 +135,8 @@ final class DamagedRanges {
     } catch (IOException e) {
       held.add(segment);
       log.error(
-          "write-back journal {}: bytes {} to {} of segment {} are damaged, and it stays there,"
-              + " because it cannot be kept aside: {}",
+          "write-back journal {}: bytes {} to {} of segment {} are damaged; the segment"
+              + " stays in place because it cannot be set aside: {}",
           store.name(),
           from,
           to,

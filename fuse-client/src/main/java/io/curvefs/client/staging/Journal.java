@@ -278,7 +278,7 @@ public final class Journal implements AutoCloseable {
     synchronized (state) {
       if (!appender.admits(0)) {
         return CompletableFuture.failedFuture(
-            new IOException("it is full, closed, or its disk fails"));
+            new IOException("the journal is full or closed, or its disk is failing"));
       }
       CompletableFuture<Void> safe = new CompletableFuture<>();
       add(

@@ -390,17 +390,18 @@ final class JournalAppender {
       }
       hanging = late;
       if (!late) {
-        log.info("write-back journal {} answers again", name);
+        log.info("write-back journal {} is responding again", name);
         return;
       }
       waiting = takeBack();
     }
     log.error(
-        "write-back journal {} has not answered for {} s; until it does, writes go through to the"
-            + " object store. Look after its disk, or choose another with -o writeback_dir=DIR",
+        "write-back journal {} has not responded for {} s; until it does, writes go"
+            + " through to the object store. Check its disk, or choose another with -o"
+            + " writeback_dir=DIR",
         name,
         ANSWER_MAX.toSeconds());
-    IOException failure = new IOException("the disk does not answer");
+    IOException failure = new IOException("the disk is not responding");
     waiting.forEach(entry -> tell(entry, failure));
   }
 

@@ -105,8 +105,8 @@ final class JournalRecovery {
       long end = recover(number, (at, dst) -> readOrZeros(segment, at, dst), size, last);
       if (end < size) {
         log.warn(
-            "{}: {} bytes behind the last whole record of segment {} were never acknowledged, and"
-                + " are cut",
+            "{}: truncating {} bytes after the last complete record of segment {}; they were"
+                + " never acknowledged",
             store.name(),
             size - end,
             number);
@@ -125,8 +125,8 @@ final class JournalRecovery {
       segment.force();
     } catch (IOException e) {
       log.error(
-          "write-back journal {}: its disk fails, and what is in it is safe only once it is uploaded:"
-              + " {}",
+          "write-back journal {}: its disk is failing; its data is not durable until it is"
+              + " uploaded: {}",
           store.name(),
           String.valueOf(e.getMessage()));
     }
@@ -263,7 +263,7 @@ final class JournalRecovery {
         }
         gaps.removeIf(gap -> Long.compareUnsigned(gap.from, batch.getFrom()) >= 0);
       }
-      case KIND_NOT_SET -> throw refused("was written by a newer version: mount with that one");
+      case KIND_NOT_SET -> throw refused("was written by a newer version: mount with that version");
     }
   }
 
@@ -284,7 +284,7 @@ final class JournalRecovery {
       case GOOD, UNBOUND -> {}
       case BROKEN ->
           log.error(
-              "write-back journal {}: the header of segment {} is damaged; its disk may fail",
+              "write-back journal {}: the header of segment {} is damaged; its disk may be failing",
               store.name(),
               number);
       case OF_ANOTHER ->
@@ -292,8 +292,7 @@ final class JournalRecovery {
               "belongs to another file system: give this mount a directory of its own with"
                   + " -o writeback_dir=DIR");
       case OF_ANOTHER_VERSION ->
-          throw refused(
-              "was written by another version: mount with that one, so that it is uploaded");
+          throw refused("was written by another version: mount with that version to upload it");
     }
   }
 }

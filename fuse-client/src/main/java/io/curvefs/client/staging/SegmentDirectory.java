@@ -133,7 +133,7 @@ public final class SegmentDirectory implements SegmentStore {
     try {
       lock.write(ByteBuffer.wrap((pid + "\n").getBytes(StandardCharsets.UTF_8)), 0);
     } catch (IOException e) {
-      log.debug("the process cannot be noted: {}", e.getMessage());
+      log.debug("cannot record the process ID in the lock file: {}", e.getMessage());
     }
   }
 
@@ -291,7 +291,7 @@ public final class SegmentDirectory implements SegmentStore {
       throw new IOException(
           "another disk was mounted over "
               + directory
-              + ": have the file system mounted after it (x-systemd.requires-mounts-for=)");
+              + ": mount the file system after that disk (x-systemd.requires-mounts-for=)");
     }
     Path lockFile = directory.resolve("lock");
     if (Files.exists(lockFile) && !Objects.equals(lockIdentity, identity(lockFile))) {

@@ -37,7 +37,7 @@ public final class ByteSize {
 
   private static IllegalArgumentException noSize(String option, String text) {
     return new IllegalArgumentException(
-        "option " + option + "=" + text + " is no size such as 128M or 20G");
+        "option " + option + "=" + text + " is not a size such as 128M or 20G");
   }
 
   /** For example {@code 312.4 MiB}. */

@@ -21,6 +21,6 @@ public final class Seconds {
       // said below
     }
     throw new IllegalArgumentException(
-        "option " + option + "=" + text + " is no number of seconds such as 1 or 0.5");
+        "option " + option + "=" + text + " is not a number of seconds such as 1 or 0.5");
   }
 }

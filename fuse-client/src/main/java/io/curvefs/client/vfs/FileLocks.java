@@ -231,7 +231,9 @@ public final class FileLocks implements AutoCloseable {
       tellOfLeaving(inode);
     } catch (IOException e) {
       log.warn(
-          "inode {}: locks of a program that has closed it go later: {}", inode, e.getMessage());
+          "inode {}: cannot release the locks of a closed file yet; will retry: {}",
+          inode,
+          e.getMessage());
       waits.later(() -> letGoOfLeaving(inode));
     }
   }

@@ -240,7 +240,7 @@ final class LockedFile {
   @GuardedBy("this")
   private void forget(LockOwner owner) throws IOException {
     if (commitOrDrop() != null) {
-      log.warn("inode {}: what was written under a lost lock is dropped", inode);
+      log.warn("inode {}: discarding data written under a lost lock", inode);
     }
     become(held.stream().filter(lock -> !owner.has(lock)).toList());
   }

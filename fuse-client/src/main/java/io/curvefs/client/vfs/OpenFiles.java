@@ -198,7 +198,7 @@ final class OpenFiles {
           Refusal.ESTALE,
           "inode "
               + found.data.inode()
-              + " is another file since the metadata was put back from a copy: open it anew");
+              + " is a different file since the metadata was restored from a backup: open it again");
     }
     return found;
   }

@@ -190,7 +190,9 @@ final class Quotas {
         inodesUsed = use.getInodes();
       } catch (RefusedException e) {
         log.warn(
-            "the quota of directory {} is kept by older figures: {}", directory, e.getMessage());
+            "cannot refresh the quota usage of directory {}; enforcing the quota with stale usage: {}",
+            directory,
+            e.getMessage());
       }
       freshUntil = nanoTime.getAsLong() + FRESH_NANOS;
     }

@@ -162,7 +162,7 @@ final class UnopenedFiles {
     try {
       close(takeIdleSince(System.nanoTime() - TimeUnit.SECONDS.toNanos(IDLE_SECONDS)));
     } catch (IOException e) {
-      log.warn("files that nobody reads could not be closed: {}", e.getMessage());
+      log.warn("cannot close idle files: {}", e.getMessage());
     }
     synchronized (this) {
       closingLater = !open.isEmpty();

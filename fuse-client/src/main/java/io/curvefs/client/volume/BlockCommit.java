@@ -517,7 +517,8 @@ final class BlockCommit {
 
   void requireWanted() throws RefusedException {
     if (givenUp) {
-      throw new RefusedException(Refusal.EIO, "what was written was given up when it was closed");
+      throw new RefusedException(
+          Refusal.EIO, "the written data was discarded when the file was closed");
     }
   }
 

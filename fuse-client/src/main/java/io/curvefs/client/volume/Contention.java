@@ -30,7 +30,7 @@ final class Contention {
    */
   void lost() throws RefusedException {
     if (++lost == TRIES_MAX) {
-      throw new RefusedException(Refusal.BUSY, "inode " + inode + " changes all the time");
+      throw new RefusedException(Refusal.BUSY, "inode " + inode + " keeps changing concurrently");
     }
     try {
       Thread.sleep(ThreadLocalRandom.current().nextInt(Math.min(lost, PAUSE_MILLIS_MAX)));

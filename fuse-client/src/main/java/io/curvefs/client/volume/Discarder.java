@@ -165,7 +165,9 @@ final class Discarder implements AutoCloseable {
   private boolean discard(List<Discard> handed, long asked) {
     for (BlockRange range : merged(handed)) {
       if (!freshness.mayChange(asked)) {
-        log.debug("the rest of {} ranges stays: too late to discard it", handed.size());
+        log.debug(
+            "skipping the rest of {} ranges: the deadline for discarding them has passed",
+            handed.size());
         return true;
       }
       try {

@@ -171,7 +171,7 @@ final class KnownBlocks {
   }
 
   private RefusedException changesAllTheTime() {
-    return new RefusedException(Refusal.BUSY, "inode " + inode + " changes all the time");
+    return new RefusedException(Refusal.BUSY, "inode " + inode + " keeps changing concurrently");
   }
 
   private static int chunkOf(long block) {

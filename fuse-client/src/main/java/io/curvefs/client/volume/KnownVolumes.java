@@ -88,7 +88,11 @@ public final class KnownVolumes implements VolumeOpener {
     }
     if (volume.isEmpty()) {
       throw new IOException(
-          "volume " + number + " of file system '" + fileSystem.getName() + "' is not known here");
+          "volume "
+              + number
+              + " of file system '"
+              + fileSystem.getName()
+              + "' is unknown to this mount");
     }
     VolumeIdentity expected =
         new VolumeIdentity(

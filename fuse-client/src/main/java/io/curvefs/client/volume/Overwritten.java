@@ -103,7 +103,9 @@ final class Overwritten {
       if (exposed || !(same || isKept)) {
         throw new RefusedException(
             Refusal.EIO,
-            "inode " + inode + " was truncated or replaced elsewhere while it was written here");
+            "inode "
+                + inode
+                + " was truncated or replaced by another client while this mount was writing it");
       }
       if (isKept) {
         long behind = same ? then.length() - found.fileBlock() * BLOCK : 0;

@@ -139,7 +139,7 @@ final class RemoteVolumeMeta implements VolumeMeta {
   private Granted reserve(Reserve.Builder reserve) throws RefusedException {
     Set<Integer> reached = devices.reached();
     if (reached.isEmpty()) { // to name none would mean any
-      throw new RefusedException(Refusal.BAD_VOLUME, "no volume is reached from here");
+      throw new RefusedException(Refusal.BAD_VOLUME, "no volume is reachable from this host");
     }
     SpaceClient.Reserved reserved = space.reserve(reserve.clearVolumes().addAllVolumes(reached));
     FaultPoint.BLOCKS_RESERVED.reached();

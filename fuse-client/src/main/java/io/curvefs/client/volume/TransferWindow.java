@@ -76,7 +76,7 @@ final class TransferWindow {
           failure =
               e.getCause() instanceof IOException io
                   ? io
-                  : new IOException("a defect", e.getCause());
+                  : new IOException("internal error", e.getCause());
         }
       }
     }

@@ -211,7 +211,7 @@ public final class VolumeContents implements Contents {
               });
       meta.settle();
     } catch (RuntimeException e) {
-      log.error("tidying volumes failed", e);
+      log.error("volume maintenance failed", e);
     }
   }
 
@@ -228,7 +228,7 @@ public final class VolumeContents implements Contents {
       long end = System.nanoTime() + quarantine.toNanos();
       if (!transfers.awaitTermination(quarantine.toNanos(), TimeUnit.NANOSECONDS)
           || !reads.awaitTermination(end - System.nanoTime(), TimeUnit.NANOSECONDS)) {
-        log.warn("transfers with volumes do not end");
+        log.warn("volume I/O is still in flight and does not finish");
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

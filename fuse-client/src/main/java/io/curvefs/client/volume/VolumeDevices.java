@@ -177,7 +177,7 @@ final class VolumeDevices implements AutoCloseable {
     try {
       BlockDevice anew = opener.open(volume.number);
       if (!anew.name().equals(volume.device.name()) || !answers(volume.device)) {
-        log.warn("volume {} is opened anew, at {}", volume.number, anew.name());
+        log.warn("volume {} was reopened at {}", volume.number, anew.name());
         former.add(volume.device);
         open.put(volume.number, new Volume(volume.number, anew, volume.epoch() + 1));
         volume.device.close();
@@ -185,7 +185,7 @@ final class VolumeDevices implements AutoCloseable {
       }
       anew.close();
     } catch (IOException e) {
-      log.debug("volume {} cannot be opened anew: {}", volume.number, e.getMessage());
+      log.debug("cannot reopen volume {}: {}", volume.number, e.getMessage());
     }
     renewals.schedule(() -> volume.renewing.set(false), RENEWAL_NANOS, TimeUnit.NANOSECONDS);
   }
@@ -295,14 +295,14 @@ final class VolumeDevices implements AutoCloseable {
     try {
       opened(number, before);
       if (before.told) {
-        log.info("volume {} is reached now, and used", number);
+        log.info("volume {} is now reachable and in use", number);
       }
     } catch (IOException e) {
       if (!before.told) {
         before.told = true;
         log.warn(
-            "volume {} is not reached: {} Until it is, files that lie there cannot be read, and new"
-                + " bytes go to other volumes.",
+            "volume {} is unreachable: {} Until it is reachable, files stored on it cannot be"
+                + " read, and new data goes to other volumes.",
             number,
             e.getMessage());
       }

@@ -170,6 +170,7 @@ interface VolumeMeta {
   static RefusedException sessionLost() {
     return new RefusedException(
         Refusal.SESSION_EXPIRED,
-        "the session with the metaservers was lost: reserved blocks are not ours any more");
+        "the session with the metaservers was lost: the reserved blocks no longer belong"
+            + " to this mount");
   }
 }

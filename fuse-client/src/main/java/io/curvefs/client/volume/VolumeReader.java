@@ -98,7 +98,8 @@ final class VolumeReader {
         return located.of();
       }
     }
-    throw new RefusedException(Refusal.EIO, "the volume is too slow to be trusted");
+    throw new RefusedException(
+        Refusal.EIO, "the volume is too slow: the block mapping expired during the read");
   }
 
   /**

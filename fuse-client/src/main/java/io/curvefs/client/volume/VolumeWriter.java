@@ -380,7 +380,8 @@ final class VolumeWriter implements WriteBuffer.Writer {
     } else {
       RefusedException unknown =
           new RefusedException(
-              Refusal.EIO, "a commit got no answer, and another mount has changed the file since");
+              Refusal.EIO,
+              "a commit got no response, and another mount has changed the file since");
       failed(unknown);
       throw unknown;
     }
@@ -452,7 +453,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
   private synchronized void failed(@Nullable IOException cause) {
     if (cause == null || WriteRetry.isPermanent(cause)) {
       log.error(
-          "inode {}: what was not committed is lost: {}",
+          "inode {}: uncommitted data is lost: {}",
           inode,
           cause == null ? "internal error" : cause.getMessage());
       drop();
@@ -623,7 +624,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
       return;
     }
     commit.giveUp();
-    log.error("inode {}: what was written last could not be committed and is lost", inode);
+    log.error("inode {}: the last writes could not be committed and are lost", inode);
     if (order.tryLock()) {
       loseAndUnlock();
     } else {

@@ -296,7 +296,7 @@ final class WriteOut {
     for (Run over : pending.within(from, to)) {
       if (!over.isHole()) {
         if (owner == null) {
-          throw new IllegalStateException("pending blocks are nobody's");
+          throw new IllegalStateException("pending blocks have no owner");
         }
         places.add(new Place(over, new Ownership(owner, 0), Long.MAX_VALUE, below.of()));
         continue;

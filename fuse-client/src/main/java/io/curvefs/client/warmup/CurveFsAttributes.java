@@ -121,13 +121,14 @@ public final class CurveFsAttributes {
       return;
     }
     if (!operation.equals("add") || fields.size() < 3) {
-      throw invalid("the first line is add or cancel, then come single or list, and the path");
+      throw invalid(
+          "the first line must be add or cancel, followed by single or list, and the path");
     }
     Storage storage =
         switch (fields.size() > 3 ? field(fields, 3) : "disk") {
           case "disk" -> Storage.DISK;
           case "kvclient", "mem", "memcached" -> Storage.MEMCACHED;
-          default -> throw invalid("the fourth line is disk or kvclient");
+          default -> throw invalid("the fourth line must be disk or kvclient");
         };
     ByteString mounted =
         fields.size() > 4 && fields.get(4).startsWith(Paths.ROOT) ? fields.get(4) : mountPoint;
@@ -135,7 +136,7 @@ public final class CurveFsAttributes {
     switch (field(fields, 1)) {
       case "single" -> jobs.upload(token, listed(fields.get(2), mounted, true));
       case "list" -> upload(inode, token, mounted);
-      default -> throw invalid("the second line is single or list");
+      default -> throw invalid("the second line must be single or list");
     }
     jobs.add(JobRequest.of(JobKind.ADD, fields.get(2).toStringUtf8(), storage), token, inode);
   }
@@ -159,7 +160,7 @@ public final class CurveFsAttributes {
           int end = lastNewline(text) + 1;
           rest[0] = text.substring(end);
           if (rest[0].size() > LINE_BYTES_MAX) {
-            throw invalid("a list has one path a line");
+            throw invalid("a list must have one path per line");
           }
           uploadLines(lines(text.substring(0, end)), token, mounted);
         });

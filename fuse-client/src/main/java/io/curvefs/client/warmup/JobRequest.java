@@ -39,12 +39,12 @@ public record JobRequest(
     }
     if (windowBytes > 0 && (pin || share.hosts() > 1 || storage != Storage.DISK)) {
       throw new IllegalArgumentException(
-          "option --order works with the disk cache of one host, and evicts: it goes neither with"
-              + " --pin nor with --distribute nor with another --storage");
+          "option --order uses the disk cache of one host and evicts files after they are"
+              + " read: it cannot be combined with --pin, --distribute or another --storage");
     }
     if (pin && !storage.tiers().contains(CacheTier.DISK)) {
       throw new IllegalArgumentException(
-          "option --pin is for the disk cache: memcached keeps what it likes");
+          "option --pin requires the disk cache: memcached cannot pin data");
     }
     title = title.length() <= TITLE_MAX ? title : title.substring(0, TITLE_MAX);
   }

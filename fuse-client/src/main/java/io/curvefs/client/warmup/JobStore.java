@@ -103,9 +103,9 @@ final class JobStore implements AutoCloseable {
     }
     if (lock == null) {
       throw new IOException(
-          "an earlier process of this mount point has not ended yet and holds its warmup jobs ("
+          "an earlier process of this mount point is still running and holds its warmup jobs ("
               + directory
-              + "): try again when it has ended");
+              + "): try again when it has exited");
     }
     JobStore store = new JobStore(directory, lockFile, forcer);
     try {
@@ -141,7 +141,7 @@ final class JobStore implements AutoCloseable {
     try {
       Files.deleteIfExists(file);
     } catch (IOException e) {
-      log.warn("{} is of no use, and cannot be deleted", file, e);
+      log.warn("{} is unusable and cannot be deleted", file, e);
     }
   }
 
@@ -191,7 +191,7 @@ final class JobStore implements AutoCloseable {
         try {
           jobs.add(read(file));
         } catch (DamagedException | JacksonException | IllegalArgumentException e) {
-          log.warn("{} is damaged and is deleted: {}", file, e.getMessage());
+          log.warn("{} is damaged; deleting it: {}", file, e.getMessage());
           deleteDamaged(file);
         } catch (IOException e) {
           log.error("{} cannot be read now; the next mount tries again", file, e);

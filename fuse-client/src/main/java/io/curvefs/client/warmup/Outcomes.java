@@ -98,7 +98,7 @@ final class Outcomes {
       file.append(entry);
     } catch (IOException e) {
       if (!told.getAndSet(true)) { // the file counts what it lacks
-        log.error("what became of {} cannot be noted", entry.path().toStringUtf8(), e);
+        log.error("cannot record the warmup result of {}", entry.path().toStringUtf8(), e);
       }
     }
   }

@@ -53,32 +53,32 @@ record Room(CacheTier tier, TierRoom room, long blocksMax, long blocksHeld) {
   private String none() {
     return switch (tier) {
       case DISK ->
-          "the disk cache can take nothing: the mount's log says what is wrong with its directories"
-              + " (or go on with --force)";
+          "the disk cache has no usable space: see the mount's log for errors of its"
+              + " directories (or continue with --force)";
       case MEMCACHED ->
-          "none of the memcached servers answers: 'curvefs cachecluster list' tells how each is (or"
-              + " go on with --force)";
+          "none of the memcached servers responds: check them with 'curvefs cachecluster"
+              + " list' (or continue with --force)";
     };
   }
 
   private String tooSmallFor(long needed) {
     return switch (tier) {
       case DISK ->
-          ("needs %s, the disk cache can take %s: mount with a larger cache_size, evict what is"
-                  + " pinned ('curvefs warmup unpin' ends all pins, also of removed files), warm"
-                  + " less, or go on with --force")
+          ("needs %s, the disk cache can take %s: mount with a larger cache_size, evict"
+                  + " pinned files ('curvefs warmup unpin' removes all pins, including those of"
+                  + " deleted files), warm less data, or continue with --force")
               .formatted(text(needed), text(room.bytesObtainable()));
       case MEMCACHED ->
           ("needs %s, the memcached servers can take %s: give them more memory, add servers,"
-                  + " warm less, or go on with --force")
+                  + " warm less data, or continue with --force")
               .formatted(text(needed), text(room.bytesObtainable()));
     };
   }
 
   private String tooFewBlocksFor(Need need) {
-    return ("needs %s files in the disk cache, which can take %s (with -o passthrough, one from 1 MiB"
-            + " on counts as %s or more): mount with a larger cache_files, evict what is pinned,"
-            + " warm less, or go on with --force")
+    return ("needs %s files in the disk cache, which can take %s (with -o passthrough, a file"
+            + " of 1 MiB or more counts as at least %s): mount with a larger cache_files, evict"
+            + " pinned files, warm less data, or continue with --force")
         .formatted(need.blocks(), blocksObtainable(), WholeFile.blocksOf(WholeFile.BYTES_MIN));
   }
 

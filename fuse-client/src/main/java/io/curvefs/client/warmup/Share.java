@@ -19,7 +19,12 @@ public record Share(int host, int hosts) {
   public Share {
     if (hosts < 1 || hosts > HOSTS_MAX || host < 1 || host > hosts) {
       throw new IllegalArgumentException(
-          "a share is I/N with I from 1 to N and N up to " + HOSTS_MAX + ": " + host + "/" + hosts);
+          "a share must be I/N with I from 1 to N and N up to "
+              + HOSTS_MAX
+              + ": "
+              + host
+              + "/"
+              + hosts);
     }
   }
 
@@ -31,7 +36,7 @@ public record Share(int host, int hosts) {
           Integer.parseInt(text.substring(0, Math.max(0, slash))),
           Integer.parseInt(text.substring(slash + 1)));
     } catch (NumberFormatException e) {
-      throw new IllegalArgumentException("a share is I/N, such as 1/4: " + text, e);
+      throw new IllegalArgumentException("a share must be I/N, such as 1/4: " + text, e);
     }
   }
 

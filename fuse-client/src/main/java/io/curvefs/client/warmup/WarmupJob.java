@@ -38,7 +38,7 @@ final class WarmupJob {
   private static final Duration KNOWN_MAX = Duration.ofMinutes(10);
 
   private static final String UNNOTED =
-      " files are counted, but not named: too many, or the disk is full";
+      " files are counted but not listed: there are too many, or the disk is full";
 
   private static final int TIER_LOOKS_MAX = 300;
   private static final long TIER_LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
@@ -176,12 +176,13 @@ final class WarmupJob {
     } catch (InterruptedException e) {
       OrderedWindow ordered = window;
       if (ordered != null && ordered.isAbandoned()) {
-        String why = "nobody has read on for " + OrderedWindow.READER_MAX.toHours() + " hours";
+        String why =
+            "the reader made no progress for " + OrderedWindow.READER_MAX.toHours() + " hours";
         return Optional.of(end(JobState.CANCELLED, why));
       }
       return cancelled ? Optional.of(end(JobState.CANCELLED, "")) : Optional.empty();
     } catch (IOException | RuntimeException | Error e) {
-      log.error("warmup job {} is broken", id, e);
+      log.error("warmup job {} failed unexpectedly", id, e);
       return Optional.of(end(JobState.BROKEN, Reasons.of(e)));
     } finally {
       around.tiers.release(id);
@@ -198,7 +199,7 @@ final class WarmupJob {
     for (CacheTier tier : request.storage().tiers()) {
       for (int looks = 0; !around.tiers.exists(tier); looks++) {
         if (looks == TIER_LOOKS_MAX) {
-          throw new IOException("this mount has no tier " + tier + " any more");
+          throw new IOException("cache tier " + tier + " is no longer available on this mount");
         }
         stop.pause(TIER_LOOK_NANOS);
       }
@@ -209,7 +210,7 @@ final class WarmupJob {
     try {
       file.close();
     } catch (IOException e) {
-      log.warn("what became of some files could not be noted", e);
+      log.warn("the results of some files could not be recorded", e);
     }
   }
 
@@ -378,7 +379,7 @@ final class WarmupJob {
       passAndRetry(parts, warmer);
       for (int times = 0; !ordered && times < REPEATS_MAX && generation() != generation; times++) {
         log.info(
-            "warmup job {}: memcached servers came or went meanwhile: all is looked at again", id);
+            "warmup job {}: the set of memcached servers changed; checking all files again", id);
         generation = generation();
         state = JobState.RETRYING;
         warmer.repeat();

@@ -202,7 +202,7 @@ public final class WarmupJobs implements AutoCloseable {
       }
     }
     if (!uploads.containsKey(token) && uploads.size() >= UPLOADS_MAX) {
-      throw new IOException("too many lists are being handed over: try again later");
+      throw new IOException("too many path lists are being submitted: try again later");
     }
     uploads.put(token, now);
     Path file = store.upload(token);
@@ -239,7 +239,7 @@ public final class WarmupJobs implements AutoCloseable {
       throws IOException {
     requireToken(token);
     if (closed) {
-      throw new IOException("the mount is ending");
+      throw new IOException("the mount is shutting down");
     }
     try {
       if (uploads.remove(token) == null) {
@@ -250,7 +250,7 @@ public final class WarmupJobs implements AutoCloseable {
       }
       if (active.size() >= ACTIVE_MAX) {
         throw new IOException(
-            ACTIVE_MAX + " jobs run or wait already: cancel some, or wait for them");
+            ACTIVE_MAX + " jobs are already running or queued: cancel some, or wait for them");
       }
       int id = store.nextId();
       long now = around.clock().instant().getEpochSecond();
@@ -278,8 +278,8 @@ public final class WarmupJobs implements AutoCloseable {
                   "this mount has no disk cache: mount with cache_size above 0, or warm memcached"
                       + " with --storage memcached";
               case MEMCACHED ->
-                  "no memcached servers are bound to this file system: 'curvefs cachecluster' binds"
-                      + " them";
+                  "no memcached servers are bound to this file system: bind them with 'curvefs"
+                      + " cachecluster'";
             });
       }
     }
@@ -318,7 +318,7 @@ public final class WarmupJobs implements AutoCloseable {
         store.delete(forgotten);
       }
     } catch (IOException e) {
-      log.error("the end of warmup job {} could not be noted", job.id(), e);
+      log.error("cannot record the result of warmup job {}", job.id(), e);
     }
     active.remove(job.id());
     activeCount = active.size();
@@ -451,7 +451,7 @@ public final class WarmupJobs implements AutoCloseable {
     try {
       if (!threads.awaitTermination(CLOSE_SECONDS_MAX, TimeUnit.SECONDS)) {
         threads.shutdownNow();
-        log.warn("warmup jobs are still waiting for something");
+        log.warn("warmup jobs did not stop in time");
       }
     } catch (InterruptedException e) {
       threads.shutdownNow();

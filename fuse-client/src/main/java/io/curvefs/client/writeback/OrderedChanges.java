@@ -103,7 +103,10 @@ final class OrderedChanges {
       Thread.currentThread().interrupt();
       throw new RefusedException(Refusal.EINTR);
     } catch (ExecutionException | TimeoutException e) {
-      log.warn("inode {}: the journal did not take a time: {}", commits.inode, e.getMessage());
+      log.warn(
+          "inode {}: cannot record the modification time in the journal: {}",
+          commits.inode,
+          e.getMessage());
     }
     commits.awaitCommitted();
   }

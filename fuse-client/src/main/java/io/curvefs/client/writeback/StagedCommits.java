@@ -266,10 +266,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     try {
       store.objects().delete(unwanted.stream().map(store::key).toList());
     } catch (IOException e) {
-      log.warn(
-          "{} objects that nothing refers to stay in the bucket: {}",
-          unwanted.size(),
-          e.getMessage());
+      log.warn("{} unreferenced objects remain in the bucket: {}", unwanted.size(), e.getMessage());
     }
   }
 

@@ -323,7 +323,7 @@ final class StagedUploads implements AutoCloseable {
           PAGES_MAX,
           into -> {
             if (!journal.read(id, 0, id.length(), into)) {
-              throw new IOException("block " + id + " is not in the journal any more");
+              throw new IOException("block " + id + " is no longer in the journal");
             }
           });
     } catch (Journal.UnreadableException e) {
@@ -394,7 +394,7 @@ final class StagedUploads implements AutoCloseable {
   private synchronized void succeeded() {
     lastUploadNanos = System.nanoTime();
     if (uploadFailure != null) {
-      log.info("write-back: the object store takes what was written again");
+      log.info("write-back: uploads to the object store succeed again");
       uploadFailure = null;
     }
   }
@@ -430,7 +430,7 @@ final class StagedUploads implements AutoCloseable {
     }
     if (telling) {
       log.error(
-          "write-back: {}. {} bytes wait in {}, and are tried again",
+          "write-back: {}. {} bytes are waiting in {} and will be retried",
           told,
           journal.usage().bytes(),
           journal.name());
@@ -468,7 +468,7 @@ final class StagedUploads implements AutoCloseable {
     journal.done(inode, upTo, ignored -> {});
     synchronized (this) {
       if (commitFailures.remove(inode) != null) {
-        log.info("write-back: what was written to inode {} is committed, or dropped", inode);
+        log.info("write-back: the data written to inode {} is now committed or discarded", inode);
       }
       notifyAll();
     }

@@ -67,7 +67,7 @@ public final class Writeback implements BlockPlaces {
     }
     if (!left.isEmpty()) {
       log.info(
-          "{} files have bytes in {} that an earlier mount has left; they are uploaded now",
+          "{} files have data in {} left by an earlier mount; uploading it now",
           left.size(),
           journal.name());
     }

@@ -44,7 +44,7 @@ class DeletedFileSystemTest {
           LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(50));
         }
         assertThatThrownBy(() -> client.changes().change(InodeId.ROOT, change()))
-            .hasMessageContaining("was deleted, and another of this name created: unmount");
+            .hasMessageContaining("was deleted and recreated under the same name: unmount");
       }
       try (MetaClient anew =
           cluster.connect("train", MetaOptions.DEFAULTS, new SimpleMeterRegistry())) {

@@ -54,14 +54,14 @@ class DiskCacheOptionsTest {
   @ParameterizedTest
   @CsvSource({
     "cache_dir=/a:/a, cache_dir",
-    "cache_dir=/a:, empty name",
+    "cache_dir=/a:, empty directory name",
     "cache_dir=, cache_dir needs a value",
     "cache_files=many, cache_files=many",
     "cache_files=0, cache_files must be at least 1",
     "cache_free=100%, cache_free=100%",
     "cache_free=-1%, cache_free=-1%",
-    "cache_free=x%, such as 10% or size such as 50G",
-    "cache_free=much, cache_free=much is no share such as 10%",
+    "cache_free=x%, such as 10% or a size such as 50G",
+    "cache_free=much, cache_free=much is not a percentage such as 10%",
     "cache_populate=write, cache_populate=write"
   })
   void what_is_wrong_is_named(String option, String named) {

@@ -22,7 +22,7 @@ class MountOptionsTest {
   @ValueSource(strings = {"ro", "writeback", "nomemcached", "allow_other"})
   void a_switch_with_a_value_is_refused_for_it_might_mean_the_opposite(String name) {
     assertThatThrownBy(() -> MountOptions.parse(name + "=false", true, Path.of("/root")))
-        .hasMessage("option " + name + " takes no value: give it, or leave it out");
+        .hasMessage("option " + name + " takes no value: specify only its name, or omit it");
   }
 
   /** The file has a line for each: what stands behind -o, and what root's mount makes of it. */

@@ -19,13 +19,13 @@ class OptionWarningsTest {
 
   @ParameterizedTest
   @CsvSource({
-    "cache_size=102400, means no more than 100.0 KiB",
-    "cache_free=50, means no more than 50 B: write 10%",
-    "read_ahead=32, means no more than 32 B",
-    "cache_size=20T, raise it to 5242880",
-    "memory_cache=8G, more than the memory here",
-    "write_buffer=7500M, more than the memory here",
-    "writeback_deadline=5, does nothing without option writeback"
+    "cache_size=102400, is only 100.0 KiB",
+    "cache_free=50, is only 50 B: write 10%",
+    "read_ahead=32, is only 32 B",
+    "cache_size=20T, raise cache_files to 5242880",
+    "memory_cache=8G, exceed the available memory",
+    "write_buffer=7500M, exceed the available memory",
+    "writeback_deadline=5, has no effect without option writeback"
   })
   void what_does_nothing_is_said(String option, String said) {
     assertThat(of(option)).singleElement().asString().contains(option.split("=")[0], said);
@@ -54,6 +54,6 @@ class OptionWarningsTest {
   void on_volumes_there_is_no_disk_cache() {
     MountOptions options = MountOptions.parse("cache_size=1G,ro", true, Path.of("/root"));
     assertThat(OptionWarnings.onVolumes(options))
-        .containsExactly("option cache_size does nothing here: volumes are read directly");
+        .containsExactly("option cache_size has no effect here: volumes are read directly");
   }
 }

@@ -330,7 +330,7 @@ class WarmupJobsTest extends JobsInMemory {
       try {
         jobs.add(add(), "none", null);
       } catch (IOException e) {
-        if ("the mount is ending".equals(e.getMessage())) {
+        if ("the mount is shutting down".equals(e.getMessage())) {
           return;
         }
       }
@@ -352,7 +352,7 @@ class WarmupJobsTest extends JobsInMemory {
   void another_process_cannot_have_the_same_jobs() throws IOException {
     open();
     assertThatThrownBy(this::open)
-        .hasMessageContaining("has not ended yet")
+        .hasMessageContaining("is still running")
         .hasMessageContaining(directory.toString());
   }
 
@@ -533,6 +533,6 @@ class WarmupJobsTest extends JobsInMemory {
     JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/f");
 
     assertThat(job.state()).isEqualTo(JobState.REFUSED);
-    assertThat(job.message()).startsWith("none of the memcached servers answers");
+    assertThat(job.message()).startsWith("none of the memcached servers responds");
   }
 }

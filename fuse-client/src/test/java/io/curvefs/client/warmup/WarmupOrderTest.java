@@ -159,7 +159,7 @@ class WarmupOrderTest extends JobsInMemory {
     for (int id : ids) {
       JobStatus job = end(jobs, id);
       assertThat(job.state()).isEqualTo(JobState.CANCELLED);
-      assertThat(job.message()).isEqualTo("nobody has read on for 3 hours");
+      assertThat(job.message()).isEqualTo("the reader made no progress for 3 hours");
     }
     assertThat(tiers.held(CacheTier.DISK)).isEmpty();
   }

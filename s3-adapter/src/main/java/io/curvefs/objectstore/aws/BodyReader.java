@@ -37,7 +37,7 @@ record BodyReader(
     try {
       fill(answer, crc);
       if (answer.read(ByteBuffer.allocate(1)) >= 0) {
-        throw new DamagedBodyException("more than the " + length + " bytes asked for");
+        throw new DamagedBodyException("more than the " + length + " bytes requested");
       }
     } catch (EOFException e) {
       throw new DamagedBodyException("its body ends early", e);
@@ -56,7 +56,7 @@ record BodyReader(
     String contentRange = answer.header("content-range");
     String expected = "bytes " + offset + "-" + lastByte() + "/" + objectLength;
     if (!whole() && !expected.equals(contentRange)) {
-      throw new DamagedBodyException("asked for " + expected + ", got " + contentRange);
+      throw new DamagedBodyException("requested " + expected + ", got " + contentRange);
     }
   }
 

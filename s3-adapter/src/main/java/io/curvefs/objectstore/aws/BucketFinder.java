@@ -46,7 +46,7 @@ public final class BucketFinder {
         throw new ObjectStoreException(
             Kind.REJECTED,
             location.display()
-                + " wants the bucket in the host name, where it cannot stand: "
+                + " requires virtual-hosted addressing, which is not possible: "
                 + obstacle,
             e);
       }

@@ -116,7 +116,7 @@ final class HttpConnection {
     try {
       ClassicHttpResponse head = parser.parse(buffer, wire.input());
       if (head == null) {
-        throw new IOException("closed without an answer");
+        throw new IOException("closed without a response");
       }
       return head;
     } catch (HttpException e) {
@@ -133,7 +133,8 @@ final class HttpConnection {
   }
 
   private static IOException noHttp(HttpException e) {
-    return (IOException) new ProtocolException("no HTTP: " + e.getMessage()).initCause(e);
+    return (IOException)
+        new ProtocolException("invalid HTTP response: " + e.getMessage()).initCause(e);
   }
 
   /** Whether the next request can follow this answer. */

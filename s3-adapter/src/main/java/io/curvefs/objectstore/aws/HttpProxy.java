@@ -66,11 +66,11 @@ record HttpProxy(URI address, String user, String password) {
       uri = URI.create(resolved(value.contains("://") ? value : "http://" + value));
     } catch (IllegalArgumentException e) {
       throw new IllegalArgumentException(
-          "the environment's " + name + " is no URL such as http://proxy:3128", e);
+          "the environment variable " + name + " is not a URL such as http://proxy:3128", e);
     }
     if (uri.getHost() == null) {
       throw new IllegalArgumentException(
-          "the environment's " + name + " names no host as http://proxy:3128 does");
+          "the environment variable " + name + " has no host: use a URL such as http://proxy:3128");
     }
     String[] login = String.valueOf(uri.getRawUserInfo()).split(":", 2);
     return new HttpProxy(

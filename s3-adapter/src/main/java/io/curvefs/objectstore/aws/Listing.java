@@ -29,10 +29,10 @@ final class Listing {
     try {
       Xml.walk(xml, this::take);
     } catch (XMLStreamException | NumberFormatException | DateTimeException e) {
-      throw SdkClientException.create("the answer is no listing of a bucket", e);
+      throw SdkClientException.create("the response is not a bucket listing", e);
     }
     if (!complete) {
-      throw SdkClientException.create("the answer is no listing of a bucket");
+      throw SdkClientException.create("the response is not a bucket listing");
     }
   }
 

@@ -135,7 +135,8 @@ final class ObjectRequests {
     long deadline = System.nanoTime() + timeLeft.toNanos();
     try {
       if (!reads.tryAcquire(timeLeft.toNanos(), TimeUnit.NANOSECONDS)) {
-        throw new IOException("other reads take all the time", new TimeoutException());
+        throw new IOException(
+            "timed out waiting for other reads to finish", new TimeoutException());
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

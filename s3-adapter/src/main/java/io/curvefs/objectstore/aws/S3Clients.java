@@ -81,7 +81,7 @@ final class S3Clients {
 
   private synchronized Clients replaced(S3Location wanted) {
     if (!closed && !current.areFor(wanted)) {
-      log.info("the bucket is at {} from now on", wanted.display());
+      log.info("the bucket is now accessed at {}", wanted.display());
       current = open(wanted);
       all.add(current);
     }

@@ -63,7 +63,7 @@ final class S3Failures {
     if (damage != null) {
       return new ObjectStoreException(
           Kind.CORRUPT,
-          "%s from bucket '%s' at %s failed, %s: the object or something on the way damages it"
+          "%s from bucket '%s' at %s failed, %s: the object is damaged, or was corrupted in transit"
               .formatted(doing, location().bucket(), place(), damage.getMessage()),
           cause);
     }
@@ -126,14 +126,14 @@ final class S3Failures {
     if (VIRTUAL_HOST_CODES.contains(code)) {
       return new ObjectStoreException(
           Kind.REJECTED,
-          "%s wants the bucket in the host name (%s): use --addressing-style virtual"
+          "%s requires virtual-hosted addressing (%s): use --addressing-style virtual"
               .formatted(place(), code),
           answer);
     }
     if (status == 407) {
       return new ObjectStoreException(
           Kind.REJECTED,
-          "%s: the proxy wants a user and a password, as in http_proxy=http://USER:PASSWORD@HOST:PORT"
+          "%s: the proxy requires authentication: set http_proxy=http://USER:PASSWORD@HOST:PORT"
               .formatted(place()),
           answer);
     }
@@ -143,7 +143,7 @@ final class S3Failures {
     if (isOverload(status, code) || answer.isThrottlingException()) {
       return new ObjectStoreException(
           Kind.OVERLOADED,
-          "%s failed: %s answers %s; it is overloaded or broken, try again later"
+          "%s failed: %s returned %s; it is overloaded or broken, try again later"
               .formatted(doing, place(), name(code, status)),
           answer);
     }
@@ -162,7 +162,7 @@ final class S3Failures {
     }
     return new ObjectStoreException(
         Kind.REJECTED,
-        "%s was refused by %s (%s%s): is --endpoint an S3 service and --bucket right?"
+        "%s was rejected by %s (%s%s): check that --endpoint is an S3 service and that --bucket is correct"
             .formatted(doing, place(), name(code, status), said(answer)),
         answer);
   }
@@ -177,7 +177,7 @@ final class S3Failures {
     if (tls != null) {
       return new ObjectStoreException(
           Kind.UNREACHABLE,
-          "no secure connection to %s (%s): check that --endpoint is https and its certificate is trusted here"
+          "no secure connection to %s (%s): check that --endpoint is https and that this host trusts its certificate"
               .formatted(place(), tls.getMessage()),
           cause);
     }
@@ -192,14 +192,15 @@ final class S3Failures {
     if (timedOut(cause)) {
       return new ObjectStoreException(
           Kind.OVERLOADED,
-          "%s failed: %s did not answer within %s s; it or the network is overloaded, try again later"
+          "%s failed: %s did not respond within %s s; it or the network is overloaded, try again later"
               .formatted(doing, place(), limits.totalBound().toMillis() / 1000.0),
           cause);
     }
     IOException broken = find(cause, IOException.class);
     if (broken != null) {
       return unreachable(
-          "the connection keeps breaking, last with: " + firstSentence(broken.getMessage()), cause);
+          "the connection keeps breaking; last error: " + firstSentence(broken.getMessage()),
+          cause);
     }
     String message = String.valueOf(cause.getMessage());
     if (message.contains("Unable to load credentials")) {
@@ -207,7 +208,7 @@ final class S3Failures {
         if (source.getStringValue().isPresent()) { // at boot it may come later than we
           return new ObjectStoreException(
               Kind.UNREACHABLE,
-              "no credentials from %s=%s: is what gives them there running?"
+              "no credentials from %s=%s: check that the credential provider is running"
                   .formatted(source.name(), source.getStringValue().get()),
               cause);
         }
@@ -244,7 +245,7 @@ final class S3Failures {
   private ObjectStoreException unreachable(String why, Throwable cause) {
     return new ObjectStoreException(
         Kind.UNREACHABLE,
-        "no S3 endpoint answers at %s (%s): check --endpoint%s"
+        "no S3 endpoint responds at %s (%s): check --endpoint%s"
             .formatted(place(), why, through("").isEmpty() ? "" : ", http_proxy and no_proxy"),
         cause);
   }

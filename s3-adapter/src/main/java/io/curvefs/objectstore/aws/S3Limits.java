@@ -47,7 +47,7 @@ public record S3Limits(
         || stallTimeout.toMillis() < 1
         || totalBound.compareTo(stallTimeout) < 0) {
       throw new IllegalArgumentException(
-          "timeouts must be positive and the total bound no less than a stall, not connect %s, stall %s, total %s"
+          "timeouts must be positive and the total timeout at least the stall timeout, not connect %s, stall %s, total %s"
               .formatted(connectTimeout, stallTimeout, totalBound));
     }
   }

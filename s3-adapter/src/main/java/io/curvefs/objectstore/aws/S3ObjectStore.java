@@ -174,7 +174,7 @@ public final class S3ObjectStore implements ObjectStore {
     }
     throw new ObjectStoreException(
         ObjectStoreException.Kind.REJECTED,
-        doing + " failed: the store says that more follows, and only sends empty pages");
+        doing + " failed: the store reports more results but sends only empty pages");
   }
 
   private static SortedMap<String, String> listing(String prefix, int limit) {

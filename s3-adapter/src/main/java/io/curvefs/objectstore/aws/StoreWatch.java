@@ -100,7 +100,7 @@ final class StoreWatch {
     if (away) {
       away = false;
       metrics.outageEnded();
-      log.info("the object store answers again, after {} s", seconds());
+      log.info("the object store is responding again after {} s", seconds());
     }
     wellNanos = nanoClock.getAsLong();
   }
@@ -138,7 +138,7 @@ final class StoreWatch {
       }
       loggedNanos = nanoClock.getAsLong();
       log.warn(
-          "the object store has not answered for {} s, what needs it waits: {}",
+          "the object store has not responded for {} s; requests that need it are waiting: {}",
           seconds(),
           failure.getMessage());
     }

@@ -76,9 +76,9 @@ final class TcpWire {
   /** Ends it if it has been silent for long, or its use takes too long. May be called any time. */
   void check(long nowNanos, Duration stall) {
     if (nowNanos - endNanos > 0) {
-      end(new IOException("out of time", new TimeoutException()));
+      end(new IOException("timed out", new TimeoutException()));
     } else if (nowNanos - movedNanos > stall.toNanos()) {
-      end(new SocketTimeoutException("silent for " + stall));
+      end(new SocketTimeoutException("no data for " + stall));
     }
   }
 
@@ -165,7 +165,7 @@ final class TcpWire {
     try {
       return SSLContext.getDefault();
     } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("no TLS: check javax.net.ssl.trustStore", e);
+      throw new IllegalStateException("cannot initialize TLS: check javax.net.ssl.trustStore", e);
     }
   }
 

@@ -115,7 +115,7 @@ public final class EmbeddedS3Server implements AutoCloseable {
       return store;
     } catch (IOException | UncheckedIOException e) {
       throw new IOException(
-          "the embedded S3 server cannot keep its objects in %s (%s): choose a directory it may write"
+          "the embedded S3 server cannot store its objects in %s (%s): choose a writable directory"
               .formatted(directory, e),
           e);
     }

@@ -123,7 +123,7 @@ class S3AnswersTest {
     ObjectStoreException failure =
         catchThrowableOfType(ObjectStoreException.class, () -> store.list("", null, 1));
     assertThat(failure.kind()).isEqualTo(Kind.REJECTED);
-    assertThat(failure).hasMessageContaining("is --endpoint an S3 service");
+    assertThat(failure).hasMessageContaining("--endpoint is an S3 service");
   }
 
   @ParameterizedTest
@@ -131,8 +131,7 @@ class S3AnswersTest {
   void a_page_that_is_no_listing_is_not_taken_for_an_empty_bucket(String page) {
     status = 200;
     answer = page;
-    assertThatThrownBy(() -> store.list("", null, 1))
-        .hasMessageContaining("no listing of a bucket");
+    assertThatThrownBy(() -> store.list("", null, 1)).hasMessageContaining("not a bucket listing");
   }
 
   private static String page(String content) {
@@ -153,7 +152,7 @@ class S3AnswersTest {
   void a_store_that_tells_of_more_and_gives_nothing_is_no_endless_listing() {
     status = 200;
     answer = page("");
-    assertThatThrownBy(() -> store.list("", null, 10)).hasMessageContaining("only sends empty");
+    assertThatThrownBy(() -> store.list("", null, 10)).hasMessageContaining("sends only empty");
   }
 
   @Test
@@ -175,7 +174,8 @@ class S3AnswersTest {
     }
     assertThatThrownBy(
             () -> BucketFinder.find(new S3Location("bucket", endpoint(), "r1", keys()), "p/"))
-        .hasMessageContainingAll("wants the bucket in the host name", "'127.0.0.1' is an address")
+        .hasMessageContainingAll(
+            "requires virtual-hosted addressing", "'127.0.0.1' is an IP address")
         .hasMessageNotContaining("--access-key");
   }
 

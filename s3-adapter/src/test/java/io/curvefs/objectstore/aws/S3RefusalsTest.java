@@ -138,7 +138,7 @@ class S3RefusalsTest {
     S3Location location = new S3Location("bucket", "http://127.0.0.1:" + port, "us-east-1", KEYS);
     assertThat(refusal(location, Kind.UNREACHABLE))
         .isEqualTo(
-            "no S3 endpoint answers at http://127.0.0.1:"
+            "no S3 endpoint responds at http://127.0.0.1:"
                 + port
                 + " (no connection): check --endpoint");
   }
@@ -149,7 +149,7 @@ class S3RefusalsTest {
         new S3Location("bucket", "http://nowhere.invalid:9000", "us-east-1", KEYS);
     assertThat(refusal(location, Kind.UNREACHABLE))
         .isEqualTo(
-            "no S3 endpoint answers at http://nowhere.invalid:9000 (its host name is unknown): check --endpoint");
+            "no S3 endpoint responds at http://nowhere.invalid:9000 (its host name is unknown): check --endpoint");
   }
 
   @Test

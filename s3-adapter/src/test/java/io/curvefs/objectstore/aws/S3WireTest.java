@@ -366,7 +366,7 @@ class S3WireTest {
       ObjectStoreException failure =
           catchThrowableOfType(ObjectStoreException.class, () -> hurried.putAndWait("k", large));
       assertThat(failure.kind()).isEqualTo(Kind.OVERLOADED);
-      assertThat(failure).hasMessageContaining("did not answer within");
+      assertThat(failure).hasMessageContaining("did not respond within");
     }
   }
 }

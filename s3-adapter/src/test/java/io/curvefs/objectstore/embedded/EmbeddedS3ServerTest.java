@@ -156,11 +156,11 @@ class EmbeddedS3ServerTest {
     assertThatThrownBy(() -> EmbeddedS3Server.start(EmbeddedS3Options.in(file, "bucket")))
         .isInstanceOf(IOException.class)
         .hasMessageContaining(file.toString())
-        .hasMessageContaining("choose a directory");
+        .hasMessageContaining("choose a writable directory");
     assertThatThrownBy(
             () -> EmbeddedS3Server.start(EmbeddedS3Options.in(file.resolve("below"), "bucket")))
         .isInstanceOf(IOException.class)
-        .hasMessageContaining("choose a directory");
+        .hasMessageContaining("choose a writable directory");
   }
 
   @Test

@@ -28,7 +28,7 @@ final class Errnos {
     if (failure instanceof IOException) {
       log.error("{}: {}", operation, failure.getMessage());
     } else {
-      log.error("{} failed: a defect", operation, failure);
+      log.error("{} failed: internal error", operation, failure);
     }
     return Refusal.EIO.code();
   }

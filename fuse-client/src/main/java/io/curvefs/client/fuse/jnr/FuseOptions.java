@@ -42,10 +42,10 @@ public record FuseOptions(
           "option threads must be 1 to " + THREADS_MAX + ", not " + threads);
     }
     if (noOpen && !readOnly) {
-      throw new IllegalArgumentException("without opens nothing can be written");
+      throw new IllegalArgumentException("no_open requires a read-only mount");
     }
     if (!localFiles.isEmpty() && (noOpen || !readOnly)) {
-      throw new IllegalArgumentException("a local file is opened, and nothing is written to it");
+      throw new IllegalArgumentException("passthrough requires a read-only mount without no_open");
     }
     localFiles = List.copyOf(localFiles);
     more = List.copyOf(more);

@@ -136,7 +136,7 @@ final class Handshake {
     int received = libFuse.fuse_chan_recv(holder, buffer, FIRST_REQUEST_BYTES);
     if (received <= IN_FLAGS) {
       throw new IOException(
-          "the kernel has given the mount up (" + received + "): unmount it, and mount again");
+          "the kernel aborted the mount (" + received + "): unmount it and mount it again");
     }
     int offeredMinor = Memory.getInt(buffer + IN_MINOR);
     int offered = Memory.getInt(buffer + IN_FLAGS);
@@ -148,7 +148,7 @@ final class Handshake {
     }
     int[] pipe = new int[2];
     if (libFuse.pipe(pipe) != 0) {
-      throw new IOException("there is no pipe: too many open files, see ulimit -n");
+      throw new IOException("cannot create a pipe: too many open files; see ulimit -n");
     }
     long aside = libFuse.fuse_kern_chan_new(pipe[1]);
     try {
@@ -158,7 +158,7 @@ final class Handshake {
       long answered = libFuse.read(pipe[0], buffer, length);
       if (answered <= OUT_MAX_WRITE) {
         throw new IOException(
-            "libfuse has not taken the kernel's first request ("
+            "libfuse rejected the kernel's FUSE_INIT request ("
                 + answered
                 + "): install libfuse 2.9 (Debian, Ubuntu: libfuse2)");
       }
@@ -187,7 +187,7 @@ final class Handshake {
       }
       if (libFuse.write(libFuse.fuse_chan_fd(channel), buffer, answered) != answered) {
         throw new IOException(
-            "the kernel does not take the answer to its first request: the kernel's log may say why");
+            "the kernel rejected the FUSE_INIT reply: check the kernel log (dmesg)");
       }
     } finally {
       libFuse.fuse_chan_destroy(aside); // closes its end of the pipe

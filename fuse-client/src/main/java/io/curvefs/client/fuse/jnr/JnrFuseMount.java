@@ -86,7 +86,8 @@ public final class JnrFuseMount {
       throw new IOException(
           "cannot mount on "
               + mountPoint
-              + ": libfuse's reason is above; it must be an empty directory, and /dev/fuse usable");
+              + ": see the libfuse error above; the mount point must be an empty directory, and"
+              + " /dev/fuse must be accessible");
     }
     this.pages = new PageInvalidator(this::dropPages);
     if (options.noOpen()) {
@@ -127,7 +128,7 @@ public final class JnrFuseMount {
     if (session == 0) {
       libFuse.fuse_unmount(place, channel);
       throw new IOException(
-          "libfuse does not take the mount options " + options.more() + ": its reason is above");
+          "libfuse rejected the mount options " + options.more() + ": see its error above");
     }
     libFuse.fuse_session_add_chan(session, channel);
     this.loop = new RequestLoop(libFuse, session, channel, newer, inFlight);
@@ -140,8 +141,8 @@ public final class JnrFuseMount {
       return LibraryLoader.create(LibFuse.class).failImmediately().load("libfuse.so.2");
     } catch (UnsatisfiedLinkError e) {
       throw new IOException(
-          "libfuse 2 is missing: install it beside what is there (apt-get install libfuse2; Debian 13,"
-              + " Ubuntu 24.04 and later: libfuse2t64)",
+          "libfuse 2 is missing: install it; it can coexist with libfuse 3 (apt-get install"
+              + " libfuse2; Debian 13, Ubuntu 24.04 and later: libfuse2t64)",
           e);
     }
   }
@@ -208,7 +209,7 @@ public final class JnrFuseMount {
           OwnThread.begin("passthrough-check", () -> checkAny(directories, localFiles)),
           OwnThread.ANSWER_MAX);
     } catch (OwnThread.NoAnswerException e) {
-      log.warn("whether the kernel reads cached files by itself is left open: {}", e.getMessage());
+      log.warn("cannot check whether FUSE passthrough works: {}", e.getMessage());
     }
   }
 
@@ -263,7 +264,7 @@ public final class JnrFuseMount {
   private void notifyKernel(long kernelInode, long offset) {
     int result = libFuse.fuse_lowlevel_notify_inval_inode(channel, kernelInode, offset, 0);
     if (result != 0) {
-      log.debug("inode {} is not in the kernel: {}", kernelInode, result);
+      log.debug("inode {} is not cached by the kernel: {}", kernelInode, result);
     }
   }
 

@@ -81,19 +81,19 @@ final class LocalFiles {
       throw new IOException(
           "option passthrough: "
               + directory
-              + " cannot have files without a name (errno "
+              + " does not support O_TMPFILE (errno "
               + LastError.getLastError(Runtime.getSystemRuntime())
-              + "): have cache_dir on ext4, xfs, btrfs or tmpfs");
+              + "): put cache_dir on ext4, xfs, btrfs or tmpfs");
     }
     int registered = register(file);
     libFuse.close(file);
     if (registered <= 0) {
       throw new IOException(
-          "option passthrough: the kernel does not read files of "
+          "option passthrough: the kernel rejected a backing file in "
               + directory
-              + " by itself (errno "
+              + " (errno "
               + -registered
-              + "): mount as root, with cache_dir on a disk's own file system, not on an overlay");
+              + "): mount as root, with cache_dir on a local disk file system, not on an overlay");
     }
     forget(registered);
   }
@@ -153,7 +153,9 @@ final class LocalFiles {
     libFuse.close(file);
     if (registered < 0) {
       log.warn(
-          "{} is read through this process: the kernel says errno {}", copy.path(), -registered);
+          "passthrough failed for {} with errno {}; reading it through the mount process",
+          copy.path(),
+          -registered);
     }
     return Math.max(0, registered);
   }

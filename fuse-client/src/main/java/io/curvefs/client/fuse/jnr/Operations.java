@@ -103,7 +103,7 @@ final class Operations {
     try {
       release.run();
     } catch (IOException | RuntimeException e) {
-      log.error("{}: an open whose caller is gone could not be ended", operation, e);
+      log.error("{}: cannot release the file of an interrupted open", operation, e);
     }
   }
 

@@ -61,7 +61,7 @@ final class PageInvalidator implements StalePages, AutoCloseable {
         try {
           dropPages.accept(next.value());
         } catch (RuntimeException e) { // the others must not wait for ever
-          log.error("pages of inode {} could not be dropped", next, e);
+          log.error("cannot invalidate the page cache of inode {}", next, e);
         } finally {
           done();
         }

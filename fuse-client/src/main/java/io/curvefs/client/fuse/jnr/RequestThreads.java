@@ -172,7 +172,8 @@ final class RequestThreads {
     }
     if (!awaitEnd(lastMax.toNanos())) {
       log.warn(
-          "unmounted; {} requests have not ended within {} s and are given up: a disk may hang, or a server is unreachable",
+          "unmounted; abandoning {} requests that did not finish within {} s: a disk may be"
+              + " hung or a server unreachable",
           running(),
           lastMax.toSeconds());
     }
