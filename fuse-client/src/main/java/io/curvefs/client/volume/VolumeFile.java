@@ -95,6 +95,9 @@ final class VolumeFile implements FileContent {
       Deque<Page> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
       try {
         for (long end = at + length; at < end; ) {
+          if (spare.isEmpty()) { // a page that was accepted in part has been flushed in between
+            spare.addAll(store.buffer().acquire(1));
+          }
           int inPage = (int) Math.min(end - at, DirtyPages.PAGE_BYTES - at % DirtyPages.PAGE_BYTES);
           at += writePage(at, src, inPage, spare, failuresSeen);
         }
