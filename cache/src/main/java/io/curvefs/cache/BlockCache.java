@@ -1,6 +1,7 @@
 package io.curvefs.cache;
 
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.cache.page.PagedRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collection;
@@ -46,14 +47,18 @@ public interface BlockCache extends AutoCloseable {
    */
   boolean isOnDisk(BlockId id);
 
+  /** Whether a read of the block would not wait for a slower tier. */
+  boolean isInMemory(BlockId id);
+
+  /** A range of a block without a copy, if the block is in memory; otherwise null. */
+  @Nullable PagedRange borrow(BlockId id, int offset, int length);
+
   /**
    * Like {@link #readRange}, for a reader that will go on through the block. The block is loaded
    * once and stays until it has been read. If the read-ahead buffer is full, only the range is
    * fetched, so that no stream fetches a block twice.
-   *
-   * @return whether the reader had to wait for a slower tier than memory
    */
-  boolean readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException;
+  void readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException;
 
   /**
    * Loads a block in the background and keeps it until it has been read or {@linkplain #release

@@ -19,6 +19,9 @@ public final class ConcurrencyLimit {
   /** A transfer that takes longer marks a slow link. */
   static final Duration SLOW = Duration.ofSeconds(5);
 
+  /** A first transfer that takes less marks a fast link, on which the limit starts higher. */
+  private static final Duration FAST = Duration.ofMillis(400);
+
   /** After a pause of this length the link is measured again. */
   static final Duration IDLE = Duration.ofSeconds(1);
 
@@ -58,6 +61,9 @@ public final class ConcurrencyLimit {
     if (averageNanos == 0 || beganNanos - lastEndNanos > IDLE.toNanos()) {
       averageNanos = nanos;
       bestNanos = nanos;
+      if (nanos < (double) FAST.toNanos()) {
+        limit = Math.min(max, Math.max(limit, 4 * INITIAL));
+      }
     }
     lastEndNanos = endedNanos;
     // A single straggler must not look like congestion.

@@ -57,6 +57,6 @@ class ConcurrencyLimitTest {
     for (int i = 0; i < 1000; i++) {
       limit.completed(i * MILLI, (i + 70) * MILLI, false);
     }
-    assertThat(limit.limit()).isEqualTo(ConcurrencyLimit.INITIAL);
+    assertThat(limit.limit()).isEqualTo(4 * ConcurrencyLimit.INITIAL);
   }
 }

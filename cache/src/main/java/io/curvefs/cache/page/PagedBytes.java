@@ -104,10 +104,19 @@ public final class PagedBytes {
 
   /** The content as new read-only buffers, in order. Must not be touched after the release. */
   public List<ByteBuffer> buffers() {
+    return buffers(0, length);
+  }
+
+  /** The same for a range. Each buffer starts at its position 0. */
+  List<ByteBuffer> buffers(int offset, int count) {
+    Objects.checkFromIndexSize(offset, count, length);
     checkHeld();
-    List<ByteBuffer> parts = new ArrayList<>(contents.length);
-    for (ByteBuffer part : contents) {
-      parts.add(part.asReadOnlyBuffer());
+    List<ByteBuffer> parts = new ArrayList<>(PagePool.pagesFor(count) + 1);
+    for (int from = offset; from < offset + count; ) {
+      int start = from % PagePool.PAGE_BYTES;
+      int some = Math.min(PagePool.PAGE_BYTES - start, offset + count - from);
+      parts.add(contents[from / PagePool.PAGE_BYTES].slice(start, some).asReadOnlyBuffer());
+      from += some;
     }
     return parts;
   }

@@ -18,10 +18,12 @@ import java.util.function.BiPredicate;
  */
 public final class ReadStreams {
   static final long WINDOW_INITIAL = 4L << 20;
-  private static final int GROWTH = 4;
+  private static final int GROWTH = 8;
 
   /** A run is prefetched by at most this multiple of its length, in case it ends soon. */
-  static final int LENGTHS_AHEAD_MAX = 8;
+  static final int LENGTHS_AHEAD_MAX = 32;
+
+  static final int SHORT_LENGTHS_AHEAD_MAX = 4;
 
   /** Runs that are tracked: sequential ones, and others, which cannot displace those. */
   static final int STREAMS_MAX = 1024;
@@ -115,9 +117,16 @@ public final class ReadStreams {
     return new Advice(ahead, true, run.isLong());
   }
 
-  /** A sequential reader had to wait for data, so the window is too small. */
-  public void stalled(Limits limits) {
+  /**
+   * The latest read has to wait for its data, so the window is too small.
+   *
+   * @return what to fetch in addition
+   */
+  public List<FileRange> stalled(long fileLength, Limits limits) {
     window = Math.max(WINDOW_INITIAL, Math.min(window * GROWTH, limits.windowBytes));
+    return streams.isEmpty()
+        ? List.of()
+        : ahead(streams.get(streams.size() - 1), fileLength, limits);
   }
 
   /** Tells which ranges, given by start and end, the active streams are still going to read. */
@@ -184,10 +193,12 @@ public final class ReadStreams {
         floor = Math.max(floor, other.end);
       }
     }
-    long share = limits.memoryBytes / active - limits.streamBytes;
+    long share = limits.memoryBytes / Math.max(1, active) - limits.streamBytes;
     long bytes =
         Math.min(
-            Math.min(window, limits.windowBytes), Math.min(share, run.covered * LENGTHS_AHEAD_MAX));
+            Math.min(window, limits.windowBytes),
+            Math.min(
+                share, run.covered * (run.isLong() ? LENGTHS_AHEAD_MAX : SHORT_LENGTHS_AHEAD_MAX)));
     if (bytes <= 0 || run.covered <= Run.FROM_START_BYTES) {
       return List.of();
     }

@@ -14,8 +14,8 @@ final class PartialReads {
   /** Ranges of this size are worth their own read of a disk, however many there are. */
   static final int LARGE_BYTES = 64 << 10;
 
-  /** If the disk cache will keep a block, it is loaded at its third large or 33rd small miss. */
-  private static final int LARGE_MISS_WEIGHT = BlockId.BYTES_MAX / 5;
+  /** If the disk cache will keep a block, it is loaded at its fourth large or 33rd small miss. */
+  private static final int LARGE_MISS_WEIGHT = BlockId.BYTES_MAX / 7;
 
   private static final int SMALL_MISS_WEIGHT = LARGE_BYTES;
 

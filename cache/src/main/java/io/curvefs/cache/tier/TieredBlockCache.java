@@ -20,6 +20,7 @@ import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.cache.page.PagedRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -119,26 +120,33 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
   }
 
   @Override
-  public boolean readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException {
+  public @Nullable PagedRange borrow(BlockId id, int offset, int length) {
+    PagedBytes content = memory.contains(id) ? memory.read(id, length) : null;
+    return content == null ? null : new PagedRange(content, offset, length);
+  }
+
+  @Override
+  public boolean isInMemory(BlockId id) {
+    return memory.contains(id);
+  }
+
+  @Override
+  public void readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    if (copy(memory.read(id, length), offset, dst)) {
-      return false;
-    }
-    if (copy(findInFlight(id, length), offset, dst)) {
-      return true;
+    if (copy(memory.read(id, length), offset, dst) || copy(findInFlight(id, length), offset, dst)) {
+      return;
     }
     boolean begunInRanges = partialReads.isStreamedInRanges(id);
     if (memory.isReserved(id) || (!begunInRanges && hasSparePages(id) && memory.reserveAhead(id))) {
       copy(loadOrJoin(id, length), offset, dst);
-      return true;
+      return;
     }
     partialReads.streamInRanges(id);
     if (!readRangeFromDisk(id, offset, dst)
         && (begunInRanges || !copy(loadThroughDisk(id), offset, dst))) {
       loadRange(id, offset, dst);
     }
-    return true;
   }
 
   /** Copies and releases the content, if there is any. */

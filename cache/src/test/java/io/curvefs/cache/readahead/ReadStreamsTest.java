@@ -69,7 +69,8 @@ class ReadStreamsTest {
     assertThat(reader.read(0, PIECE)).isZero();
     assertThat(reader.last.sequential()).isTrue();
     assertThat(reader.last.goesOn()).isFalse();
-    assertThat(reader.read(PIECE, PIECE)).isEqualTo(2 * PIECE * ReadStreams.LENGTHS_AHEAD_MAX);
+    assertThat(reader.read(PIECE, PIECE))
+        .isEqualTo(2 * PIECE * ReadStreams.SHORT_LENGTHS_AHEAD_MAX);
   }
 
   @Test
@@ -102,7 +103,7 @@ class ReadStreamsTest {
     reader.forward(0, 64 * MIB);
     assertThat(reader.farthest() - 64 * MIB).isBetween(3 * MIB, ReadStreams.WINDOW_INITIAL);
     for (int i = 0; i < 5; i++) {
-      reader.streams.stalled(reader.limits);
+      reader.requested.addAll(reader.streams.stalled(GIB, reader.limits));
     }
     reader.forward(64 * MIB, 65 * MIB);
     assertThat(reader.farthest() - 65 * MIB).isBetween(WINDOW - MIB, WINDOW);
@@ -216,7 +217,7 @@ class ReadStreamsTest {
 
   @Test
   void ascending_tensors_that_are_each_copied_backward_are_a_forward_stream() {
-    reader.streams.stalled(reader.limits);
+    reader.requested.addAll(reader.streams.stalled(GIB, reader.limits));
     for (long at = 0; at < 80 * MIB; at += 8 * MIB) {
       reader.backward(at, at + 8 * MIB);
       assertThat(at == 0 || reader.wasRequested(at + 16 * MIB - 1)).as("after %d", at).isTrue();

@@ -32,7 +32,7 @@ class LoadSchedulerTest {
   void on_a_fast_link_hundreds_of_blocks_are_in_flight_after_a_few_round_trips() {
     submit(10_000, BlockId.BYTES_MAX);
     assertThat(inFlight).hasSize(8);
-    for (int i = 0; i < 5; i++) {
+    for (int i = 0; i < 4; i++) {
       roundTrip(i, 100 * MILLI);
     }
     assertThat(inFlight).hasSizeGreaterThan(256);

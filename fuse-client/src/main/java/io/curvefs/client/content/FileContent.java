@@ -1,6 +1,7 @@
 package io.curvefs.client.content;
 
 import io.curvefs.cache.LocalCopy;
+import io.curvefs.cache.page.PagedRange;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.error.Refusal;
@@ -30,6 +31,15 @@ public interface FileContent {
    */
   int read(ReadStream stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException;
+
+  /**
+   * Like {@link #read}, but without a copy. Returns null unless the whole range is cached in memory
+   * in one piece; the caller then reads it.
+   */
+  default @Nullable PagedRange borrow(
+      ReadStream stream, long offset, int length, Attributes attributes) throws IOException {
+    return null;
+  }
 
   /**
    * The local copy of this content; null: there is none, but what is read from now on may make one.

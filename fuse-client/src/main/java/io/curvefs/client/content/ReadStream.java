@@ -32,8 +32,8 @@ public final class ReadStream {
   }
 
   /** See {@link ReadStreams#stalled}. */
-  public synchronized void stalled(ReadStreams.Limits limits) {
-    streams.stalled(limits);
+  public synchronized List<FileRange> stalled(long fileLength, ReadStreams.Limits limits) {
+    return streams.stalled(fileLength, limits);
   }
 
   /** The keys of the ranges that no active stream is going to read. */

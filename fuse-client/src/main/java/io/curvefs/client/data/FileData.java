@@ -3,6 +3,7 @@ package io.curvefs.client.data;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.LocalCopy;
 import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.page.PagedRange;
 import io.curvefs.client.content.ContentListener;
 import io.curvefs.client.content.FileContent;
 import io.curvefs.client.content.ReadStream;
@@ -87,6 +88,13 @@ public final class FileData implements FileContent {
       throws IOException {
     chunks.requireVersion(attributes.dataVersion());
     return reader.read(stream, offset, dst, attributes.length());
+  }
+
+  @Override
+  public @Nullable PagedRange borrow(
+      ReadStream stream, long offset, int length, Attributes attributes) throws IOException {
+    chunks.requireVersion(attributes.dataVersion());
+    return reader.borrow(stream, offset, length, attributes.length());
   }
 
   @Override

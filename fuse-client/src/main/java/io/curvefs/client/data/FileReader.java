@@ -2,6 +2,7 @@ package io.curvefs.client.data;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.cache.page.PagedRange;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadStreams;
 import io.curvefs.client.content.ReadStream;
@@ -14,6 +15,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reads one file: the committed extents, over them what is being uploaded, over that what is
@@ -33,6 +35,9 @@ final class FileReader {
   private final ChunkMap chunks;
   private final FileReadAhead readAhead;
 
+  /** One read, with what its stream has made of it. */
+  private record Read(ReadStream stream, long fileLength, ReadStreams.Advice advice) {}
+
   FileReader(FileStore store, WriteState state, ChunkMap chunks, FileReadAhead readAhead) {
     this.readAhead = readAhead;
     this.store = store;
@@ -45,10 +50,7 @@ final class FileReader {
     if (length == 0) {
       return 0;
     }
-    ReadStreams.Advice advice = stream.onRead(offset, length, fileLength, readAhead.limits(stream));
-    for (FileRange range : advice.ahead()) {
-      prefetch(stream, range, advice.goesOn());
-    }
+    Read read = new Read(stream, fileLength, readAhead(stream, offset, length, fileLength));
     int from = dst.position();
     List<Gathering.Gathered> gathered;
     synchronized (state) { // before the extents are looked at: bytes may leave for those meanwhile
@@ -56,7 +58,7 @@ final class FileReader {
     }
     for (int attempt = 1; ; attempt++) {
       try {
-        readSent(stream, offset, dst.duplicate().limit(from + length), advice);
+        readSent(read, offset, dst.duplicate().limit(from + length));
         break;
       } catch (ObjectStoreException e) {
         if (e.kind() != ObjectStoreException.Kind.NOT_FOUND || attempt == ATTEMPTS) {
@@ -75,8 +77,42 @@ final class FileReader {
     return length;
   }
 
-  private void readSent(ReadStream stream, long offset, ByteBuffer dst, ReadStreams.Advice advice)
-      throws IOException {
+  /** See {@link io.curvefs.client.content.FileContent#borrow}. */
+  @Nullable PagedRange borrow(ReadStream stream, long offset, int length, long fileLength)
+      throws RefusedException {
+    int from = Layout.chunkOffset(offset);
+    if (length > fileLength - offset
+        || length > Layout.CHUNK_BYTES - from
+        || state.uncommitted() != null) {
+      return null;
+    }
+    List<Extent> pieces =
+        Overlay.of(extents(Layout.chunkIndex(offset))).pieces(from, from + length);
+    if (pieces.size() != 1 || pieces.get(0).getLength() != length) {
+      return null;
+    }
+    Extent piece = pieces.get(0);
+    BlockId id = Blocks.at(piece, piece.getSliceOffset());
+    int within = piece.getSliceOffset() % Layout.BLOCK_BYTES;
+    PagedRange range =
+        within + length > id.length() ? null : store.cache().borrow(id, within, length);
+    if (range != null && readAhead(stream, offset, length, fileLength).sequential()) {
+      readAhead.hold(id, Blocks.rangeOf(offset - from, piece, id), stream);
+    }
+    return range;
+  }
+
+  /** Records a read and starts the prefetches that follow from it. */
+  private ReadStreams.Advice readAhead(
+      ReadStream stream, long offset, int length, long fileLength) {
+    ReadStreams.Advice advice = stream.onRead(offset, length, fileLength, readAhead.limits(stream));
+    for (FileRange range : advice.ahead()) {
+      prefetch(stream, range, advice.goesOn());
+    }
+    return advice;
+  }
+
+  private void readSent(Read read, long offset, ByteBuffer dst) throws IOException {
     long at = offset;
     while (dst.hasRemaining()) {
       int chunk = Layout.chunkIndex(at);
@@ -85,7 +121,7 @@ final class FileReader {
       int done = from;
       for (Extent piece : Overlay.of(extents(chunk)).pieces(from, to)) {
         zeros(dst, piece.getChunkOffset() - done);
-        readPiece(stream, at - from, piece, dst, advice);
+        readPiece(read, at - from, piece, dst);
         done = piece.getChunkOffset() + piece.getLength();
       }
       zeros(dst, to - done);
@@ -134,8 +170,7 @@ final class FileReader {
     }
   }
 
-  private void readPiece(
-      ReadStream stream, long chunkStart, Extent piece, ByteBuffer dst, ReadStreams.Advice advice)
+  private void readPiece(Read read, long chunkStart, Extent piece, ByteBuffer dst)
       throws IOException {
     int done = 0;
     while (done < piece.getLength()) {
@@ -147,13 +182,9 @@ final class FileReader {
       if (!readPending(id, within, part)) {
         if (id.length() <= SMALL_BLOCK_BYTES) {
           readSmall(id, within, part);
-        } else if (advice.sequential() && isWorthWhole(id, advice.goesOn())) {
-          readAhead.hold(id, Blocks.rangeOf(chunkStart, piece, id), stream);
-          if (store.cache().readSequential(id, within, part)
-              && advice.goesOn()
-              && readAhead.isNewStall(id)) {
-            stream.stalled(readAhead.limits(stream));
-          }
+        } else if (read.advice.sequential() && isWorthWhole(id, read.advice.goesOn())) {
+          readAhead.hold(id, Blocks.rangeOf(chunkStart, piece, id), read.stream);
+          readSequential(read, id, within, part);
         } else {
           store.cache().readRange(id, within, part);
         }
@@ -161,6 +192,16 @@ final class FileReader {
       dst.position(dst.position() + count);
       done += count;
     }
+  }
+
+  private void readSequential(Read read, BlockId id, int within, ByteBuffer dst)
+      throws IOException {
+    if (read.advice.goesOn() && !store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
+      for (FileRange range : read.stream.stalled(read.fileLength, readAhead.limits(read.stream))) {
+        prefetch(read.stream, range, true);
+      }
+    }
+    store.cache().readSequential(id, within, dst);
   }
 
   private void readSmall(BlockId id, int within, ByteBuffer dst) throws IOException {

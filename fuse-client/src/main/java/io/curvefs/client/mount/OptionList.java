@@ -225,7 +225,7 @@ final class OptionList {
           OptionForm.COUNT,
           "32",
           "number of FUSE request threads, at most 256; more start when all are busy, up to"
-              + " 64 times as many",
+              + " 2048",
           "1");
 
   /** {@code mount.curvefs} sees to it. */

@@ -147,9 +147,9 @@ final class SeenVersions implements ContentListener {
             (id, s) -> {
               Seen before = orNothing(s);
               found[0] = before;
-              return before.pages == version ? before : new Seen(before.length, NONE);
+              return before.pages >= version ? before : new Seen(before.length, NONE);
             });
-    return new Caches(found[0].length == version, found[0].pages == version);
+    return new Caches(found[0].length == version, found[0].pages >= version);
   }
 
   /** Whoever opened the file at this version uses it: there are no pages of older ones any more. */

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.LocalCopy;
+import io.curvefs.cache.page.PagedRange;
 import io.curvefs.client.content.AttributesToCommit;
 import io.curvefs.client.content.ContentListener;
 import io.curvefs.client.content.Contents;
@@ -32,6 +33,9 @@ public final class Vfs {
   private static final int SYMLINK_MODE = 0777;
 
   private static final Duration ROOT_MAX = Duration.ofSeconds(2);
+
+  /** A shorter read is cheaper to copy than to look for twice. */
+  private static final int BORROWED_BYTES_MIN = 128 << 10;
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
@@ -349,6 +353,19 @@ public final class Vfs {
     }
     Attributes attributes = open.data.withUncommitted(() -> namespace.lastKnown(open.data.inode()));
     return open.data.read(open.stream, offset, dst, attributes);
+  }
+
+  /**
+   * Like {@link #read}, but without a copy, for a handle that is reading a large file.
+   *
+   * @return null unless the whole range is cached in memory; the caller then reads it
+   */
+  public @Nullable PagedRange borrow(long handle, long offset, int length) throws IOException {
+    OpenFiles.FileHandle open = files.use(handle);
+    if (offset == 0 || length < BORROWED_BYTES_MIN) {
+      return null;
+    }
+    return open.data.borrow(open.stream, offset, length, namespace.lastKnown(open.data.inode()));
   }
 
   /**

@@ -74,10 +74,12 @@ final class VolumeFile implements FileContent {
     int done = 0;
     if (stamp >= 0) {
       ReadAhead.Source clean = new ReadAhead.Source(reader, stamp);
-      for (FileRange range : advice.ahead()) {
+      List<FileRange> ahead = new ArrayList<>(advice.ahead());
+      if (advice.goesOn()) { // a device has little latency, so the window simply grows to its limit
+        ahead.addAll(stream.stalled(attributes.length(), limits));
+      }
+      for (FileRange range : ahead) {
         store.readAhead().fetch(clean, range, attributes.length());
-        stream.stalled(
-            limits); // a device has little latency, so the window simply grows to its limit
       }
       done = store.readAhead().read(clean, attributes.dataVersion(), offset, dst, length);
     }

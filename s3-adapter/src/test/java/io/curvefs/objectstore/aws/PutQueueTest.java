@@ -74,7 +74,7 @@ class PutQueueTest {
   void a_distant_fast_store_has_hundreds_of_blocks_in_flight_within_a_few_round_trips() {
     add(5000, BLOCK);
     List<Integer> inFlight = roundTrips(8, Duration.ofMillis(200), 12_500_000_000L);
-    assertThat(inFlight.subList(0, 2)).containsExactly(1, 8);
+    assertThat(inFlight.subList(0, 2)).containsExactly(1, 26);
     assertThat(inFlight.get(7)).isGreaterThan(500);
     assertThat(queue.windowBytes()).isEqualTo(sent.size() * BLOCK);
   }
@@ -92,7 +92,7 @@ class PutQueueTest {
       add(2, BLOCK);
       roundTrips(2, Duration.ofMillis(100), Long.MAX_VALUE);
     }
-    assertThat(queue.windowBytes()).isEqualTo(8 * BLOCK);
+    assertThat(queue.windowBytes()).isEqualTo(32L * BLOCK);
   }
 
   @Test

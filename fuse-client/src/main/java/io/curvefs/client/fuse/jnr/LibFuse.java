@@ -52,6 +52,8 @@ public interface LibFuse {
 
   int fuse_reply_buf(long request, long buffer, long size);
 
+  int fuse_reply_iov(long request, long vector, int count);
+
   int fuse_reply_statfs(long request, long statvfs);
 
   int fuse_reply_xattr(long request, long count);

@@ -24,6 +24,11 @@ final class Memory {
     IO.freeMemory(address);
   }
 
+  /** Of a direct buffer's position. */
+  static long address(ByteBuffer buffer) {
+    return IO.getDirectBufferAddress(buffer) + buffer.position();
+  }
+
   static long getLong(long address) {
     return IO.getLong(address);
   }

@@ -10,6 +10,8 @@ final class NewerRequests {
   /** In the header of a request, behind its length. */
   private static final int OPCODE = 4;
 
+  private static final int UNIQUE = 8;
+
   private static final int SETATTR = 4;
   private static final int RENAME = 12;
   private static final int WRITE = 16;
@@ -103,6 +105,11 @@ final class NewerRequests {
   /** RENAME_ flags of renameat2(2). */
   int renameFlags() {
     return told.get().renameFlags;
+  }
+
+  /** The kernel's number for the request. */
+  long number() {
+    return Memory.getLong(told.get().body - HEADER_BYTES + UNIQUE);
   }
 
   /** The field of 64 bits at an index of the request's body. */

@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cache.page.PagedRange;
 import io.curvefs.client.fuse.jnr.Callbacks.Place;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
@@ -59,6 +60,7 @@ final class Operations {
   private final boolean noOpen;
   private final @Nullable LocalFiles localFiles;
   private final NewerRequests newer;
+  private final RecentReads recentReads = new RecentReads();
 
   /** Makes the kernel ask again for an inode's attributes. */
   @FunctionalInterface
@@ -368,6 +370,17 @@ final class Operations {
 
   private void read(long request, long inode, long size, long offset, long fileInfo)
       throws IOException {
+    if (!isDirect(fileInfo)) {
+      recentReads.add(newer.number(), inode, offset, size);
+    }
+    try (PagedRange cached =
+        noOpen ? null : vfs.borrow(Replies.handle(fileInfo), offset, (int) size)) {
+      if (cached != null) {
+        metrics.read(cached.length());
+        replies.data(request, cached.buffers());
+        return;
+      }
+    }
     ByteBuffer data = replies.dataBuffer();
     data.limit((int) Math.min(size, data.capacity()));
     if (noOpen) {
@@ -393,15 +406,22 @@ final class Operations {
     } else {
       // The parts of a direct write arrive in any order, so they must stay where the kernel put
       // them.
-      boolean appends = (Replies.flags(fileInfo) & (APPEND | DIRECT)) == APPEND;
+      boolean appends = (Replies.flags(fileInfo) & APPEND) != 0 && !isDirect(fileInfo);
       long at = appends ? vfs.endToAppendTo(handle, offset) : offset;
       written = vfs.write(handle, at, data);
       if (at != offset) {
         pages.stale(requests.inode(inode)); // the kernel has them in the wrong place
+      } else if (!isDirect(fileInfo) && recentReads.hasOvertaken(newer.number(), inode, at, size)) {
+        pages.stale(requests.inode(inode));
+        pages.await();
       }
     }
     metrics.written(written);
     replies.written(request, written);
+  }
+
+  private static boolean isDirect(long fileInfo) {
+    return (Replies.flags(fileInfo) & DIRECT) != 0;
   }
 
   private void flush(long request, long inode, long fileInfo) throws IOException {

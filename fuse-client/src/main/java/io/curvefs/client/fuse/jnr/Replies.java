@@ -8,6 +8,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.function.IntConsumer;
 import java.util.function.Predicate;
 import java.util.stream.IntStream;
@@ -261,6 +262,16 @@ final class Replies {
   void data(long request) {
     Scratch own = scratch.get();
     answer().fuse_reply_buf(request, own.data, own.dataBuffer.position());
+  }
+
+  /** Answers with the content of direct buffers, which the kernel copies from where they are. */
+  void data(long request, List<ByteBuffer> buffers) {
+    long vector = scratch.get().data; // struct iovec: base, length
+    for (int i = 0; i < buffers.size(); i++) {
+      Memory.putLong(vector + 16L * i, Memory.address(buffers.get(i)));
+      Memory.putLong(vector + 16L * i + 8, buffers.get(i).remaining());
+    }
+    answer().fuse_reply_iov(request, vector, buffers.size());
   }
 
   /**

@@ -16,8 +16,8 @@ import org.slf4j.LoggerFactory;
 final class RequestThreads {
   private static final Logger log = LoggerFactory.getLogger(RequestThreads.class);
 
-  /** The pool grows to this multiple of its core size. */
-  static final int GROWTH_MAX = 64;
+  /** The pool grows to this size. */
+  static final int THREADS_MAX = 2048;
 
   private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final int TICKS_PER_SHRINK = 20;
@@ -111,7 +111,7 @@ final class RequestThreads {
 
   private synchronized void grow() {
     surplus = 0;
-    if (busy.get() >= size && size < count * GROWTH_MAX && !unmounted) {
+    if (busy.get() >= size && size < THREADS_MAX && !unmounted) {
       try {
         add();
       } catch (OutOfMemoryError e) { // the host's limit of threads

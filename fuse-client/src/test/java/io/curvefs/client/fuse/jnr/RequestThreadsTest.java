@@ -58,8 +58,8 @@ class RequestThreadsTest {
     assertThat(threads.running()).isEqualTo(4);
     begin(10);
     assertThat(threads.running()).isEqualTo(14);
-    begin(1000);
-    assertThat(threads.running()).isEqualTo(4 * RequestThreads.GROWTH_MAX);
+    begin(RequestThreads.THREADS_MAX);
+    assertThat(threads.running()).isEqualTo(RequestThreads.THREADS_MAX);
   }
 
   @Test
