@@ -8,11 +8,11 @@ import java.util.function.BiPredicate;
 /**
  * Recognises how a file is being read, and says what to fetch ahead.
  *
- * <p>Each read continues the {@link Run} whose end is nearest, or starts a new one, so that many
- * streams, requests that arrive out of order and backward copies out of a mapping are all followed.
- * Runs that meet are merged. A sequential run is prefetched by a window that grows whenever a
- * reader had to wait for data. When long runs jump back and forth, as when the tensors of a
- * checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
+ * <p>Each read continues the {@link ReadRun} whose end is nearest, or starts a new one, so that
+ * many streams, requests that arrive out of order and backward copies out of a mapping are all
+ * followed. Runs that meet are merged. A sequential run is prefetched by a window that grows
+ * whenever a reader had to wait for data. When long runs jump back and forth, as when the tensors
+ * of a checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
  *
  * <p>Not thread-safe: the owner of the open file guards it.
  */
@@ -45,9 +45,9 @@ public final class ReadStreams {
   private static final long SHUFFLED_RUN_BYTES = 2L << 20;
 
   /** Least recently read first. */
-  private final List<Run> streams = new ArrayList<>();
+  private final List<ReadRun> streams = new ArrayList<>();
 
-  private final List<Run> candidates = new ArrayList<>();
+  private final List<ReadRun> candidates = new ArrayList<>();
   private long window = WINDOW_INITIAL;
   private long reads;
   private long nowNanos;
@@ -96,10 +96,10 @@ public final class ReadStreams {
     }
     reads++;
     nowNanos = nanos;
-    Run read = new Run(offset, offset + Math.min(length, fileLength - offset));
+    ReadRun read = new ReadRun(offset, offset + Math.min(length, fileLength - offset));
     long readBytes = read.covered;
     long end = read.end;
-    Run run = joinNeighbour(read, offset, end);
+    ReadRun run = joinNeighbour(read, offset, end);
     if (run.lastRead == reads) { // it may have closed the gap to another run
       run = joinNeighbour(run, offset, end);
     }
@@ -134,11 +134,11 @@ public final class ReadStreams {
     if (fetchesWholeFile) {
       return (from, to) -> true;
     }
-    List<Run> active = streams.stream().filter(this::isActive).toList();
+    List<ReadRun> active = streams.stream().filter(this::isActive).toList();
     return (from, to) -> active.stream().anyMatch(run -> run.needs(from, to));
   }
 
-  private static void track(List<Run> runs, Run run, int max) {
+  private static void track(List<ReadRun> runs, ReadRun run, int max) {
     runs.add(run);
     if (runs.size() > max) {
       runs.remove(0);
@@ -146,15 +146,15 @@ public final class ReadStreams {
   }
 
   /** Merges a run with the tracked one that its latest read touches, which is taken out. */
-  private Run joinNeighbour(Run run, long from, long to) {
-    Run nearest = null;
+  private ReadRun joinNeighbour(ReadRun run, long from, long to) {
+    ReadRun nearest = null;
     for (boolean sequential : new boolean[] {true, false}) {
-      List<Run> some = sequential ? streams : candidates;
+      List<ReadRun> some = sequential ? streams : candidates;
       for (int i = some.size() - 1; i >= 0; i--) {
-        Run other = some.get(i);
+        ReadRun other = some.get(i);
         long distance = other.distance(from, to);
         boolean toleratesGaps = sequential || reads - other.lastRead <= RECENT_READS;
-        if (distance <= (toleratesGaps ? Run.NEAR_BYTES : 0)
+        if (distance <= (toleratesGaps ? ReadRun.NEAR_BYTES : 0)
             && (nearest == null || distance < nearest.distance(from, to))) {
           nearest = other;
         }
@@ -169,23 +169,23 @@ public final class ReadStreams {
     if (run.lastRead == 0 && (nearest.isSequential() || nearest.distance(from, to) == 0)) {
       longestPause = Math.max(longestPause, Math.min(reads - nearest.lastRead, 4L * STREAMS_MAX));
     }
-    Run longer = run.covered > nearest.covered ? run : nearest;
+    ReadRun longer = run.covered > nearest.covered ? run : nearest;
     longer.absorb(longer == run ? nearest : run);
     longer.lastRead = reads;
     return longer;
   }
 
-  private boolean isActive(Run run) {
+  private boolean isActive(ReadRun run) {
     return reads - run.lastRead <= Math.max(ACTIVE_READS_MIN, 2 * longestPause)
         || nowNanos - run.lastNanos < ACTIVE_NANOS;
   }
 
   /** What to request next. The window ends at the next stream, whose data was read already. */
-  private List<FileRange> ahead(Run run, long fileLength, Limits limits) {
+  private List<FileRange> ahead(ReadRun run, long fileLength, Limits limits) {
     long floor = 0;
     long ceiling = fileLength;
     int active = 0;
-    for (Run other : streams) {
+    for (ReadRun other : streams) {
       active += isActive(other) ? 1 : 0;
       if (other.start >= run.end) {
         ceiling = Math.min(ceiling, other.start);
@@ -199,10 +199,10 @@ public final class ReadStreams {
             Math.min(window, limits.windowBytes),
             Math.min(
                 share, run.covered * (run.isLong() ? LENGTHS_AHEAD_MAX : SHORT_LENGTHS_AHEAD_MAX)));
-    if (bytes <= 0 || run.covered <= Run.FROM_START_BYTES) {
+    if (bytes <= 0 || run.covered <= ReadRun.FROM_START_BYTES) {
       return List.of();
     }
-    long step = Math.min(bytes / 2, Run.LONG_BYTES);
+    long step = Math.min(bytes / 2, ReadRun.LONG_BYTES);
     if (run.backward) {
       long from = Math.max(floor, run.start - bytes);
       long length = run.requestedStart - from;
@@ -222,7 +222,7 @@ public final class ReadStreams {
   }
 
   /** True once: when the file turns out to be read in large parts, in no order. */
-  private boolean isShuffledScan(Run run, long readBytes, long fileLength, Limits limits) {
+  private boolean isShuffledScan(ReadRun run, long readBytes, long fileLength, Limits limits) {
     if (fetchesWholeFile || run.covered < SHUFFLED_RUN_BYTES) {
       return false;
     }
@@ -245,7 +245,8 @@ public final class ReadStreams {
   private List<FileRange> unread(long fileLength) {
     List<FileRange> gaps = new ArrayList<>();
     long at = 0;
-    for (Run run : streams.stream().sorted(Comparator.comparingLong(each -> each.start)).toList()) {
+    for (ReadRun run :
+        streams.stream().sorted(Comparator.comparingLong(each -> each.start)).toList()) {
       if (Math.min(run.start, fileLength) > at) {
         gaps.add(new FileRange(at, Math.min(run.start, fileLength) - at));
       }

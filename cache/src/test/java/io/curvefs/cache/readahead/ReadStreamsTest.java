@@ -142,7 +142,7 @@ class ReadStreamsTest {
         requestedTo = one.last.ahead().get(0).end();
       }
       assertThat(requestedTo < 0 || requestedTo >= end).isTrue();
-      assertThat(one.last.sequential()).isEqualTo(end >= Run.FROM_START_BYTES);
+      assertThat(one.last.sequential()).isEqualTo(end >= ReadRun.FROM_START_BYTES);
     }
   }
 

@@ -4,7 +4,7 @@ package io.curvefs.cache.readahead;
  * A range of a file that was read without large gaps, and that grows at either end. Not
  * thread-safe.
  */
-final class Run {
+final class ReadRun {
   /** A read this close to an end continues the run: the kernel's requests arrive out of order. */
   static final long NEAR_BYTES = 512L << 10;
 
@@ -39,7 +39,7 @@ final class Run {
   long lastNanos;
   private int reads = 1;
 
-  Run(long start, long end) {
+  ReadRun(long start, long end) {
     this.start = start;
     this.end = end;
     this.covered = end - start;
@@ -53,7 +53,7 @@ final class Run {
   }
 
   /** Adds another run or a single read, and heads in the direction in which that lies. */
-  void absorb(Run other) {
+  void absorb(ReadRun other) {
     boolean grows = other.start < start || other.end > end;
     if (grows) {
       backward = other.end <= end;
