@@ -55,6 +55,11 @@ final class InFlightRequests {
   private final Set<Request> requests = ConcurrentHashMap.newKeySet();
   private final Set<Request> abandoned = ConcurrentHashMap.newKeySet();
 
+  /**
+   * Killed threads. One that is closing many files must not wait for a check after each of them.
+   */
+  private final Set<Integer> dying = ConcurrentHashMap.newKeySet();
+
   private long loggedAt;
 
   /** One request, compared by identity. */
@@ -136,6 +141,9 @@ final class InFlightRequests {
         abandoned.isEmpty() ? List.of() : abandoned.stream().filter(request::mustFollow).toList();
     requests.add(request);
     CURRENT.set(request);
+    if (!dying.isEmpty() && dying.contains(request.thread)) {
+      abandonIfKilled(request);
+    }
     try {
       for (Request each : earlier) {
         each.awaitEnd();
@@ -155,19 +163,23 @@ final class InFlightRequests {
     return request;
   }
 
+  private void abandonIfKilled(Request request) {
+    if (isKilled.test(request.thread) && request.abandon()) {
+      log.debug("thread {} was killed; its request continues in the background", request.thread);
+      dying.add(request.thread);
+      interrupt.accept(request.unique);
+    }
+  }
+
   /** Abandons the requests of killed callers and logs long waits. One thread calls it regularly. */
   void check() {
     long now = nanoTime.getAsLong();
+    dying.removeIf(isKilled.negate()::test);
     int waiting = 0;
     Request oldest = null;
     for (Request request : requests) {
-      if (request.isSlow
-          && request.thread != 0
-          && !abandoned.contains(request)
-          && isKilled.test(request.thread)
-          && request.abandon()) {
-        log.debug("thread {} was killed; its request continues in the background", request.thread);
-        interrupt.accept(request.unique);
+      if (request.isSlow && request.thread != 0 && !abandoned.contains(request)) {
+        abandonIfKilled(request);
       }
       request.isSlow = true;
       if (request.opcode != SETLKW && now - request.began >= LOG_NANOS) {

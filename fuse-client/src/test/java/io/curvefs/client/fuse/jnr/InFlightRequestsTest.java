@@ -62,6 +62,8 @@ class InFlightRequestsTest {
       requests.check();
     }
     assertThat(interrupted).containsExactly(1L);
+    waiting(4, 8, KILLED);
+    assertThat(interrupted).as("its next request, without another check").containsExactly(1L, 4L);
   }
 
   @Test
