@@ -41,7 +41,7 @@ mounter:
   stateDir: /var/lib/curvefs-csi
   # Options for all mounts; a volume's own options take precedence.
   mountOptions: []
-  # Covers all mounts on the node, up to 1 GiB each. With a memory limit, the kernel may kill all of them at once.
+  # Covers all mounts on the node, up to 1 GiB each plus memory_budget. With a memory limit, the kernel may kill all of them at once.
   resources:
     requests: {cpu: 100m, memory: 1Gi}
 
