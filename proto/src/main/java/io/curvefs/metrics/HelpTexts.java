@@ -26,6 +26,7 @@ final class HelpTexts {
       curvefs.meta.answers Latency of metaserver requests, including retries.
       curvefs.s3.requests Requests sent to the object store, including retries.
       curvefs.s3.answers Latency of completed object store attempts, successful or not.
+      curvefs.s3.reissued GETs that took far longer than their peers and were sent again.
       curvefs.s3.retries Object store attempts that failed and were retried.
       curvefs.s3.errors Calls to the object store that failed after all retries.
       curvefs.s3.outages Number of times the object store stopped responding.
