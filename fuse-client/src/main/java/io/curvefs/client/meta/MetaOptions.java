@@ -71,10 +71,13 @@ public record MetaOptions(
 
   /**
    * Whether an open validates the directories and symbolic links on its path, and not only the
-   * file's own name. Without leases that would cost a request for each of them.
+   * file's own name. Without leases that would cost a request for each of them, and long timeouts
+   * declare that the tree does not change.
    */
   public boolean validatesWholePaths() {
-    return leases && openCache.isZero();
+    boolean longTimeouts =
+        attributeTimeout.compareTo(LONG) >= 0 && entryTimeout.compareTo(LONG) >= 0;
+    return leases && openCache.isZero() && !longTimeouts;
   }
 
   /** Whether answers are still good when somebody comes to need them, leased or not. */
