@@ -12,6 +12,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -76,6 +78,28 @@ class ReplacedPathTest {
     fileSystem = SharedCluster.newFileSystem();
     writer = SharedCluster.get().mount(fileSystem);
     reader = SharedCluster.get().mount(fileSystem);
+  }
+
+  /** Directories near the root go to other Raft groups than their parents, in transactions. */
+  @Test
+  void validating_paths_through_new_directories_costs_no_request_per_file() throws IOException {
+    Mount alone = SharedCluster.get().mount(SharedCluster.newFileSystem());
+    Predicate<String> lookups = "curvefs.meta.requests{operation=LOOKUP}"::equals;
+    AtomicInteger trees = new AtomicInteger();
+    Await.until( // the first trees may precede the leases of their groups
+        "six trees of 50 files with at most 60 lookups",
+        Duration.ofSeconds(20),
+        () -> {
+          double before = alone.counted(lookups);
+          for (int tree = 0; tree < 6; tree++) {
+            Path leaf = Files.createDirectories(alone.path(trees.incrementAndGet() + "/a"));
+            for (int file = 0; file < 50; file++) {
+              Files.createFile(leaf.resolve("f" + file));
+            }
+          }
+          return alone.counted(lookups) - before <= 60;
+        });
+    alone.unmount();
   }
 
   /** Publishes five versions in a new directory. */

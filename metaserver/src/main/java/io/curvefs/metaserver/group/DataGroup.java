@@ -126,7 +126,10 @@ public final class DataGroup {
                     ? proposeFree(leader, time, mutation)
                     : RefusalReply.failed(
                         new RefusedException(Refusal.BUSY, "the group's leader has changed")))
-        .whenComplete((outcome, failure) -> change.end());
+        .whenComplete(
+            (outcome, failure) ->
+                change.endTransaction(
+                    outcome != null && outcome.getKind() == Outcome.Kind.APPLIED));
   }
 
   /**
@@ -282,7 +285,7 @@ public final class DataGroup {
         ? put(leader, entry)
             .thenApply(
                 outcome -> {
-                  leader.finished(entry.getFinish().getId());
+                  leader.finished(entry.getFinish().getId(), entry.getFinish().getCommit());
                   return outcome;
                 })
         : put(leader, entry);

@@ -150,10 +150,10 @@ public final class Leadership {
   }
 
   /** A transaction has carried out what it held ready, or let go of it. */
-  void finished(TransactionId transaction) {
+  void finished(TransactionId transaction, boolean committed) {
     List<LeaseTable.Change> changes = prepared.remove(transaction);
     if (changes != null) {
-      changes.forEach(LeaseTable.Change::end);
+      changes.forEach(change -> change.endTransaction(committed));
     }
   }
 

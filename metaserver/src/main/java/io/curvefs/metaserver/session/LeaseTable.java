@@ -360,6 +360,22 @@ public final class LeaseTable {
     }
 
     /**
+     * Ends the part of a transaction. After a commit, its inodes can be leased again at once: the
+     * session that has made a directory is about to fill it. After an abort they stay unleased for
+     * a while, so that the retry need not wait for recalls.
+     */
+    public void endTransaction(boolean committed) {
+      if (!committed) {
+        end();
+        return;
+      }
+      synchronized (LeaseTable.this) {
+        long now = nanoTime.getAsLong();
+        files.forEach(file -> changes.endWithoutPause(file, now));
+      }
+    }
+
+    /**
      * The same; the session that has made the change is about to be told what the inodes are now.
      *
      * @param lease of the session

@@ -60,6 +60,15 @@ final class RecentChanges {
     changing[cell(file)]--;
   }
 
+  /** The inode has changed, and reads that start from now on may be leased. */
+  void endWithoutPause(File file, long now) {
+    int cell = cell(file);
+    long pauseStart = now - PAUSE.toNanos();
+    changing[cell]--;
+    changed[cell] += Math.max(0, pauseStart - changed[cell]);
+    changedBefore[cell] += Math.max(0, pauseStart - changedBefore[cell]);
+  }
+
   /** It has changed, or it will not. */
   void end(File file, int session, long now) {
     int cell = cell(file);

@@ -109,6 +109,21 @@ class LeasesAndTransactionsTest {
   }
 
   @Test
+  void a_committed_transaction_is_leased_at_once_but_not_to_an_earlier_read() throws Exception {
+    CompletableFuture<Outcome> prepared = prepare();
+    leases.forgotten(SESSION, leases.toForget(SESSION).number());
+    assertThat(kind(prepared)).isEqualTo(Outcome.Kind.APPLIED);
+    long earlier = leases.reading();
+    local.apply(
+        LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID).setCommit(true)));
+
+    long lease = leases.renew(SESSION).lease();
+    List<InodeId> root = List.of(InodeId.ROOT);
+    assertThat(leases.lease(lease, earlier, LocalGroup.FILE_SYSTEM, root)).isEqualTo(root);
+    assertThat(leases.lease(lease, leases.reading(), LocalGroup.FILE_SYSTEM, root)).isEmpty();
+  }
+
+  @Test
   void what_was_to_be_prepared_when_the_transaction_ended_locks_nothing() throws Exception {
     CompletableFuture<Outcome> late = prepare();
     local.apply(LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID)));
