@@ -114,8 +114,8 @@ class ArchitectureTest {
       mayKnowOfOurs(new String[] {DEVICE, VOLUME}, join(CONTRACT, DEVICE, VOLUME));
 
   @ArchTest
-  static final ArchRule devicesKnowNothingElseOfOurs =
-      mayKnowOfOurs(new String[] {DEVICE}, new String[] {DEVICE});
+  static final ArchRule devicesKnowOnlyLowLevelPackages =
+      mayKnowOfOurs(new String[] {DEVICE}, new String[] {DEVICE, "io.curvefs.flow.."});
 
   @ArchTest
   static final ArchRule devicePackagesFormNoCycle =

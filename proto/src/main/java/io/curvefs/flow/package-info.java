@@ -1,4 +1,7 @@
-/** Flow control for transfers. Pure: it knows no clock, no thread and no kind of storage. */
+/**
+ * Flow control: concurrency limits, retry backoff and circuit breaking. Callers supply the time;
+ * the package starts no thread and knows no kind of storage.
+ */
 @NullMarked
 package io.curvefs.flow;
 

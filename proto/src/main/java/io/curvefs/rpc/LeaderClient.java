@@ -1,5 +1,6 @@
 package io.curvefs.rpc;
 
+import io.curvefs.flow.ExponentialBackoff;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
@@ -26,8 +27,7 @@ public final class LeaderClient {
   /** One attempt; a leader that died without closing its connections costs this much once. */
   private static final Duration ATTEMPT_MAX = Duration.ofSeconds(4);
 
-  private static final int PAUSE_MILLIS_MIN = 5;
-  private static final int PAUSE_MILLIS_MAX = 200;
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(5, 200);
 
   private final RpcClient rpc;
   private final Function<GroupId, List<HostPort>> members;
@@ -164,7 +164,7 @@ public final class LeaderClient {
 
     private void pauseThenAttempt(RefusedException last) {
       attempts++;
-      int pause = Math.min(PAUSE_MILLIS_MAX, PAUSE_MILLIS_MIN << Math.min(attempts, 10));
+      long pause = BACKOFF_MILLIS.delay(attempts);
       if (deadline.left().toMillis() <= pause) {
         result.completeExceptionally(last);
         return;

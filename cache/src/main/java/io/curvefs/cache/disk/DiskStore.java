@@ -1,5 +1,6 @@
 package io.curvefs.cache.disk;
 
+import io.curvefs.flow.CircuitBreaker;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheUnit;
@@ -51,8 +52,8 @@ final class DiskStore implements AutoCloseable {
   private final Duration pageWaitMax;
   private final DiskIndex index;
   private final HangWatch hangs;
-  private final ServiceGate reading;
-  private final ServiceGate writing;
+  private final CircuitBreaker reading;
+  private final CircuitBreaker writing;
   private final DirectoryRoom room;
   private final BlockWriter writer;
   private final WorkQueue queue;
@@ -84,8 +85,8 @@ final class DiskStore implements AutoCloseable {
     this.hangs =
         new HangWatch(
             "the disk of " + directory.root(), options.retryAfter(), nanoTime, directory::probe);
-    this.reading = new ServiceGate("reading " + directory.root(), options.retryAfter(), clock);
-    this.writing = new ServiceGate("writing " + directory.root(), options.retryAfter(), clock);
+    this.reading = new CircuitBreaker("reading " + directory.root(), options.retryAfter(), clock);
+    this.writing = new CircuitBreaker("writing " + directory.root(), options.retryAfter(), clock);
     this.room = new DirectoryRoom(options, directory, index, hangs, freeSpace);
     this.writer = new BlockWriter(options, directory, index, hangs, room, counters);
     this.queue =
@@ -136,12 +137,12 @@ final class DiskStore implements AutoCloseable {
 
   /** Whether a block may be looked for here. */
   boolean isReadable() {
-    return !isHanging() && reading.mayLetThrough();
+    return !isHanging() && reading.isAvailable();
   }
 
   /** Whether a block may be written here. */
   boolean isWritable() {
-    return !isHanging() && writing.mayLetThrough();
+    return !isHanging() && writing.isAvailable();
   }
 
   /** Whether the thread does not come back from this directory's disk. */
@@ -183,7 +184,7 @@ final class DiskStore implements AutoCloseable {
 
   /** Checked content from {@code from}, which is at a piece; null if it cannot be had. */
   @Nullable PagedBytes load(BlockId id, int from, int length) throws IOException {
-    if (hangs.isHanging(id) || !reading.letsThrough()) {
+    if (hangs.isHanging(id) || !reading.tryAcquire()) {
       return null;
     }
     PagedBytes content = null; // set even when closing the file fails
@@ -199,17 +200,17 @@ final class DiskStore implements AutoCloseable {
       } finally {
         hangs.run(id, file::close);
       }
-      reading.passed();
+      reading.succeeded();
       reads.increment();
       index.used(unitOf(id));
       if (file.plain() && length == id.length()) {
         index.plain(id);
       }
     } catch (NoSuchFileException e) {
-      reading.passed();
+      reading.succeeded();
       index.gone(id);
     } catch (CorruptBlockException e) {
-      reading.passed();
+      reading.succeeded();
       counters.errors.increment();
       deleteDamaged(id);
     } catch (PagesExhaustedException | InterruptedIOException e) {
@@ -267,7 +268,7 @@ final class DiskStore implements AutoCloseable {
     if (index.contains(id) && directory.copies().expecting(id) == null) {
       return;
     }
-    if (hangs.isHanging(id) || !writing.letsThrough()) {
+    if (hangs.isHanging(id) || !writing.tryAcquire()) {
       counters.drops.increment();
       return;
     }
@@ -276,7 +277,7 @@ final class DiskStore implements AutoCloseable {
         counters.drops.increment();
         requireWritable();
       }
-      writing.passed();
+      writing.succeeded();
     } catch (CacheFullException e) {
       counters.drops.increment();
     } catch (IOException e) {
@@ -322,7 +323,7 @@ final class DiskStore implements AutoCloseable {
    * @throws IOException if the disk fails, is out of service, or takes too long
    */
   void store(BlockId id, PagedBytes content, Hold hold) throws IOException {
-    if (hangs.isHanging(id) || !writing.letsThrough()) {
+    if (hangs.isHanging(id) || !writing.tryAcquire()) {
       throw outOfService();
     }
     try {
@@ -331,7 +332,7 @@ final class DiskStore implements AutoCloseable {
           STORE_MAX,
           () -> writer.writeHeld(id, content, hold),
           () -> index.letGo(unitOf(id), hold.job()));
-      writing.passed();
+      writing.succeeded();
     } catch (CacheFullException | InterruptedIOException e) {
       throw e; // this tells nothing of the disk
     } catch (IOException e) {
@@ -375,7 +376,7 @@ final class DiskStore implements AutoCloseable {
     try {
       boolean kept = writer.keepWhole(file, offset, blocks, must);
       requireWritable();
-      writing.passed();
+      writing.succeeded();
       return kept;
     } catch (InterruptedIOException e) {
       return false;

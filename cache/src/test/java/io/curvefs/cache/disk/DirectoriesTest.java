@@ -9,6 +9,7 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.flow.CircuitBreaker;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.Hold;
@@ -114,7 +115,7 @@ class DirectoriesTest {
       fixture.offer(tier, small(i));
     }
     long failures = tier.statistics().errors();
-    assertThat(failures).isBetween(3L, 2L * ServiceGate.ERRORS_MAX + 1);
+    assertThat(failures).isBetween(3L, 2L * CircuitBreaker.ERRORS_MAX + 1);
     for (int i = 60; i < 80; i++) {
       fixture.offer(tier, small(i));
       assertThat(fixture.reads(tier, small(i))).as("block %d", i).isTrue();

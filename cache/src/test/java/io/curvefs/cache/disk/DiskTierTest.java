@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
+import io.curvefs.flow.CircuitBreaker;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
@@ -337,12 +338,12 @@ class DiskTierTest extends OneDirectoryFixture {
     for (int i = 0; i < 10; i++) {
       assertThat(tier.read(BLOCK)).isNull();
     }
-    assertThat(tier.statistics().errors()).isEqualTo(ServiceGate.ERRORS_MAX);
+    assertThat(tier.statistics().errors()).isEqualTo(CircuitBreaker.ERRORS_MAX);
     assertThat(tier.statistics().entries()).as("it is not gone").isEqualTo(1);
     clock.move(Duration.ofSeconds(30));
     assertThat(tier.read(BLOCK)).isNull(); // the probe fails
     assertThat(tier.read(BLOCK)).isNull();
-    assertThat(tier.statistics().errors()).isEqualTo(ServiceGate.ERRORS_MAX + 1);
+    assertThat(tier.statistics().errors()).isEqualTo(CircuitBreaker.ERRORS_MAX + 1);
 
     Files.delete(shard);
     Files.move(aside, shard);
@@ -359,7 +360,7 @@ class DiskTierTest extends OneDirectoryFixture {
     for (int i = 0; i < 5; i++) {
       store(BLOCK);
     }
-    assertThat(tier.statistics().errors()).isEqualTo(ServiceGate.ERRORS_MAX);
+    assertThat(tier.statistics().errors()).isEqualTo(CircuitBreaker.ERRORS_MAX);
     assertThat(tier.statistics().drops()).isEqualTo(2);
     assertThat(tier.statistics().entries()).isZero();
     Files.delete(shard);

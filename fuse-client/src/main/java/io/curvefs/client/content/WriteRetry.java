@@ -1,5 +1,6 @@
 package io.curvefs.client.content;
 
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.error.RefusedException;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
@@ -10,8 +11,7 @@ import java.util.function.LongSupplier;
  * backoff of background retries. The file's lock guards it.
  */
 public final class WriteRetry {
-  private static final long PAUSE_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(500);
-  private static final long PAUSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(8);
+  private static final ExponentialBackoff BACKOFF_NANOS = new ExponentialBackoff(TimeUnit.MILLISECONDS.toNanos(500), TimeUnit.SECONDS.toNanos(8));
 
   private final LongSupplier nanoTime;
 
@@ -40,7 +40,7 @@ public final class WriteRetry {
   /** Starts the next, longer pause. Failures during a pause count as one. */
   public void failed() {
     if (!isPaused()) {
-      pauseNanos = Math.max(PAUSE_NANOS_MIN, Math.min(PAUSE_NANOS_MAX, 2 * pauseNanos));
+      pauseNanos = BACKOFF_NANOS.after(pauseNanos);
       failedAt = nanoTime.getAsLong();
     }
   }

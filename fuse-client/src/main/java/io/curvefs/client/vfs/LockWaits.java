@@ -1,5 +1,6 @@
 package io.curvefs.client.vfs;
 
+import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.Refusal;
@@ -27,10 +28,8 @@ import java.util.concurrent.TimeUnit;
  * timer never waits for a metaserver, so it notices signals during an outage too. Thread-safe.
  */
 final class LockWaits implements AutoCloseable {
-  private static final long PAUSE_MILLIS_MIN = 2;
-
-  /** So late a lock that another host has let go of is taken, and a signal is noticed. */
-  private static final long PAUSE_MILLIS_MAX = 100;
+  /** The longest delay bounds how late a lock released by another host, or a signal, is noticed. */
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(2, 100);
 
   private static final long AGAIN_MILLIS = 1000;
   private static final int WAITERS_MAX = 10_000;
@@ -76,7 +75,7 @@ final class LockWaits implements AutoCloseable {
       throw new RefusedException(Refusal.EDEADLK);
     }
     if (!waits.containsKey(inode)) {
-      schedule(inode, PAUSE_MILLIS_MIN);
+      schedule(inode, BACKOFF_MILLIS.first());
     }
     waits.computeIfAbsent(inode, absent -> new ArrayList<>()).add(wait);
   }
@@ -125,7 +124,7 @@ final class LockWaits implements AutoCloseable {
           synchronized (this) {
             if (!waits.remove(inode, List.of())) {
               retry(inode);
-              schedule(inode, Math.min(2 * pauseMillis, PAUSE_MILLIS_MAX));
+              schedule(inode, BACKOFF_MILLIS.after(pauseMillis));
             }
           }
         },

@@ -1,5 +1,6 @@
 package io.curvefs.client.volume;
 
+import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.SpaceClient;
 import io.curvefs.error.Refusal;
@@ -38,7 +39,7 @@ final class SpacePool {
   private static final long RETRY_MILLIS = 100;
 
   /** Many may wait for space on a full volume, and each asks a metaserver. */
-  private static final long RETRY_MILLIS_MAX = 1_000;
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(RETRY_MILLIS, 1_000);
 
   private final VolumeMeta meta;
   private final int group;
@@ -274,7 +275,7 @@ final class SpacePool {
         Thread.currentThread().interrupt();
         throw new RefusedException(Refusal.EINTR);
       }
-      pauseMillis = Math.min(RETRY_MILLIS_MAX, 2 * pauseMillis);
+      pauseMillis = BACKOFF_MILLIS.after(pauseMillis);
     }
   }
 

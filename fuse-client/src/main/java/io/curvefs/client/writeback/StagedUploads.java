@@ -1,5 +1,6 @@
 package io.curvefs.client.writeback;
 
+import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.page.PagePool;
@@ -76,7 +77,7 @@ final class StagedUploads implements AutoCloseable {
   private final Function<BlockId, String> keys;
   private final WallClock clock;
   private final Duration deadline;
-  private final long pauseMillisMin;
+  private final ExponentialBackoff backoffMillis;
   private final ScheduledExecutorService timer;
   private final Thread thread;
 
@@ -205,7 +206,7 @@ final class StagedUploads implements AutoCloseable {
     this.keys = keys;
     this.clock = clock;
     this.deadline = deadline;
-    this.pauseMillisMin = pauseMin.toMillis();
+    this.backoffMillis = new ExponentialBackoff(pauseMin.toMillis(), PAUSE_MILLIS_MAX);
     this.timer = timer;
     this.thread = new DefaultThreadFactory("writeback-upload", true).newThread(this::run);
     thread.start();
@@ -387,7 +388,7 @@ final class StagedUploads implements AutoCloseable {
   }
 
   private void again(Item item, int unread) {
-    long pause = Math.min(PAUSE_MILLIS_MAX, pauseMillisMin << Math.min(item.attempts, 10));
+    long pause = backoffMillis.delay(item.attempts);
     schedule(() -> add(new Item(item.owner, item.block, item.attempts + 1, unread, false)), pause);
   }
 
@@ -452,7 +453,7 @@ final class StagedUploads implements AutoCloseable {
 
   /** The same after a pause. */
   void settleLater(Runnable task) {
-    schedule(() -> settle(task), pauseMillisMin * 4);
+    schedule(() -> settle(task), backoffMillis.first() * 4);
   }
 
   private void schedule(Runnable task, long millis) {

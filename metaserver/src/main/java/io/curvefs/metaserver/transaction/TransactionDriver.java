@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.transaction;
 
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
@@ -45,7 +46,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class TransactionDriver {
   private static final Logger log = LoggerFactory.getLogger(TransactionDriver.class);
-  private static final int PAUSE_MILLIS_MAX = 64;
+  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(2, 64);
   private static final Effect LOCK =
       Effect.newBuilder().setHoldRenameLock(HoldRenameLock.getDefaultInstance()).build();
 
@@ -97,7 +98,7 @@ public final class TransactionDriver {
     }
     try {
       TimeUnit.MILLISECONDS.sleep(
-          1 + random.nextInt(Math.min(PAUSE_MILLIS_MAX, 2 << Math.min(attempt, 10))));
+          1 + random.nextInt((int) BACKOFF_MILLIS.delay(attempt)));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new RefusedException(Refusal.BUSY, "the metaserver is stopping");

@@ -1,5 +1,6 @@
 package io.curvefs.objectstore.aws;
 
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.objectstore.ObjectStoreException;
 import java.time.Duration;
 import java.util.function.DoubleSupplier;
@@ -28,8 +29,6 @@ final class Repetition {
    * seconds to be known everywhere, a proxy cuts a body, a server behind the address is not ready.
    */
   private static final long REFUSED_NANOS_MAX = Duration.ofSeconds(15).toNanos();
-
-  private static final int DOUBLINGS_MAX = 20;
 
   private final LongSupplier nanoClock;
   private final DoubleSupplier chance;
@@ -127,8 +126,7 @@ final class Repetition {
    * together.
    */
   private long pause(long first, long longest) {
-    long full = Math.min(longest, first << Math.min(failures, DOUBLINGS_MAX));
-    failures++;
+    long full = new ExponentialBackoff(first, longest).delay(failures++);
     return (long) (full * (1 + chance.getAsDouble()) / 2);
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.space.device.remote;
 
+import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRefusedException;
@@ -30,8 +31,7 @@ import org.slf4j.LoggerFactory;
  */
 final class Connections {
   private static final Logger LOG = LoggerFactory.getLogger(Connections.class);
-  private static final long PAUSE_NANOS_MIN = 20_000_000;
-  private static final long PAUSE_NANOS_MAX = 500_000_000;
+  private static final ExponentialBackoff BACKOFF_NANOS = new ExponentialBackoff(20_000_000, 500_000_000);
 
   /** How long a device that was refused is not looked at again. */
   private static final long REFUSED_NANOS = 500_000_000;
@@ -125,7 +125,7 @@ final class Connections {
     if (!present.isEmpty()) {
       return present;
     }
-    long pause = PAUSE_NANOS_MIN;
+    long pause = BACKOFF_NANOS.first();
     while (true) {
       String reason;
       try {
@@ -141,7 +141,7 @@ final class Connections {
             connector.name() + " could not be reached: " + reason + ". " + connector.remedy());
       }
       pause(Math.min(pause, left));
-      pause = Math.min(pause * 2, PAUSE_NANOS_MAX);
+      pause = BACKOFF_NANOS.after(pause);
     }
   }
 

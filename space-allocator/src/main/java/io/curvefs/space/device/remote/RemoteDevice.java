@@ -1,5 +1,6 @@
 package io.curvefs.space.device.remote;
 
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
@@ -26,8 +27,7 @@ import java.util.function.LongSupplier;
  * Durability}.
  */
 public final class RemoteDevice implements BlockDevice {
-  private static final long PAUSE_NANOS_MIN = 1_000_000;
-  private static final long PAUSE_NANOS_MAX = 500_000_000;
+  private static final ExponentialBackoff BACKOFF_NANOS = new ExponentialBackoff(1_000_000, 500_000_000);
 
   private final Connector connector;
   private final long timeoutNanos;
@@ -263,7 +263,7 @@ public final class RemoteDevice implements BlockDevice {
         }
         // A first repetition goes at once.
         LockSupport.parkNanos(Math.min(pause, left));
-        pause = Math.min(Math.max(pause * 2, PAUSE_NANOS_MIN), PAUSE_NANOS_MAX);
+        pause = BACKOFF_NANOS.after(pause);
       }
     } finally {
       renewal.readLock().unlock();
