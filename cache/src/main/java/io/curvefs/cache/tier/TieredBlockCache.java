@@ -1,18 +1,14 @@
 package io.curvefs.cache.tier;
 
-import static java.util.stream.Collectors.toSet;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.CacheStatistics;
-import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.LastingTiers;
 import io.curvefs.cache.LocalCopy;
-import io.curvefs.cache.TierRoom;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.WholeFile;
 import io.curvefs.cache.disk.DiskTier;
@@ -28,35 +24,28 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentMap;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
 /** Memory, then disk and memcached as far as they exist, then the source. */
-public final class TieredBlockCache implements BlockCache, LastingTiers {
+public final class TieredBlockCache implements BlockCache {
   private static final Duration DISK_RETRY = Duration.ofSeconds(10);
 
   private final PagePool pool;
   private final MemoryTier memory;
   private final @Nullable DiskTier disk;
   private final @Nullable MemcachedTier memcached;
-  private final BlockSource source;
   private final TieredOptions options;
   private final SingleFlight flights;
   private final LoadScheduler scheduler;
   private final Prefetcher prefetcher;
+  private final RemoteLoader remote;
+  private final WarmupTiers warmups;
   private final PartialReads partialReads = new PartialReads();
 
   /** Until then streams do not load blocks for the disk cache, which has rejected one. */
   private volatile long diskRejectsUntil = System.nanoTime();
 
-  /** What warmups have loaded and not yet stored; who has put it here holds the reference. */
-  private final ConcurrentMap<BlockId, PagedBytes> beingStored = new ConcurrentHashMap<>();
-
-  private final LongAdder sourceLoads = new LongAdder();
-  private final LongAdder sourceBytes = new LongAdder();
   private final LongAdder prefetchesIssued = new LongAdder();
 
   /**
@@ -76,7 +65,6 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     this.memory = memory;
     this.disk = disk;
     this.memcached = memcached;
-    this.source = source;
     this.options = options;
     this.flights = new SingleFlight(thread -> disk != null && disk.isStuck(thread));
     this.scheduler = new LoadScheduler(options.prefetchThreads());
@@ -86,6 +74,14 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
             options.prefetchThreads() + options.prefetchQueueMax(),
             this::fetchAhead,
             Prefetcher.STOP_MAX);
+    this.remote = new RemoteLoader(pool, memcached, source, options, scheduler, partialReads);
+    this.warmups =
+        new WarmupTiers(memory, disk, memcached, remote, options, flights, scheduler, partialReads);
+  }
+
+  /** The same tiers, for warmups. */
+  public LastingTiers tiers() {
+    return warmups;
   }
 
   @Override
@@ -115,7 +111,7 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     if (partialReads.isWorthLoading(id, length, fillsDisk) && hasPlentyOfPages(id)) {
       copy(loadOrJoin(id, length), offset, dst);
     } else if (large || !readRangeFromDisk(id, offset, dst)) {
-      loadRange(id, offset, dst);
+      remote.loadRange(id, offset, dst);
     }
   }
 
@@ -145,7 +141,7 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     partialReads.streamInRanges(id);
     if (!readRangeFromDisk(id, offset, dst)
         && (begunInRanges || !copy(loadThroughDisk(id), offset, dst))) {
-      loadRange(id, offset, dst);
+      remote.loadRange(id, offset, dst);
     }
   }
 
@@ -165,7 +161,7 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
 
   /** Waits for a block that another thread is loading; null if none is. */
   private @Nullable PagedBytes findInFlight(BlockId id, int bytesWanted) throws IOException {
-    PagedBytes content = findBeingStored(id);
+    PagedBytes content = warmups.findBeingStored(id);
     return content == null && flights.isLoading(id) ? loadOrJoin(id, bytesWanted) : content;
   }
 
@@ -188,7 +184,7 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     return flights.load(
         id,
         () -> {
-          PagedBytes content = loadFromAfar(id);
+          PagedBytes content = remote.loadFromAfar(id);
           if (!to.write(id, content)) {
             diskRejectsUntil = System.nanoTime() + DISK_RETRY.toNanos();
           }
@@ -198,31 +194,6 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
 
   private boolean readRangeFromDisk(BlockId id, int offset, ByteBuffer dst) throws IOException {
     return disk != null && disk.readRange(id, offset, dst);
-  }
-
-  private boolean readRangeFromMemcached(BlockId id, int offset, ByteBuffer dst)
-      throws IOException {
-    int length = dst.remaining();
-    int travelled = memcached == null ? 0 : memcached.readRange(id, offset, dst);
-    if (travelled > length) {
-      partialReads.count(id, travelled - length); // what travels is what counts
-    }
-    return travelled > 0;
-  }
-
-  /** From memcached, else from the source. */
-  private void loadRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
-    if (readRangeFromMemcached(id, offset, dst)) {
-      return;
-    }
-    int length = dst.remaining();
-    ByteBuffer into = dst.duplicate();
-    source.load(id, offset, length, List.of(into));
-    if (into.hasRemaining()) {
-      throw new IOException("only part of " + length + " bytes of block " + id + " was read");
-    }
-    dst.position(dst.limit());
-    countLoad(length);
   }
 
   private PagedBytes loadOrJoin(BlockId id, int bytesWanted) throws IOException {
@@ -243,49 +214,17 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
   }
 
   private PagedBytes loadFromBelow(BlockId id) throws IOException {
-    PagedBytes content = findBeingStored(id);
+    PagedBytes content = warmups.findBeingStored(id);
     if (content == null && disk != null) {
       content = disk.read(id);
     }
     if (content == null) {
-      content = loadFromAfar(id);
+      content = remote.loadFromAfar(id);
       if (disk != null) {
         disk.offer(id, content);
       }
     }
     return content;
-  }
-
-  /** From memcached, else from the source. */
-  private PagedBytes loadFromAfar(BlockId id) throws IOException {
-    PagedBytes content = memcached == null ? null : memcached.read(id);
-    if (content == null) {
-      content = loadFromSource(id);
-      if (memcached != null && options.loadedToMemcached()) {
-        memcached.offer(id, content);
-      }
-    }
-    return content;
-  }
-
-  private PagedBytes loadFromSource(BlockId id) throws IOException {
-    PagedBytes content =
-        PagedBytes.fill(
-            pool,
-            id.length(),
-            options.pageWaitMax(),
-            into -> {
-              long began = System.nanoTime();
-              source.load(id, 0, id.length(), into);
-              scheduler.measured(id, began, System.nanoTime());
-            });
-    countLoad(id.length());
-    return content;
-  }
-
-  private void countLoad(int bytes) {
-    sourceLoads.increment();
-    sourceBytes.add(bytes);
   }
 
   @Override
@@ -374,232 +313,6 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
     }
   }
 
-  // ---- for warmups ----
-
-  @Override
-  public boolean exists(CacheTier tier) {
-    return switch (tier) {
-      case DISK -> disk != null;
-      case MEMCACHED -> memcached != null && memcached.isOn();
-    };
-  }
-
-  private DiskTier disk() throws IOException {
-    if (disk == null) {
-      throw new IOException("this mount has no disk cache: mount with cache_size above 0");
-    }
-    return disk;
-  }
-
-  private MemcachedTier memcached() throws IOException {
-    if (memcached == null) {
-      throw new IOException("this mount uses no memcached servers");
-    }
-    return memcached;
-  }
-
-  @Override
-  public void warmWhole(WholeFile file, long offset, List<BlockId> blocks) {
-    if (disk != null && options.wholeFiles()) {
-      disk.keepWhole(file, offset, blocks, true);
-    }
-  }
-
-  @Override
-  public void expect(Collection<BlockId> ids) {
-    ids.forEach(partialReads::expect);
-  }
-
-  @Override
-  public int warm(BlockId id, CacheTier tier, Hold hold) throws IOException {
-    if (tier == CacheTier.MEMCACHED && memcached().contains(id)) {
-      found(id, tier, hold);
-      return 0;
-    }
-    return bring(id, tier, hold);
-  }
-
-  @Override
-  public void found(BlockId id, CacheTier tier, Hold hold) {
-    if (tier == CacheTier.MEMCACHED && memcached != null) {
-      memcached.found(id, hold.job());
-    }
-  }
-
-  @Override
-  public int bring(BlockId id, CacheTier tier, Hold hold) throws IOException {
-    return switch (tier) {
-      case DISK -> bringToDisk(disk(), id, hold);
-      case MEMCACHED -> bringToMemcached(memcached(), id, hold.job());
-    };
-  }
-
-  private int bringToDisk(DiskTier to, BlockId id, Hold hold) throws IOException {
-    partialReads.forget(id); // no longer expected: pieces come from the disk
-    if (to.hold(id, hold)) { // tells what is there, at no cost
-      return 0;
-    }
-    to.requireRoom(id); // else the object store would be asked in vain
-    loadAndStore(id, () -> loadFromAfar(id), content -> to.store(id, content, hold));
-    return id.length();
-  }
-
-  /** Memcached servers cannot hold a block: they evict what was used longest ago. */
-  private int bringToMemcached(MemcachedTier to, BlockId id, int job) throws IOException {
-    to.requireRoom(id, job); // else the object store would be asked in vain
-    loadAndStore(id, () -> loadForMemcached(id), content -> to.store(id, content, job));
-    return id.length();
-  }
-
-  @FunctionalInterface
-  private interface Storing {
-    void store(PagedBytes content) throws IOException;
-  }
-
-  /**
-   * Loads what is not in pages yet, and stores it; who asks for the block in between finds it here
-   * and loads nothing.
-   */
-  private void loadAndStore(BlockId id, SingleFlight.Loader loader, Storing storing)
-      throws IOException {
-    PagedBytes content;
-    scheduler.await(id);
-    try {
-      content =
-          flights.load(
-              id,
-              () -> {
-                PagedBytes found = findInPages(id);
-                PagedBytes loaded = found != null ? found : loader.load();
-                beingStored.put(id, loaded);
-                return loaded;
-              });
-    } finally {
-      scheduler.done(id);
-    }
-    try {
-      storing.store(content);
-    } finally {
-      beingStored.remove(id, content);
-      content.release();
-    }
-  }
-
-  private @Nullable PagedBytes findBeingStored(BlockId id) {
-    PagedBytes content = beingStored.get(id);
-    return content != null && content.tryRetain() ? content : null;
-  }
-
-  /** In memory, or on its way to a tier. */
-  private @Nullable PagedBytes findInPages(BlockId id) {
-    PagedBytes content = memory.find(id);
-    return content != null ? content : findBeingStored(id);
-  }
-
-  private PagedBytes loadForMemcached(BlockId id) throws IOException {
-    PagedBytes content = disk == null ? null : disk.read(id);
-    return content != null ? content : loadFromSource(id);
-  }
-
-  @Override
-  public Set<BlockId> present(CacheTier tier, Collection<BlockId> ids) throws IOException {
-    return switch (tier) {
-      case DISK -> disk == null ? Set.of() : ids.stream().filter(disk::contains).collect(toSet());
-      case MEMCACHED -> memcached == null ? Set.of() : memcached.present(ids);
-    };
-  }
-
-  @Override
-  public Set<BlockId> held(CacheTier tier, Collection<BlockId> ids) {
-    return switch (tier) {
-      case DISK -> disk == null ? Set.of() : ids.stream().filter(disk::isHeld).collect(toSet());
-      case MEMCACHED -> Set.of();
-    };
-  }
-
-  @Override
-  public boolean evict(BlockId id, CacheTier tier) throws IOException {
-    memory.forget(id);
-    return switch (tier) {
-      case DISK -> disk().evict(id);
-      case MEMCACHED -> memcached().evict(id);
-    };
-  }
-
-  @Override
-  public void giveUp(BlockId id, CacheTier tier, int job) throws IOException {
-    if (tier != CacheTier.DISK || !disk().keepsWithout(id, job)) {
-      evict(id, tier);
-    }
-  }
-
-  @Override
-  public void release(int job) {
-    if (disk != null) {
-      disk.release(job);
-    }
-    if (memcached != null) {
-      memcached.release(job);
-    }
-  }
-
-  @Override
-  public long unpinAll() throws IOException {
-    return disk().unpinAll();
-  }
-
-  @Override
-  public long generation(CacheTier tier) {
-    return tier == CacheTier.MEMCACHED && memcached != null ? memcached.generation() : 0;
-  }
-
-  @Override
-  public void recount(int job) {
-    if (memcached != null) {
-      memcached.release(job);
-    }
-  }
-
-  @Override
-  public TierRoom room(CacheTier tier) {
-    return switch (tier) {
-      case DISK -> disk == null ? TierRoom.NONE : disk.room();
-      case MEMCACHED -> memcached == null ? TierRoom.NONE : memcached.room();
-    };
-  }
-
-  @Override
-  public long blocksMax(CacheTier tier) {
-    return tier == CacheTier.DISK && disk != null ? disk.blocksMax() : Long.MAX_VALUE;
-  }
-
-  @Override
-  public boolean isKnown(CacheTier tier) {
-    return tier != CacheTier.DISK || disk == null || disk.isKnown();
-  }
-
-  @Override
-  public boolean holdsWhole(WholeFile file) {
-    return disk != null && disk.holdsWhole(file);
-  }
-
-  @Override
-  public long blocksHeld(CacheTier tier) {
-    return tier == CacheTier.DISK && disk != null ? disk.blocksHeld() : 0;
-  }
-
-  @Override
-  public long blocksOf(CacheTier tier, long length, long bytes) {
-    boolean keptWhole =
-        tier == CacheTier.DISK
-            && options.wholeFiles()
-            && length >= WholeFile.BYTES_MIN
-            && bytes == length;
-    return keptWhole
-        ? WholeFile.blocksOf(length)
-        : LastingTiers.super.blocksOf(tier, length, bytes);
-  }
-
   @Override
   public void dropMemory() {
     partialReads.clear();
@@ -620,8 +333,8 @@ public final class TieredBlockCache implements BlockCache, LastingTiers {
         memory.statistics(),
         disk == null ? TierStatistics.NONE : disk.statistics(),
         memcached == null ? TierStatistics.NONE : memcached.statistics(),
-        sourceLoads.sum(),
-        sourceBytes.sum(),
+        remote.sourceLoads(),
+        remote.sourceBytes(),
         prefetchesIssued.sum(),
         prefetcher.dropped());
   }

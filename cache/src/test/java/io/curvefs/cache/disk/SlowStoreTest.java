@@ -61,7 +61,7 @@ class SlowStoreTest {
           CompletableFuture.supplyAsync(
               () -> {
                 try {
-                  return cache.warm(BLOCK, CacheTier.DISK, new Hold(1, false));
+                  return cache.tiers().warm(BLOCK, CacheTier.DISK, new Hold(1, false));
                 } catch (Exception e) {
                   throw new AssertionError(e);
                 }

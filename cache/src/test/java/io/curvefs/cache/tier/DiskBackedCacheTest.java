@@ -120,7 +120,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
   @Test
   void a_block_that_is_about_to_be_warmed_travels_once_whoever_reads_a_large_piece_of_it()
       throws Exception {
-    LastingTiers tiers = (LastingTiers) cache;
+    LastingTiers tiers = ((TieredBlockCache) cache).tiers();
     tiers.expect(List.of(BLOCK));
     cache.readRange(BLOCK, 0, ByteBuffer.allocate(4096));
     assertThat(source.rangeLoads(BLOCK)).as("loads of the small piece alone").isEqualTo(1);
@@ -137,9 +137,9 @@ class DiskBackedCacheTest extends BlockCacheContract {
     cache.close();
     TieredBlockCache small = open("small", source, 1L << 30, 2, false);
     cache = small;
-    small.warm(new BlockId(1, 0, 100), CacheTier.DISK, job);
-    small.warm(new BlockId(2, 0, 100), CacheTier.DISK, job);
-    assertThatThrownBy(() -> small.warm(BLOCK, CacheTier.DISK, job))
+    small.tiers().warm(new BlockId(1, 0, 100), CacheTier.DISK, job);
+    small.tiers().warm(new BlockId(2, 0, 100), CacheTier.DISK, job);
+    assertThatThrownBy(() -> small.tiers().warm(BLOCK, CacheTier.DISK, job))
         .isInstanceOf(CacheFullException.class)
         .hasMessageContaining("cache_files");
     assertThat(source.loads(BLOCK)).isZero();
@@ -155,14 +155,14 @@ class DiskBackedCacheTest extends BlockCacheContract {
     cache.close();
     TieredBlockCache small = open("small", source, 6 << 20, 100, true);
     cache = small;
-    small.warmWhole(file, 0, List.of(first, second));
-    small.warm(first, CacheTier.DISK, job);
+    small.tiers().warmWhole(file, 0, List.of(first, second));
+    small.tiers().warm(first, CacheTier.DISK, job);
 
-    assertThat(small.blocksHeld(CacheTier.DISK))
-        .isEqualTo(small.blocksOf(CacheTier.DISK, file.length(), file.length()));
-    assertThatThrownBy(() -> small.warm(new BlockId(2, 0, 1 << 20), CacheTier.DISK, job))
+    assertThat(small.tiers().blocksHeld(CacheTier.DISK))
+        .isEqualTo(small.tiers().blocksOf(CacheTier.DISK, file.length(), file.length()));
+    assertThatThrownBy(() -> small.tiers().warm(new BlockId(2, 0, 1 << 20), CacheTier.DISK, job))
         .isInstanceOf(CacheFullException.class);
-    small.warm(second, CacheTier.DISK, job);
+    small.tiers().warm(second, CacheTier.DISK, job);
     assertThat(small.localCopy(file)).isNotNull();
   }
 

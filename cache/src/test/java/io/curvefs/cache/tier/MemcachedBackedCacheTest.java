@@ -10,6 +10,7 @@ import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.FakeSource;
 import io.curvefs.cache.Hold;
+import io.curvefs.cache.LastingTiers;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
@@ -81,8 +82,8 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     return new TieredBlockCache(pool, memory, disk, memcached, source, options);
   }
 
-  private TieredBlockCache tiers() {
-    return (TieredBlockCache) cache;
+  private LastingTiers tiers() {
+    return ((TieredBlockCache) cache).tiers();
   }
 
   /** Ends this host and begins another one, whose source must not be needed. */
@@ -242,7 +243,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
       cache.read(BLOCK).release();
       TestOptions.untilIdle(memcached);
       dying.kill();
-      tiers().dropAll();
+      cache.dropAll();
       assertAndRelease(cache.read(BLOCK), BLOCK);
       ByteBuffer dst = ByteBuffer.allocate(10);
       cache.readRange(LARGE, 0, dst);

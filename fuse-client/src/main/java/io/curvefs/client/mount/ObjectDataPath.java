@@ -165,7 +165,7 @@ final class ObjectDataPath implements DataPath {
 
   @Override
   public LastingTiers tiers() {
-    return cache;
+    return cache.tiers();
   }
 
   @Override

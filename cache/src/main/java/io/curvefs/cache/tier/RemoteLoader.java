@@ -1,0 +1,105 @@
+package io.curvefs.cache.tier;
+
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.BlockSource;
+import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.PagedBytes;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.concurrent.atomic.LongAdder;
+import org.jspecify.annotations.Nullable;
+
+/** Loads what this host does not have: from memcached, else from the source. Thread-safe. */
+final class RemoteLoader {
+  private final PagePool pool;
+  private final @Nullable MemcachedTier memcached;
+  private final BlockSource source;
+  private final TieredOptions options;
+  private final LoadScheduler scheduler;
+  private final PartialReads partialReads;
+  private final LongAdder sourceLoads = new LongAdder();
+  private final LongAdder sourceBytes = new LongAdder();
+
+  RemoteLoader(
+      PagePool pool,
+      @Nullable MemcachedTier memcached,
+      BlockSource source,
+      TieredOptions options,
+      LoadScheduler scheduler,
+      PartialReads partialReads) {
+    this.pool = pool;
+    this.memcached = memcached;
+    this.source = source;
+    this.options = options;
+    this.scheduler = scheduler;
+    this.partialReads = partialReads;
+  }
+
+  private boolean readRangeFromMemcached(BlockId id, int offset, ByteBuffer dst)
+      throws IOException {
+    int length = dst.remaining();
+    int travelled = memcached == null ? 0 : memcached.readRange(id, offset, dst);
+    if (travelled > length) {
+      partialReads.count(id, travelled - length); // what travels is what counts
+    }
+    return travelled > 0;
+  }
+
+  /** From memcached, else from the source. */
+  void loadRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
+    if (readRangeFromMemcached(id, offset, dst)) {
+      return;
+    }
+    int length = dst.remaining();
+    ByteBuffer into = dst.duplicate();
+    source.load(id, offset, length, List.of(into));
+    if (into.hasRemaining()) {
+      throw new IOException("only part of " + length + " bytes of block " + id + " was read");
+    }
+    dst.position(dst.limit());
+    countLoad(length);
+  }
+
+  /** From memcached, else from the source. */
+  PagedBytes loadFromAfar(BlockId id) throws IOException {
+    PagedBytes content = memcached == null ? null : memcached.read(id);
+    if (content == null) {
+      content = loadFromSource(id);
+      if (memcached != null && options.loadedToMemcached()) {
+        memcached.offer(id, content);
+      }
+    }
+    return content;
+  }
+
+  PagedBytes loadFromSource(BlockId id) throws IOException {
+    PagedBytes content =
+        PagedBytes.fill(
+            pool,
+            id.length(),
+            options.pageWaitMax(),
+            into -> {
+              long began = System.nanoTime();
+              source.load(id, 0, id.length(), into);
+              scheduler.measured(id, began, System.nanoTime());
+            });
+    countLoad(id.length());
+    return content;
+  }
+
+  private void countLoad(int bytes) {
+    sourceLoads.increment();
+    sourceBytes.add(bytes);
+  }
+
+  long sourceLoads() {
+    return sourceLoads.sum();
+  }
+
+  long sourceBytes() {
+    return sourceBytes.sum();
+  }
+}

@@ -1,0 +1,279 @@
+package io.curvefs.cache.tier;
+
+import static java.util.stream.Collectors.toSet;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.Hold;
+import io.curvefs.cache.LastingTiers;
+import io.curvefs.cache.TierRoom;
+import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.disk.DiskTier;
+import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.memory.MemoryTier;
+import io.curvefs.cache.page.PagedBytes;
+import java.io.IOException;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentMap;
+import org.jspecify.annotations.Nullable;
+
+/** The tiers of a {@link TieredBlockCache} as warmups use them. Shares its loads with readers. */
+final class WarmupTiers implements LastingTiers {
+  private final MemoryTier memory;
+  private final @Nullable DiskTier disk;
+  private final @Nullable MemcachedTier memcached;
+  private final RemoteLoader remote;
+  private final TieredOptions options;
+  private final SingleFlight flights;
+  private final LoadScheduler scheduler;
+  private final PartialReads partialReads;
+
+  /** What warmups have loaded and not yet stored; who has put it here holds the reference. */
+  private final ConcurrentMap<BlockId, PagedBytes> beingStored = new ConcurrentHashMap<>();
+
+  WarmupTiers(
+      MemoryTier memory,
+      @Nullable DiskTier disk,
+      @Nullable MemcachedTier memcached,
+      RemoteLoader remote,
+      TieredOptions options,
+      SingleFlight flights,
+      LoadScheduler scheduler,
+      PartialReads partialReads) {
+    this.memory = memory;
+    this.disk = disk;
+    this.memcached = memcached;
+    this.remote = remote;
+    this.options = options;
+    this.flights = flights;
+    this.scheduler = scheduler;
+    this.partialReads = partialReads;
+  }
+
+  @Override
+  public boolean exists(CacheTier tier) {
+    return switch (tier) {
+      case DISK -> disk != null;
+      case MEMCACHED -> memcached != null && memcached.isOn();
+    };
+  }
+
+  private DiskTier disk() throws IOException {
+    if (disk == null) {
+      throw new IOException("this mount has no disk cache: mount with cache_size above 0");
+    }
+    return disk;
+  }
+
+  private MemcachedTier memcached() throws IOException {
+    if (memcached == null) {
+      throw new IOException("this mount uses no memcached servers");
+    }
+    return memcached;
+  }
+
+  @Override
+  public void warmWhole(WholeFile file, long offset, List<BlockId> blocks) {
+    if (disk != null && options.wholeFiles()) {
+      disk.keepWhole(file, offset, blocks, true);
+    }
+  }
+
+  @Override
+  public void expect(Collection<BlockId> ids) {
+    ids.forEach(partialReads::expect);
+  }
+
+  @Override
+  public int warm(BlockId id, CacheTier tier, Hold hold) throws IOException {
+    if (tier == CacheTier.MEMCACHED && memcached().contains(id)) {
+      found(id, tier, hold);
+      return 0;
+    }
+    return bring(id, tier, hold);
+  }
+
+  @Override
+  public void found(BlockId id, CacheTier tier, Hold hold) {
+    if (tier == CacheTier.MEMCACHED && memcached != null) {
+      memcached.found(id, hold.job());
+    }
+  }
+
+  @Override
+  public int bring(BlockId id, CacheTier tier, Hold hold) throws IOException {
+    return switch (tier) {
+      case DISK -> bringToDisk(disk(), id, hold);
+      case MEMCACHED -> bringToMemcached(memcached(), id, hold.job());
+    };
+  }
+
+  private int bringToDisk(DiskTier to, BlockId id, Hold hold) throws IOException {
+    partialReads.forget(id); // no longer expected: pieces come from the disk
+    if (to.hold(id, hold)) { // tells what is there, at no cost
+      return 0;
+    }
+    to.requireRoom(id); // else the object store would be asked in vain
+    loadAndStore(id, () -> remote.loadFromAfar(id), content -> to.store(id, content, hold));
+    return id.length();
+  }
+
+  /** Memcached servers cannot hold a block: they evict what was used longest ago. */
+  private int bringToMemcached(MemcachedTier to, BlockId id, int job) throws IOException {
+    to.requireRoom(id, job); // else the object store would be asked in vain
+    loadAndStore(id, () -> loadForMemcached(id), content -> to.store(id, content, job));
+    return id.length();
+  }
+
+  @FunctionalInterface
+  private interface Storing {
+    void store(PagedBytes content) throws IOException;
+  }
+
+  /**
+   * Loads what is not in pages yet, and stores it; who asks for the block in between finds it here
+   * and loads nothing.
+   */
+  private void loadAndStore(BlockId id, SingleFlight.Loader loader, Storing storing)
+      throws IOException {
+    PagedBytes content;
+    scheduler.await(id);
+    try {
+      content =
+          flights.load(
+              id,
+              () -> {
+                PagedBytes found = findInPages(id);
+                PagedBytes loaded = found != null ? found : loader.load();
+                beingStored.put(id, loaded);
+                return loaded;
+              });
+    } finally {
+      scheduler.done(id);
+    }
+    try {
+      storing.store(content);
+    } finally {
+      beingStored.remove(id, content);
+      content.release();
+    }
+  }
+
+  @Nullable PagedBytes findBeingStored(BlockId id) {
+    PagedBytes content = beingStored.get(id);
+    return content != null && content.tryRetain() ? content : null;
+  }
+
+  /** In memory, or on its way to a tier. */
+  private @Nullable PagedBytes findInPages(BlockId id) {
+    PagedBytes content = memory.find(id);
+    return content != null ? content : findBeingStored(id);
+  }
+
+  private PagedBytes loadForMemcached(BlockId id) throws IOException {
+    PagedBytes content = disk == null ? null : disk.read(id);
+    return content != null ? content : remote.loadFromSource(id);
+  }
+
+  @Override
+  public Set<BlockId> present(CacheTier tier, Collection<BlockId> ids) throws IOException {
+    return switch (tier) {
+      case DISK -> disk == null ? Set.of() : ids.stream().filter(disk::contains).collect(toSet());
+      case MEMCACHED -> memcached == null ? Set.of() : memcached.present(ids);
+    };
+  }
+
+  @Override
+  public Set<BlockId> held(CacheTier tier, Collection<BlockId> ids) {
+    return switch (tier) {
+      case DISK -> disk == null ? Set.of() : ids.stream().filter(disk::isHeld).collect(toSet());
+      case MEMCACHED -> Set.of();
+    };
+  }
+
+  @Override
+  public boolean evict(BlockId id, CacheTier tier) throws IOException {
+    memory.forget(id);
+    return switch (tier) {
+      case DISK -> disk().evict(id);
+      case MEMCACHED -> memcached().evict(id);
+    };
+  }
+
+  @Override
+  public void giveUp(BlockId id, CacheTier tier, int job) throws IOException {
+    if (tier != CacheTier.DISK || !disk().keepsWithout(id, job)) {
+      evict(id, tier);
+    }
+  }
+
+  @Override
+  public void release(int job) {
+    if (disk != null) {
+      disk.release(job);
+    }
+    if (memcached != null) {
+      memcached.release(job);
+    }
+  }
+
+  @Override
+  public long unpinAll() throws IOException {
+    return disk().unpinAll();
+  }
+
+  @Override
+  public long generation(CacheTier tier) {
+    return tier == CacheTier.MEMCACHED && memcached != null ? memcached.generation() : 0;
+  }
+
+  @Override
+  public void recount(int job) {
+    if (memcached != null) {
+      memcached.release(job);
+    }
+  }
+
+  @Override
+  public TierRoom room(CacheTier tier) {
+    return switch (tier) {
+      case DISK -> disk == null ? TierRoom.NONE : disk.room();
+      case MEMCACHED -> memcached == null ? TierRoom.NONE : memcached.room();
+    };
+  }
+
+  @Override
+  public long blocksMax(CacheTier tier) {
+    return tier == CacheTier.DISK && disk != null ? disk.blocksMax() : Long.MAX_VALUE;
+  }
+
+  @Override
+  public boolean isKnown(CacheTier tier) {
+    return tier != CacheTier.DISK || disk == null || disk.isKnown();
+  }
+
+  @Override
+  public boolean holdsWhole(WholeFile file) {
+    return disk != null && disk.holdsWhole(file);
+  }
+
+  @Override
+  public long blocksHeld(CacheTier tier) {
+    return tier == CacheTier.DISK && disk != null ? disk.blocksHeld() : 0;
+  }
+
+  @Override
+  public long blocksOf(CacheTier tier, long length, long bytes) {
+    boolean keptWhole =
+        tier == CacheTier.DISK
+            && options.wholeFiles()
+            && length >= WholeFile.BYTES_MIN
+            && bytes == length;
+    return keptWhole
+        ? WholeFile.blocksOf(length)
+        : LastingTiers.super.blocksOf(tier, length, bytes);
+  }
+}
