@@ -68,6 +68,9 @@ public interface LastingTiers {
    */
   boolean evict(BlockId id, CacheTier tier) throws IOException;
 
+  /** Takes the block out of memory, which a mount has even without any other tier. */
+  default void evictFromMemory(BlockId id) {}
+
   /**
    * Ends what a job holds of a block, and takes the block out if nobody else holds it or has it
    * pinned.

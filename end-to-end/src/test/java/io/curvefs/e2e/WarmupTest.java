@@ -132,6 +132,23 @@ class WarmupTest {
     assertThat(Shell.bash(tree, CHECKSUMS)).isEqualTo(warm);
   }
 
+  @Test
+  void evict_empties_the_memory_of_a_mount_without_a_disk_cache() throws IOException {
+    filled("in-memory", random(3, 100));
+    Mount diskless = cluster.mount(mount.fileSystem(), "cache_size=0");
+    Path tree = diskless.path("in-memory");
+    String read = "for f in *; do dd if=$f of=/dev/null bs=1M iflag=direct status=none; done";
+    Shell.bash(tree, read);
+    Shell.bash(tree, read);
+    assertThat(diskless.counted(GETS)).isEqualTo(3);
+
+    warmup("evict", tree).ok();
+
+    Shell.bash(tree, read);
+    assertThat(diskless.counted(GETS)).isEqualTo(6);
+    diskless.unmount();
+  }
+
   /** By processes of their own, to which a name of any bytes is a name. */
   private static Shell.Result warmupAsUser(Object... arguments) {
     List<Object> command = new ArrayList<>(List.of(Checkout.CURVEFS, "warmup"));

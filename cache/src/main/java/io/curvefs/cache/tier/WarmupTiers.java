@@ -204,6 +204,11 @@ final class WarmupTiers implements LastingTiers {
   }
 
   @Override
+  public void evictFromMemory(BlockId id) {
+    memory.forget(id);
+  }
+
+  @Override
   public void giveUp(BlockId id, CacheTier tier, int job) throws IOException {
     if (tier != CacheTier.DISK || !disk().keepsWithout(id, job)) {
       evict(id, tier);

@@ -74,6 +74,9 @@ final class Inspector implements Parts.Sink {
       List<BlockId> blocks = part.blocks();
       stop.check();
       all += blocks.stream().mapToLong(BlockId::length).sum();
+      if (evicts) {
+        blocks.forEach(tiers::evictFromMemory);
+      }
       for (CacheTier tier : wanted) {
         try {
           Set<BlockId> there = evicts ? evicted(tier, blocks) : tiers.present(tier, blocks);
