@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -98,6 +99,26 @@ class StreamingTest {
         .filter(line -> line.startsWith("VmHWM"))
         .mapToLong(line -> Long.parseLong(line.replaceAll("\\D", "")))
         .sum();
+  }
+
+  @Test
+  void scattered_records_fetch_only_their_ranges_on_a_mount_with_a_disk_cache() {
+    Mount cached = SharedCluster.get().mount(fileSystem);
+    String records =
+        """
+        import random, sys
+        places = [block * 16 + slot for block in range(int(sys.argv[2])) for slot in (1, 4, 7, 10, 13)]
+        random.Random(1).shuffle(places)
+        for place in places:
+            with open(sys.argv[1], 'rb', buffering=0) as f:
+                f.seek(place << 18)
+                assert len(f.read(1 << 18)) == 1 << 18
+        """;
+
+    Shell.run("python3", "-c", records, cached.path("model"), BLOCKS).ok();
+
+    assertThat(cached.counted(RECEIVED) / (BLOCKS * 5 * MIB / 4)).isBetween(1.0, 1.1);
+    cached.unmount();
   }
 
   @ParameterizedTest

@@ -1,9 +1,9 @@
 package io.curvefs.rpc;
 
-import io.curvefs.flow.ExponentialBackoff;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;

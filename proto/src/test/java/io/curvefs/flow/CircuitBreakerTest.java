@@ -2,14 +2,15 @@ package io.curvefs.flow;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.time.Instant;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import org.junit.jupiter.api.Test;
 
 class CircuitBreakerTest {
   private Instant now = Instant.EPOCH;
-  private final CircuitBreaker breaker = new CircuitBreaker("testing", Duration.ofSeconds(30), () -> now);
+  private final CircuitBreaker breaker =
+      new CircuitBreaker("testing", Duration.ofSeconds(30), () -> now);
 
   private void fail(int times) {
     for (int i = 0; i < times; i++) {

@@ -11,8 +11,10 @@ class ExponentialBackoffTest {
 
   @Test
   void delays_double_up_to_the_maximum() {
-    assertThat(IntStream.range(0, 5).mapToLong(backoff::delay)).containsExactly(5L, 10L, 20L, 30L, 30L);
-    assertThat(LongStream.iterate(0, backoff::after).limit(6)).containsExactly(0L, 5L, 10L, 20L, 30L, 30L);
+    assertThat(IntStream.range(0, 5).mapToLong(backoff::delay))
+        .containsExactly(5L, 10L, 20L, 30L, 30L);
+    assertThat(LongStream.iterate(0, backoff::after).limit(6))
+        .containsExactly(0L, 5L, 10L, 20L, 30L, 30L);
   }
 
   @Test

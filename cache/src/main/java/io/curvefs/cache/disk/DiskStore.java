@@ -1,6 +1,5 @@
 package io.curvefs.cache.disk;
 
-import io.curvefs.flow.CircuitBreaker;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheUnit;
@@ -12,6 +11,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagesExhaustedException;
 import io.curvefs.cache.queue.WorkQueue;
+import io.curvefs.flow.CircuitBreaker;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.channels.ClosedByInterruptException;

@@ -14,11 +14,6 @@ final class PartialReads {
   /** Ranges of this size are worth their own read of a disk, however many there are. */
   static final int LARGE_BYTES = 64 << 10;
 
-  /** If the disk cache will keep a block, it is loaded at its fourth large or 33rd small miss. */
-  private static final int LARGE_MISS_WEIGHT = BlockId.BYTES_MAX / 7;
-
-  private static final int SMALL_MISS_WEIGHT = LARGE_BYTES;
-
   private static final int COUNTED_MAX = 4096;
   private static final int STREAMED_MAX = 16_384;
 
@@ -45,9 +40,9 @@ final class PartialReads {
    * @param fillsDisk whether loading the block would add it to the disk cache
    */
   boolean isWorthLoading(BlockId id, int length, boolean fillsDisk) {
-    long weight = length >= LARGE_BYTES ? LARGE_MISS_WEIGHT : SMALL_MISS_WEIGHT;
+    // A block that the disk cache will keep is loaded at its 33rd miss at the latest.
     int counted =
-        fillsDisk && id.length() == BlockId.BYTES_MAX ? (int) Math.max(length, weight) : length;
+        fillsDisk && id.length() == BlockId.BYTES_MAX ? Math.max(length, LARGE_BYTES) : length;
     return count(id, counted) > id.length() / 2;
   }
 

@@ -9,11 +9,11 @@ import static io.curvefs.cache.disk.TierFixture.small;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.flow.CircuitBreaker;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.Hold;
 import io.curvefs.cache.TierRoom;
+import io.curvefs.flow.CircuitBreaker;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -5,12 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
-import io.curvefs.flow.CircuitBreaker;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.WholeFile;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.flow.CircuitBreaker;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;

@@ -1,7 +1,7 @@
 package io.curvefs.client.content;
 
-import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.error.RefusedException;
+import io.curvefs.flow.ExponentialBackoff;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -11,7 +11,8 @@ import java.util.function.LongSupplier;
  * backoff of background retries. The file's lock guards it.
  */
 public final class WriteRetry {
-  private static final ExponentialBackoff BACKOFF_NANOS = new ExponentialBackoff(TimeUnit.MILLISECONDS.toNanos(500), TimeUnit.SECONDS.toNanos(8));
+  private static final ExponentialBackoff BACKOFF_NANOS =
+      new ExponentialBackoff(TimeUnit.MILLISECONDS.toNanos(500), TimeUnit.SECONDS.toNanos(8));
 
   private final LongSupplier nanoTime;
 

@@ -1,10 +1,10 @@
 package io.curvefs.client.vfs;
 
-import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileLock;
 import io.netty.util.concurrent.DefaultThreadFactory;

@@ -1,10 +1,10 @@
 package io.curvefs.client.volume;
 
-import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.SpaceClient;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.space.BlockRange;
@@ -39,7 +39,8 @@ final class SpacePool {
   private static final long RETRY_MILLIS = 100;
 
   /** Many may wait for space on a full volume, and each asks a metaserver. */
-  private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(RETRY_MILLIS, 1_000);
+  private static final ExponentialBackoff BACKOFF_MILLIS =
+      new ExponentialBackoff(RETRY_MILLIS, 1_000);
 
   private final VolumeMeta meta;
   private final int group;

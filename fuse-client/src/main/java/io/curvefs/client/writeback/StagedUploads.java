@@ -1,6 +1,5 @@
 package io.curvefs.client.writeback;
 
-import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.page.PagePool;
@@ -8,6 +7,7 @@ import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.content.StagedUsage;
 import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.staging.Journal;
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Timestamp;

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.transaction;
 
-import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.DataGroup;
@@ -97,8 +97,7 @@ public final class TransactionDriver {
           Refusal.BUSY, "concurrent changes to the same directory entries are in progress");
     }
     try {
-      TimeUnit.MILLISECONDS.sleep(
-          1 + random.nextInt((int) BACKOFF_MILLIS.delay(attempt)));
+      TimeUnit.MILLISECONDS.sleep(1 + random.nextInt((int) BACKOFF_MILLIS.delay(attempt)));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new RefusedException(Refusal.BUSY, "the metaserver is stopping");

@@ -1,7 +1,7 @@
 package io.curvefs.space.device.remote;
 
-import io.curvefs.flow.ExponentialBackoff;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRefusedException;
 import io.curvefs.space.device.DeviceTimeoutException;
@@ -31,7 +31,8 @@ import org.slf4j.LoggerFactory;
  */
 final class Connections {
   private static final Logger LOG = LoggerFactory.getLogger(Connections.class);
-  private static final ExponentialBackoff BACKOFF_NANOS = new ExponentialBackoff(20_000_000, 500_000_000);
+  private static final ExponentialBackoff BACKOFF_NANOS =
+      new ExponentialBackoff(20_000_000, 500_000_000);
 
   /** How long a device that was refused is not looked at again. */
   private static final long REFUSED_NANOS = 500_000_000;

@@ -27,7 +27,8 @@ import java.util.function.LongSupplier;
  * Durability}.
  */
 public final class RemoteDevice implements BlockDevice {
-  private static final ExponentialBackoff BACKOFF_NANOS = new ExponentialBackoff(1_000_000, 500_000_000);
+  private static final ExponentialBackoff BACKOFF_NANOS =
+      new ExponentialBackoff(1_000_000, 500_000_000);
 
   private final Connector connector;
   private final long timeoutNanos;
