@@ -363,7 +363,7 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .haveNameMatching(
-              ".*client.data.(WriteState|PendingBlocks?|BlockInJournal|FileCommits|ChunkMap|Window|Gathering)");
+              ".*client.data.(WriteState|PendingBlocks?|BlockInJournal|FileCommits|BlockPlace|CommitPolicy|ChunkMap|Window|Gathering)");
 
   @ArchTest
   static final ArchRule theSiblingsKnowNoBytes =

@@ -11,7 +11,8 @@ public interface BlockPlaces extends Backlog, AutoCloseable {
   /** The bucket alone. */
   Opener BUCKET =
       (store, timer, drained) ->
-          (inode, chunks, state) -> new FileCommits(store, inode, chunks, state);
+          (inode, chunks, state) ->
+              new FileCommits(store, inode, chunks, state, CommitPolicy.WRITE_THROUGH);
 
   /** Begins when the mount does. */
   @FunctionalInterface
@@ -24,7 +25,7 @@ public interface BlockPlaces extends Backlog, AutoCloseable {
   }
 
   /** The place of one file's blocks. */
-  FileCommits of(InodeId inode, ChunkMap chunks, WriteState state);
+  BlockPlace of(InodeId inode, ChunkMap chunks, WriteState state);
 
   /** Files of which an earlier mount has left blocks that are durable and not committed. */
   default List<InodeId> left() {

@@ -3,7 +3,6 @@ package io.curvefs.client.data;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.Page;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.client.content.FileContent;
 import io.curvefs.client.content.WriteRetry;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.RefusedException;
@@ -16,7 +15,6 @@ import java.nio.ByteBuffer;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,20 +23,20 @@ import org.slf4j.LoggerFactory;
  * The bucket as the place of one file's blocks. They are sent as objects, in any order, and brought
  * to the metaserver once they are uploaded: in the order of freezing, because newer extents hide
  * older ones, and one request at a time. What is committed is durable. A block whose upload or
- * commit fails stays dirty and is retried by the next flush. What stands in front of the bucket
- * extends this, and decides anew what is committed when. Thread-safe; the file's lock is never held
- * over a request.
+ * commit fails stays dirty and is retried by the next flush. A {@link CommitPolicy} decides what is
+ * committed when. Thread-safe; the file's lock is never held over a request.
  */
-public class FileCommits implements BlockPlace {
+public final class FileCommits implements BlockPlace {
   private static final Logger log = LoggerFactory.getLogger(FileCommits.class);
 
   /** Uploaded blocks that are committed without waiting for a flush: one chunk's worth. */
   private static final int COMMIT_BLOCKS = Layout.CHUNK_BYTES / Layout.BLOCK_BYTES;
 
-  public final FileStore store;
-  public final InodeId inode;
-  protected final ChunkMap chunks;
-  public final WriteState state;
+  private final FileStore store;
+  private final InodeId inode;
+  private final ChunkMap chunks;
+  private final WriteState state;
+  private final CommitPolicy policy;
 
   /** The commit that got no answer; it is repeated before any other. Null: there is none. */
   @GuardedBy("state")
@@ -46,11 +44,13 @@ public class FileCommits implements BlockPlace {
 
   private record Commit(List<PendingBlock> blocks, CommitExtents.Builder request) {}
 
-  protected FileCommits(FileStore store, InodeId inode, ChunkMap chunks, WriteState state) {
+  public FileCommits(
+      FileStore store, InodeId inode, ChunkMap chunks, WriteState state, CommitPolicy policy) {
     this.store = store;
     this.inode = inode;
     this.chunks = chunks;
     this.state = state;
+    this.policy = policy;
   }
 
   // ---- uploading ----
@@ -132,7 +132,7 @@ public class FileCommits implements BlockPlace {
   }
 
   /** A block that fills its pages goes on in the cache; the pages of others are free now. */
-  protected final void keepOrRelease(PendingBlock block, Window window, boolean good) {
+  public void keepOrRelease(PendingBlock block, Window window, boolean good) {
     List<Page> pages = window.pages();
     if (good && window.isDense()) {
       PagedBytes content = PagedBytes.adopt(pages, block.id.length());
@@ -151,25 +151,25 @@ public class FileCommits implements BlockPlace {
 
   /** Whether a commit may be sent now. */
   @GuardedBy("state")
-  protected boolean mayCommit() {
-    return !state.committing;
+  private boolean mayCommit() {
+    return !state.committing && !policy.isInDoubt();
   }
 
-  @GuardedBy("state")
-  public final boolean isCommitDue() {
+  public boolean isCommitDue() {
     return isCommitDue(COMMIT_BLOCKS);
   }
 
   /**
    * @param blocksMin uploaded ones that are worth a commit while others are still to come
    */
-  @GuardedBy("state")
-  protected boolean isCommitDue(int blocksMin) {
-    return mayCommit() && state.pending.uploadedPrefix() >= blocksMin;
+  public boolean isCommitDue(int blocksMin) {
+    synchronized (state) {
+      return mayCommit() && policy.isCommitDue(state.pending.uploadedPrefix() >= blocksMin);
+    }
   }
 
   /** Commits soon, on another thread. */
-  protected final void begin() {
+  public void begin() {
     synchronized (state) {
       if (state.commitQueued || state.retry.isPaused()) {
         return; // all threads may be waiting for a metaserver
@@ -182,12 +182,9 @@ public class FileCommits implements BlockPlace {
   /**
    * Begins a commit if one is due: uploads that ended while there could be none have begun none.
    */
-  public final void lookAgain() {
-    boolean due;
-    synchronized (state) {
-      due = isCommitDue();
-    }
-    if (due) {
+  @Override
+  public void lookAgain() {
+    if (isCommitDue()) {
       begin();
     }
   }
@@ -200,9 +197,7 @@ public class FileCommits implements BlockPlace {
     }
     try {
       while (due && commitUploaded()) {
-        synchronized (state) {
-          due = isCommitDue();
-        }
+        due = isCommitDue();
       }
     } catch (RefusedException e) {
       log.error("inode {}: cannot commit written data: {}", inode, e.getMessage());
@@ -258,19 +253,17 @@ public class FileCommits implements BlockPlace {
    *
    * @param before until when it was
    */
-  @GuardedBy("state")
-  public final long stuckAt(long before) {
-    long later = before;
-    if (mayCommit()) {
-      later = state.pending.isOnItsWay() ? store.buffer().patientUntil() : patientUntil(before);
+  public long stuckAt(long before) {
+    synchronized (state) {
+      long later = before;
+      if (mayCommit()) {
+        later =
+            state.pending.isOnItsWay()
+                ? store.buffer().patientUntil()
+                : policy.patientUntil(before);
+      }
+      return later - before > 0 ? later : before;
     }
-    return later - before > 0 ? later : before;
-  }
-
-  /** The same of a block that does not go through from memory. */
-  @GuardedBy("state")
-  protected long patientUntil(long before) {
-    return before;
   }
 
   /**
@@ -310,21 +303,21 @@ public class FileCommits implements BlockPlace {
             chunks.forget(); // newer extents may lie over those of the first attempt
           }
           state.pending.removeAll(blocks);
-          committedUpTo(blocks.get(blocks.size() - 1));
+          policy.committedUpTo(blocks.get(blocks.size() - 1));
           state.gone();
         } else if (blocks.get(0).goesThrough()) {
           commitFailed(new Commit(blocks, commit), refused);
         } else {
-          notCommitted(refused);
+          policy.notCommitted(refused);
         }
         state.notifyAll();
       }
     }
     if (refused != null) {
-      refused(blocks, refused);
+      policy.refused(blocks, refused);
       return false;
     }
-    done(blocks);
+    policy.done(blocks);
     return true;
   }
 
@@ -355,12 +348,15 @@ public class FileCommits implements BlockPlace {
       again.request.setRepeated(true); // applied at most once, and never over newer data
       return again;
     }
-    List<PendingBlock> blocks = committable();
+    List<PendingBlock> blocks = state.pending.committable(policy.blocksMax());
     if (blocks.isEmpty()) {
       return null;
     }
     blocks.forEach(block -> block.sent = true);
-    CommitExtents.Builder request = commitOf(blocks);
+    CommitExtents.Builder request =
+        PendingBlocks.commit(inode, blocks)
+            .setChanged(state.changed); // programs have seen it, and must not see it change
+    policy.prepare(blocks, request);
     chunks.tellBorn(request::setBorn);
     return new Commit(blocks, request);
   }
@@ -386,52 +382,18 @@ public class FileCommits implements BlockPlace {
     }
   }
 
-  /** What the next commit may take. */
-  @GuardedBy("state")
-  protected List<PendingBlock> committable() {
-    return state.pending.committable(Integer.MAX_VALUE);
-  }
-
-  /** The commit of these, which is about to be sent. */
-  @GuardedBy("state")
-  protected CommitExtents.Builder commitOf(List<PendingBlock> blocks) {
-    return PendingBlocks.commit(inode, blocks)
-        .setChanged(state.changed); // programs have seen it, and must not see it change
-  }
-
-  /** Others see this block now, and all before it. */
-  @GuardedBy("state")
-  protected void committedUpTo(PendingBlock last) {}
-
-  /**
-   * A commit of blocks that are held in front of the bucket was refused, or has failed otherwise.
-   *
-   * @param refused null: otherwise
-   */
-  @GuardedBy("state")
-  protected void notCommitted(@Nullable RefusedException refused) {}
-
-  /** What follows from a refusal, without the file's lock. */
-  protected void refused(List<PendingBlock> blocks, RefusedException refused)
-      throws RefusedException {
-    throw refused;
-  }
-
-  /** These are committed; told without the file's lock. */
-  protected void done(List<PendingBlock> blocks) {}
-
   // ---- other changes, in order with what was written ----
 
-  /** What is written and not committed, as attributes show it; null: nothing. */
-  protected WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
+  @Override
+  public WriteState.@Nullable Uncommitted uncommitted() {
     return state.uncommitted();
   }
 
-  /** See {@link FileContent#takeAlong}. */
-  final boolean takeAlong(SetAttributes.Builder set) {
+  @Override
+  public boolean takeAlong(SetAttributes.Builder set) {
     chunks.tellBorn(set::setBorn);
     synchronized (state) {
-      PendingBlock last = lastCommittedSoon();
+      PendingBlock last = policy.defersCommits() ? null : state.pending.lastUnsent();
       if (state.committing || (state.active.isEmpty() && last == null)) {
         return false;
       }
@@ -445,35 +407,6 @@ public class FileCommits implements BlockPlace {
     }
   }
 
-  /** The last block, if its commit is still to be sent, and will be soon; else null. */
-  @GuardedBy("state")
-  protected @Nullable PendingBlock lastCommittedSoon() {
-    return state.pending.lastUnsent();
-  }
-
-  /**
-   * Puts a change of attributes behind what is durable and not committed, if that can be done
-   * without waiting for its commit.
-   *
-   * @param action asks the metaserver for it
-   * @return the attributes afterwards; empty: it is still to be asked for
-   */
-  protected Optional<Attributes> change(
-      SetAttributes.Builder set, FileContent.AttributeSource action) throws IOException {
-    return Optional.empty();
-  }
-
-  /** Others are about to see another length: zeros, until something is written there. */
-  protected void lengthening() {}
-
-  /**
-   * Somebody who has written closes the file, and everything is durable. Returns once others do not
-   * see half of what he has written.
-   *
-   * @param since turn of the first block that he may have written
-   */
-  protected void close(long since) throws IOException {}
-
   @Override
   public void abandon() {
     synchronized (state) {
@@ -484,8 +417,8 @@ public class FileCommits implements BlockPlace {
     }
   }
 
-  /** The file is gone: nobody wants its bytes any more. */
-  protected void vanished() {
+  @Override
+  public void vanished() {
     log.debug("inode {} was removed; discarding the data written to it", inode);
     synchronized (state) {
       state.fail();

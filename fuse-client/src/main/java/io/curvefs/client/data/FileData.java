@@ -36,7 +36,7 @@ public final class FileData implements FileContent {
   private final InodeId inode;
   private final ChunkMap chunks;
   private final WriteState written;
-  private final FileCommits commits;
+  private final BlockPlace commits;
   private final FileWriter writer;
   private final FileReader reader;
   private final FileStore store;

@@ -1,7 +1,7 @@
 package io.curvefs.client.writeback;
 
 import io.curvefs.client.content.FileContent;
-import io.curvefs.client.data.FileCommits;
+import io.curvefs.client.data.BlockPlace;
 import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.staging.Journal;
@@ -65,7 +65,7 @@ final class OrderedChanges {
     }
   }
 
-  /** See {@link FileCommits#change}. */
+  /** See {@link BlockPlace#change}. */
   Optional<Attributes> change(SetAttributes.Builder set, FileContent.AttributeSource action)
       throws IOException {
     if (set.hasLength()) {

@@ -3,11 +3,12 @@ package io.curvefs.client.writeback;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.client.content.FileContent;
+import io.curvefs.client.data.BlockPlace;
 import io.curvefs.client.data.ChunkMap;
+import io.curvefs.client.data.CommitPolicy;
 import io.curvefs.client.data.FileCommits;
 import io.curvefs.client.data.FileStore;
 import io.curvefs.client.data.PendingBlock;
-import io.curvefs.client.data.PendingBlocks;
 import io.curvefs.client.data.Window;
 import io.curvefs.client.data.WriteState;
 import io.curvefs.client.meta.Attributes;
@@ -35,14 +36,20 @@ import org.slf4j.LoggerFactory;
  * durable once that says so, is uploaded from there, and committed late: with all that was written
  * until the file was closed. What it does not take goes through to the bucket. When it is unknown
  * whether a commit from the journal was carried out, that is found out before the next.
- * Thread-safe; the file's lock is never held over a request.
+ * Write-through uploads and all commit requests are delegated to a {@link FileCommits}, for which
+ * this is the policy. Thread-safe; the file's lock is never held over a request.
  */
-final class StagedCommits extends FileCommits implements StagedUploads.Owner {
+final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Owner {
   private static final Logger log = LoggerFactory.getLogger(StagedCommits.class);
 
   /** Uploaded blocks of a file that is being written, of which others see a part then. */
   private static final int OPEN_BLOCKS = 1_000;
 
+  final FileStore store;
+  final InodeId inode;
+  final WriteState state;
+  final FileCommits bucket;
+  private final ChunkMap chunks;
   private final StagedUploads uploads;
   private final Journal journal;
   private final OrderedChanges changes;
@@ -84,7 +91,11 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
       WriteState state,
       StagedUploads uploads,
       Consumer<InodeId> drained) {
-    super(store, inode, chunks, state);
+    this.store = store;
+    this.inode = inode;
+    this.chunks = chunks;
+    this.state = state;
+    this.bucket = new FileCommits(store, inode, chunks, state, this);
     this.uploads = uploads;
     this.journal = uploads.journal();
     this.drained = drained;
@@ -98,7 +109,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   public void take(PendingBlock block) {
     synchronized (state) {
       stage(block, block.requireWindow());
-      super.take(block);
+      bucket.take(block);
     }
   }
 
@@ -152,14 +163,14 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
     }
     store.buffer().arrived(window.pages().size());
     if (failure == null || !wanted) {
-      keepOrRelease(block, window, wanted);
+      bucket.keepOrRelease(block, window, wanted);
     }
     if (failure == null && wanted) {
       uploads.add(this, block);
     } else if (failure == null && first) {
       uploads.done(inode, BlockInJournal.of(block).sequence);
     } else if (fromMemory) {
-      super.send(block);
+      bucket.send(block);
     }
   }
 
@@ -172,7 +183,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
       BlockInJournal.of(block).dispatched |= fromMemory;
     }
     if (fromMemory) {
-      super.send(block);
+      bucket.send(block);
     }
   }
 
@@ -222,14 +233,14 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
       unwanted = good && !wanted && BlockInJournal.of(block).unwanted;
       // What is behind a block that fails is waiting for it; what is before is not.
       BlockInJournal.of(block).uploadFailed = !good;
-      commitDue = good ? isCommitDue() : isCommitDue(1);
+      commitDue = good ? bucket.isCommitDue() : bucket.isCommitDue(1);
       state.notifyAll();
     }
     if (unwanted) {
       delete(List.of(block.id));
     }
     if (commitDue) {
-      begin();
+      bucket.begin();
     }
   }
 
@@ -274,17 +285,14 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  protected boolean mayCommit() {
-    return !state.committing && !unsure;
+  public boolean isInDoubt() {
+    return unsure;
   }
 
   @Override
   @GuardedBy("state")
-  protected boolean isCommitDue(int blocksMin) {
-    if (!mayCommit()) {
-      return false;
-    }
-    boolean enough = state.pending.uploadedPrefix() >= blocksMin || staged.isWhollyUploaded();
+  public boolean isCommitDue(boolean enoughUploaded) {
+    boolean enough = enoughUploaded || staged.isWhollyUploaded();
     return staged.uploadedClosed() > 0 || (enough && mayBeSeenInPart());
   }
 
@@ -304,31 +312,31 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  protected List<PendingBlock> committable() {
+  public int blocksMax() {
     int closed = staged.uploadedClosed();
-    return state.pending.committable(closed > 0 ? closed : Integer.MAX_VALUE);
+    return closed > 0 ? closed : Integer.MAX_VALUE;
   }
 
   @Override
   @GuardedBy("state")
-  protected CommitExtents.Builder commitOf(List<PendingBlock> blocks) {
+  public void prepare(List<PendingBlock> blocks, CommitExtents.Builder request) {
     PendingBlock last = blocks.get(blocks.size() - 1);
     seenTurn = Math.max(seenTurn, last.turn);
     boolean late = !last.goesThrough() && state.attributes.isEmpty();
-    return PendingBlocks.commit(inode, blocks)
+    request
         .setChanged(late ? last.changed : state.changed) // programs have seen it
         .addAllStaged(BlocksInJournal.marks(blocks));
   }
 
   @Override
   @GuardedBy("state")
-  protected void committedUpTo(PendingBlock last) {
+  public void committedUpTo(PendingBlock last) {
     seenTurn = Math.max(seenTurn, last.turn);
     lengthened &= !BlockInJournal.of(last).closes;
   }
 
   @Override
-  protected void done(List<PendingBlock> blocks) {
+  public void done(List<PendingBlock> blocks) {
     told(BlockInJournal.of(blocks.get(blocks.size() - 1)).sequence);
   }
 
@@ -346,7 +354,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   public void awaitCommitted() throws IOException {
     uploads.putFirst(this);
     try {
-      super.awaitCommitted();
+      bucket.awaitCommitted();
     } finally {
       uploads.putBack(this);
     }
@@ -354,7 +362,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   @Override
   @GuardedBy("state")
-  protected long patientUntil(long before) {
+  public long patientUntil(long before) {
     return staged.waitsForItsTurn()
         ? uploads.lastUploadNanos() + store.buffer().patience().toNanos()
         : before;
@@ -365,7 +373,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   void awaitNotCommitting() throws RefusedException {
     long stuckAt = state.stuckAt();
     long attemptsBefore = state.attemptsFailed();
-    while (!mayCommit()) {
+    while (state.committing || unsure) {
       if (unsure) {
         state.requireNoFailedAttemptSince(attemptsBefore, Long.MAX_VALUE);
       }
@@ -381,7 +389,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
    * should, for it is safe.
    */
   @Override
-  protected void close(long since) throws IOException {
+  public void close(long since) throws IOException {
     long last;
     synchronized (state) {
       last = state.pending.lastTurn();
@@ -400,13 +408,13 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   @Override
   public void abandon() {
     synchronized (state) {
-      super.abandon();
+      bucket.abandon();
       staged.close();
     }
   }
 
   @Override
-  protected void lengthening() {
+  public void lengthening() {
     synchronized (state) {
       lengthened = true;
     }
@@ -414,14 +422,23 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   /** What is in the journal may be committed late: attributes go with none of that. */
   @Override
-  @GuardedBy("state")
-  protected @Nullable PendingBlock lastCommittedSoon() {
-    return null;
+  public boolean defersCommits() {
+    return true;
   }
 
   @Override
-  protected Optional<Attributes> change(
-      SetAttributes.Builder set, FileContent.AttributeSource action) throws IOException {
+  public boolean takeAlong(SetAttributes.Builder set) {
+    return bucket.takeAlong(set);
+  }
+
+  @Override
+  public void lookAgain() {
+    bucket.lookAgain();
+  }
+
+  @Override
+  public Optional<Attributes> change(SetAttributes.Builder set, FileContent.AttributeSource action)
+      throws IOException {
     return changes.change(set, action);
   }
 
@@ -438,7 +455,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   }
 
   @Override
-  protected void vanished() {
+  public void vanished() {
     List<PendingBlock> dropped;
     synchronized (state) {
       dropped = state.pending.all();
@@ -446,7 +463,7 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
       state.pending.removeAll(dropped.stream().filter(block -> !block.goesThrough()).toList());
       unsure = false;
       recovering = false;
-      super.vanished();
+      bucket.vanished();
     }
     dropFromJournal(dropped);
   }
@@ -486,19 +503,19 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
 
   /** Waits until it is known what of an earlier mount's blocks is to be shown. */
   @Override
-  protected WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
+  public WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
     long stuckAt = state.stuckAt();
     synchronized (state) {
       while (recovering) {
         state.awaitChange(stuckAt);
       }
     }
-    return super.uncommitted();
+    return bucket.uncommitted();
   }
 
   @Override
   @GuardedBy("state")
-  protected void notCommitted(@Nullable RefusedException refused) {
+  public void notCommitted(@Nullable RefusedException refused) {
     unsure = true;
     if (refused == null) {
       uploads.settleLater(this::settle); // a defect; not for ever, though
@@ -506,13 +523,11 @@ final class StagedCommits extends FileCommits implements StagedUploads.Owner {
   }
 
   @Override
-  protected void refused(List<PendingBlock> blocks, RefusedException refused)
-      throws RefusedException {
+  public void refused(List<PendingBlock> blocks, RefusedException refused) throws RefusedException {
     if (blocks.get(0).goesThrough()) {
-      super.refused(blocks, refused);
-    } else {
-      uncertain(refused);
+      throw refused;
     }
+    uncertain(refused);
   }
 
   private void uncertain(RefusedException refused) {

@@ -3,9 +3,9 @@ package io.curvefs.client.writeback;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockSource;
 import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.data.BlockPlace;
 import io.curvefs.client.data.BlockPlaces;
 import io.curvefs.client.data.ChunkMap;
-import io.curvefs.client.data.FileCommits;
 import io.curvefs.client.data.FileStore;
 import io.curvefs.client.data.WriteState;
 import io.curvefs.client.staging.Journal;
@@ -114,7 +114,7 @@ public final class Writeback implements BlockPlaces {
   }
 
   @Override
-  public FileCommits of(InodeId inode, ChunkMap chunks, WriteState state) {
+  public BlockPlace of(InodeId inode, ChunkMap chunks, WriteState state) {
     StagedCommits commits = new StagedCommits(store, inode, chunks, state, uploads, drained);
     List<StagedBlock> blocks;
     synchronized (this) {

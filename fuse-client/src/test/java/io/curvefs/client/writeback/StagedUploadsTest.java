@@ -350,7 +350,9 @@ class StagedUploadsTest {
       while (!damaged.uploaded || !whole.uploaded) {
         commits.state.wait();
       }
-      assertThat(commits.isCommitDue() || commits.state.commitQueued).as("a commit").isTrue();
+      assertThat(commits.bucket.isCommitDue() || commits.state.commitQueued)
+          .as("a commit")
+          .isTrue();
     }
     assertThat(uploads.usage().failure()).isNull();
     assertThat(uploads.usage().damaged()).hasSize(1);
@@ -431,15 +433,15 @@ class StagedUploadsTest {
     PendingBlock block = staged(1);
     long longAgo = System.nanoTime() - TimeUnit.HOURS.toNanos(1);
     synchronized (commits.state) {
-      assertThat(commits.stuckAt(longAgo) - System.nanoTime()).isPositive();
+      assertThat(commits.bucket.stuckAt(longAgo) - System.nanoTime()).isPositive();
       BlockInJournal.of(block).uploadFailed = true;
-      assertThat(commits.stuckAt(longAgo)).as("has had its turn").isEqualTo(longAgo);
+      assertThat(commits.bucket.stuckAt(longAgo)).as("has had its turn").isEqualTo(longAgo);
       BlockInJournal.of(block).uploadFailed = false;
       block.uploaded = true;
-      assertThat(commits.stuckAt(longAgo)).as("uploaded").isEqualTo(longAgo);
+      assertThat(commits.bucket.stuckAt(longAgo)).as("uploaded").isEqualTo(longAgo);
       block.uploaded = false;
       commits.state.committing = true;
-      assertThat(commits.stuckAt(longAgo)).as("waits for a metaserver").isEqualTo(longAgo);
+      assertThat(commits.bucket.stuckAt(longAgo)).as("waits for a metaserver").isEqualTo(longAgo);
     }
   }
 }
