@@ -66,6 +66,7 @@ class ArchitectureTest {
     "io.curvefs.fault..",
     "io.curvefs.time..",
     "io.curvefs.flow..",
+    "io.curvefs.libc..",
     "io.curvefs.metrics..",
     "io.curvefs.rpc.."
   };
@@ -115,7 +116,8 @@ class ArchitectureTest {
 
   @ArchTest
   static final ArchRule devicesKnowOnlyLowLevelPackages =
-      mayKnowOfOurs(new String[] {DEVICE}, new String[] {DEVICE, "io.curvefs.flow.."});
+      mayKnowOfOurs(
+          new String[] {DEVICE}, new String[] {DEVICE, "io.curvefs.flow..", "io.curvefs.libc.."});
 
   @ArchTest
   static final ArchRule devicePackagesFormNoCycle =
@@ -315,7 +317,9 @@ class ArchitectureTest {
   static final ArchRule cloningSeesAMountFromOutside =
       mayKnowOfOurs(
           new String[] {"io.curvefs.client.clone.."},
-          new String[] {"io.curvefs.client.clone..", "io.curvefs.client.text.."});
+          new String[] {
+            "io.curvefs.client.clone..", "io.curvefs.client.text..", "io.curvefs.libc.."
+          });
 
   @ArchTest
   static final ArchRule whatIsForPeopleKnowsNobody =
@@ -436,12 +440,20 @@ class ArchitectureTest {
       only("io.netty.channel..", "io.curvefs.rpc..", "io.curvefs.metaserver.raft..");
 
   @ArchTest
-  static final ArchRule nativeCallsStayAtTheEdges =
+  static final ArchRule jnrStaysInTheBindings =
       only(
           "jnr..",
-          "io.curvefs.space.device.posix..",
+          "io.curvefs.libc..",
           "io.curvefs.space.device.nbd..",
           "io.curvefs.space.device.iscsi..",
+          "io.curvefs.client.fuse.jnr..");
+
+  @ArchTest
+  static final ArchRule nativeCallsStayAtTheEdges =
+      only(
+          "io.curvefs.libc..",
+          "io.curvefs.libc..",
+          DEVICE,
           "io.curvefs.client.clone..",
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.client.lease..",

@@ -1,11 +1,10 @@
 package io.curvefs.client.trial;
 
-import io.curvefs.client.bench.SystemCalls;
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Arrays;
-import jnr.ffi.LastError;
-import jnr.ffi.Runtime;
 
 /** An open file, whose calls say with which errno they fail. Not thread-safe. */
 final class OpenFile implements AutoCloseable {
@@ -19,29 +18,27 @@ final class OpenFile implements AutoCloseable {
   }
 
   static OpenFile open(Path path) throws IOException {
-    return open(path, SystemCalls.READ_WRITE);
+    return open(path, LibC.O_RDWR | LibC.O_CLOEXEC);
   }
 
   static OpenFile create(Path path) throws IOException {
-    return open(path, SystemCalls.READ_WRITE | SystemCalls.CREATE);
+    return open(path, LibC.O_RDWR | LibC.O_CLOEXEC | LibC.O_CREAT);
   }
 
   private static OpenFile open(Path path, int flags) throws IOException {
-    return new OpenFile(
-        (int) checked("open", SystemCalls.INSTANCE.open(path.toString(), flags, MODE)));
+    return new OpenFile((int) checked("open", LibC.INSTANCE.open(path.toString(), flags, MODE)));
   }
 
   private static long checked(String call, long result) throws FailedCallException {
     if (result < 0) {
-      throw new FailedCallException(call, LastError.getLastError(Runtime.getSystemRuntime()));
+      throw new FailedCallException(call, Errno.last());
     }
     return result;
   }
 
   /** Writes once; returns how much was taken. */
   int write(byte[] bytes, long offset) throws IOException {
-    return (int)
-        checked("write", SystemCalls.INSTANCE.pwrite(descriptor, bytes, bytes.length, offset));
+    return (int) checked("write", LibC.INSTANCE.pwrite(descriptor, bytes, bytes.length, offset));
   }
 
   /** Everything there is. */
@@ -50,9 +47,7 @@ final class OpenFile implements AutoCloseable {
     byte[] piece = new byte[PIECE_BYTES];
     while (true) {
       int count =
-          (int)
-              checked(
-                  "read", SystemCalls.INSTANCE.pread(descriptor, piece, piece.length, all.length));
+          (int) checked("read", LibC.INSTANCE.pread(descriptor, piece, piece.length, all.length));
       if (count == 0) {
         return all;
       }
@@ -63,17 +58,18 @@ final class OpenFile implements AutoCloseable {
   }
 
   void truncate(long length) throws IOException {
-    checked("ftruncate", SystemCalls.INSTANCE.ftruncate(descriptor, length));
+    checked("ftruncate", LibC.INSTANCE.ftruncate(descriptor, length));
   }
 
   void punch(long offset, long length) throws IOException {
     checked(
         "fallocate",
-        SystemCalls.INSTANCE.fallocate(descriptor, SystemCalls.PUNCH_HOLE, offset, length));
+        LibC.INSTANCE.fallocate(
+            descriptor, LibC.FALLOC_FL_KEEP_SIZE | LibC.FALLOC_FL_PUNCH_HOLE, offset, length));
   }
 
   void sync() throws IOException {
-    checked("fsync", SystemCalls.INSTANCE.fsync(descriptor));
+    checked("fsync", LibC.INSTANCE.fsync(descriptor));
   }
 
   /** May be repeated. */
@@ -82,7 +78,7 @@ final class OpenFile implements AutoCloseable {
     if (descriptor >= 0) {
       int closing = descriptor;
       descriptor = -1;
-      checked("close", SystemCalls.INSTANCE.close(closing));
+      checked("close", LibC.INSTANCE.close(closing));
     }
   }
 }

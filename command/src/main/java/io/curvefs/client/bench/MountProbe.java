@@ -2,6 +2,7 @@ package io.curvefs.client.bench;
 
 import io.curvefs.client.installation.Children;
 import io.curvefs.client.mount.MountHandle;
+import io.curvefs.libc.LibC;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -21,7 +22,7 @@ public final class MountProbe {
 
   private final MountHandle mount;
   private final long pid;
-  private final double ticksPerSecond = SystemCalls.INSTANCE.sysconf(SystemCalls.CLOCK_TICKS);
+  private final double ticksPerSecond = LibC.INSTANCE.sysconf(LibC.SC_CLK_TCK);
 
   public MountProbe(MountHandle mount) throws IOException {
     this.mount = mount;

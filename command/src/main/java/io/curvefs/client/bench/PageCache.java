@@ -1,16 +1,13 @@
 package io.curvefs.client.bench;
 
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Collection;
-import jnr.ffi.LastError;
-import jnr.ffi.Runtime;
 
 /** The kernel's cache of file content, of which anybody may have single files dropped. */
 public final class PageCache {
-  /** ENOENT. */
-  private static final int NO_SUCH_FILE = 2;
-
   private PageCache() {}
 
   /** Content leaves the cache; attributes stay. */
@@ -22,7 +19,7 @@ public final class PageCache {
 
   /** The same for files so many that it is faster to have everything on the machine written. */
   public static void dropMany(Collection<Path> files) throws IOException {
-    SystemCalls.INSTANCE.sync();
+    LibC.INSTANCE.sync();
     for (Path file : files) {
       drop(file, false);
     }
@@ -32,24 +29,24 @@ public final class PageCache {
    * @param write it first, since only clean pages go
    */
   private static void drop(Path file, boolean write) throws IOException {
-    int descriptor = SystemCalls.INSTANCE.open(file.toString(), SystemCalls.READ_ONLY, 0);
+    int descriptor = LibC.INSTANCE.open(file.toString(), LibC.O_CLOEXEC, 0);
     if (descriptor < 0) {
-      int errno = LastError.getLastError(Runtime.getSystemRuntime());
-      if (errno == NO_SUCH_FILE) {
+      int errno = Errno.last();
+      if (errno == Errno.ENOENT) {
         return; // nor has it pages any more
       }
       throw failed("open", file, errno);
     }
     try {
-      if (write && SystemCalls.INSTANCE.fsync(descriptor) != 0) {
-        throw failed("fsync", file, LastError.getLastError(Runtime.getSystemRuntime()));
+      if (write && LibC.INSTANCE.fsync(descriptor) != 0) {
+        throw failed("fsync", file, Errno.last());
       }
-      int error = SystemCalls.INSTANCE.posix_fadvise(descriptor, 0, 0, SystemCalls.DONT_NEED);
+      int error = LibC.INSTANCE.posix_fadvise(descriptor, 0, 0, LibC.POSIX_FADV_DONTNEED);
       if (error != 0) {
         throw failed("posix_fadvise", file, error);
       }
     } finally {
-      SystemCalls.INSTANCE.close(descriptor);
+      LibC.INSTANCE.close(descriptor);
     }
   }
 

@@ -2,6 +2,8 @@ package io.curvefs.client.clone;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.text.RawText;
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
@@ -12,25 +14,12 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import jnr.ffi.LastError;
-import jnr.ffi.LibraryLoader;
-import jnr.ffi.Runtime;
-import jnr.ffi.annotations.In;
-import jnr.ffi.annotations.Out;
 
 /**
  * The system calls of a clone that Java lacks. Names may be any bytes, and links are not followed.
  * Thread-safe.
  */
 final class InodeCalls {
-  private static final int EPERM = 1;
-  private static final int ENOENT = 2;
-  private static final int EACCES = 13;
-  private static final int EEXIST = 17;
-  private static final int EINVAL = 22;
-  private static final int ENODATA = 61;
-  private static final int EOPNOTSUPP = 95;
-
   private static final int O_NOFOLLOW =
       System.getProperty("os.arch", "").equals("aarch64") ? 0x8000 : 0x20000;
 
@@ -47,42 +36,11 @@ final class InodeCalls {
   /** Of the value of an extended attribute, and of all names; see xattr(7). */
   private static final int XATTR_BYTES_MAX = 64 << 10;
 
-  private static final LibC LIBC = LibraryLoader.create(LibC.class).load("c");
+  private static final LibC LIBC = LibC.INSTANCE;
   private static final ThreadLocal<byte[]> BUFFER =
       ThreadLocal.withInitial(() -> new byte[XATTR_BYTES_MAX]);
 
   private InodeCalls() {}
-
-  /** See the manual pages of these names. */
-  public interface LibC {
-    int open(@In byte[] path, int flags, int mode);
-
-    int close(int descriptor);
-
-    int fsync(int descriptor);
-
-    /** With six plain numbers, as for null offsets, the call through jnr-ffi ends in EINVAL. */
-    long copy_file_range(
-        int from, @In long[] fromOffset, int to, @In long[] toOffset, long bytes, int flags);
-
-    int mknod(@In byte[] path, int mode, long device);
-
-    int chmod(@In byte[] path, int mode);
-
-    int lchown(@In byte[] path, int uid, int gid);
-
-    int utimensat(int directory, @In byte[] path, @In long[] times, int flags);
-
-    long llistxattr(@In byte[] path, @Out byte[] names, long size);
-
-    long lgetxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
-
-    int lsetxattr(@In byte[] path, @In byte[] name, @In byte[] value, long size, int flags);
-
-    int lremovexattr(@In byte[] path, @In byte[] name);
-
-    String strerror(int errno);
-  }
 
   /**
    * Makes a file with the content of another.
@@ -127,7 +85,7 @@ final class InodeCalls {
    * @return false: not permitted
    */
   static boolean setOwner(Path path, int uid, int gid) throws IOException {
-    return isDone(LIBC.lchown(text(path), uid, gid), path, EPERM, EINVAL);
+    return isDone(LIBC.lchown(text(path), uid, gid), path, Errno.EPERM, Errno.EINVAL);
   }
 
   static void setTimes(Path path, Instant accessed, Instant modified) throws IOException {
@@ -141,7 +99,7 @@ final class InodeCalls {
     byte[] names = BUFFER.get();
     long length = LIBC.llistxattr(text(path), names, names.length);
     List<String> all = new ArrayList<>();
-    if (isDone(length, path, EOPNOTSUPP) && length > 0) {
+    if (isDone(length, path, Errno.EOPNOTSUPP) && length > 0) {
       all.addAll(List.of(RawText.of(Arrays.copyOf(names, (int) length - 1)).split("\0", -1)));
     }
     return all;
@@ -151,14 +109,17 @@ final class InodeCalls {
   static boolean copyAttribute(Path original, Path copy, String name) throws IOException {
     byte[] value = BUFFER.get();
     long length = LIBC.lgetxattr(text(original), text(name), value, value.length);
-    return isDone(length, original, ENODATA, EPERM, EOPNOTSUPP)
+    return isDone(length, original, Errno.ENODATA, Errno.EPERM, Errno.EOPNOTSUPP)
         && isDone(
-            LIBC.lsetxattr(text(copy), text(name), value, length, 0), copy, EPERM, EOPNOTSUPP);
+            LIBC.lsetxattr(text(copy), text(name), value, length, 0),
+            copy,
+            Errno.EPERM,
+            Errno.EOPNOTSUPP);
   }
 
   /** Also where it has none of that name. */
   static void removeAttribute(Path path, String name) throws IOException {
-    isDone(LIBC.lremovexattr(text(path), text(name)), path, ENODATA, EOPNOTSUPP);
+    isDone(LIBC.lremovexattr(text(path), text(name)), path, Errno.ENODATA, Errno.EOPNOTSUPP);
   }
 
   private static byte[] text(Path path) {
@@ -181,16 +142,16 @@ final class InodeCalls {
     if (result >= 0) {
       return true;
     }
-    int errno = LastError.getLastError(Runtime.getSystemRuntime());
+    int errno = Errno.last();
     if (Arrays.stream(tolerated).anyMatch(one -> one == errno)) {
       return false;
     }
     String file = RawText.of(path);
     throw switch (errno) {
-      case EPERM, EACCES -> new AccessDeniedException(file);
-      case ENOENT -> new NoSuchFileException(file);
-      case EEXIST -> new FileAlreadyExistsException(file);
-      default -> new FileSystemException(file, null, LIBC.strerror(errno));
+      case Errno.EPERM, Errno.EACCES -> new AccessDeniedException(file);
+      case Errno.ENOENT -> new NoSuchFileException(file);
+      case Errno.EEXIST -> new FileAlreadyExistsException(file);
+      default -> new FileSystemException(file, null, Errno.text(errno));
     };
   }
 }

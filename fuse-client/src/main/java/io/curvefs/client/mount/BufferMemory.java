@@ -1,15 +1,15 @@
 package io.curvefs.client.mount;
 
-import com.kenai.jffi.MemoryIO;
 import com.kenai.jffi.PageManager;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.SlabSource;
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.nio.ByteBuffer;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import jnr.ffi.LibraryLoader;
 
 /**
  * The mount's page pool over anonymous mappings, which cost nothing until they are used, have huge
@@ -26,13 +26,6 @@ final class BufferMemory implements SlabSource, AutoCloseable {
   /** Slabs are cut from regions of this size, which keeps the number of mappings small. */
   private static final long REGION_BYTES = 256L << 20;
 
-  /** The function of libc that jffi does not offer. */
-  public interface Libc {
-
-    int madvise(long address, long length, int advice);
-  }
-
-  private final Libc libc = LibraryLoader.create(Libc.class).load("c");
   private final ScheduledExecutorService timer =
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("memory-trim", true));
   private final PagePool pool;
@@ -59,17 +52,17 @@ final class BufferMemory implements SlabSource, AutoCloseable {
       }
       next = (region + HUGE_PAGE_BYTES - 1) & -HUGE_PAGE_BYTES;
       regionEnd = next + REGION_BYTES;
-      libc.madvise(next, REGION_BYTES, MADV_HUGEPAGE);
+      LibC.INSTANCE.madvise(next, REGION_BYTES, MADV_HUGEPAGE);
     }
-    ByteBuffer slab = MemoryIO.getInstance().newDirectByteBuffer(next, bytes);
+    ByteBuffer slab = NativeMemory.buffer(next, bytes);
     next += bytes;
     return slab;
   }
 
   @Override
   public void discard(ByteBuffer slab) {
-    libc.madvise(
-        MemoryIO.getInstance().getDirectBufferAddress(slab), slab.capacity(), MADV_DONTNEED);
+    LibC.INSTANCE.madvise(
+        NativeMemory.address(slab) - slab.position(), slab.capacity(), MADV_DONTNEED);
   }
 
   /** The mappings stay: a thread that hangs on a disk may still use its pages. */

@@ -1,6 +1,8 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.text.RawText;
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -9,9 +11,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
-import jnr.ffi.LastError;
-import jnr.ffi.LibraryLoader;
-import jnr.ffi.Runtime;
 
 /** A mount on this host as commands see it: they talk to it through attributes of its root. */
 public final class MountHandle {
@@ -25,32 +24,16 @@ public final class MountHandle {
   /** ENOTCONN: the one answer that says that no process is there; any other came from one. */
   private static final int NOT_CONNECTED = 107;
 
-  /** EACCES and EPERM. */
-  private static final int PERMISSION_DENIED = 13;
-
-  private static final int NOT_PERMITTED = 1;
-
   /** EROFS: the kernel lets nobody set anything. */
   static final int READ_ONLY = 30;
 
   /** O_PATH and O_CLOEXEC. */
   private static final int PLACE_ONLY = 0x280000;
 
-  private static final LibC LIBC = LibraryLoader.create(LibC.class).load("c");
+  private static final LibC LIBC = LibC.INSTANCE;
 
   private final Path root;
   private final String source;
-
-  /** Of libc; see getxattr(2). */
-  public interface LibC {
-    long getxattr(byte[] path, String name, byte[] value, long size);
-
-    int setxattr(byte[] path, String name, byte[] value, long size, int flags);
-
-    int open(byte[] path, int flags);
-
-    int close(int descriptor);
-  }
 
   private MountHandle(Path root, String source) {
     this.root = root;
@@ -114,7 +97,7 @@ public final class MountHandle {
 
   /** Keeps hold of it. */
   public Held hold() throws IOException {
-    int descriptor = LIBC.open(nulEnded(root), PLACE_ONLY);
+    int descriptor = LIBC.open(nulEnded(root), PLACE_ONLY, 0);
     if (descriptor < 0) {
       throw failed();
     }
@@ -256,11 +239,11 @@ public final class MountHandle {
   }
 
   private IOException failed() {
-    int errno = LastError.getLastError(Runtime.getSystemRuntime());
+    int errno = Errno.last();
     if (errno == NOT_CONNECTED) {
       return new DeadMountException(root);
     }
-    if (errno == PERMISSION_DENIED || errno == NOT_PERMITTED) {
+    if (errno == Errno.EACCES || errno == Errno.EPERM) {
       return new AttributeException(
           "permission denied: this requires write access to the directory " + root, errno);
     }

@@ -454,8 +454,7 @@ class VolumeFailuresTest {
               new Class<?>[] {BlockDevice.class},
               (proxy, method, args) -> {
                 if (method.getName().equals("read") || method.getName().equals("write")) {
-                  long address =
-                      io.curvefs.space.device.posix.NativeMemory.address((ByteBuffer) args[0]);
+                  long address = io.curvefs.libc.NativeMemory.address((ByteBuffer) args[0]);
                   if (hangs) {
                     given.add(address);
                     throw new DeviceTimeoutException("hangs");

@@ -5,6 +5,7 @@ import io.curvefs.client.accesslog.AccessRecord;
 import io.curvefs.client.fuse.jnr.Callbacks.Native;
 import io.curvefs.client.fuse.jnr.Callbacks.Place;
 import io.curvefs.error.Refusal;
+import io.curvefs.libc.NativeMemory;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.time.InstantSource;
@@ -39,10 +40,10 @@ final class AccessTrace {
       // Before the answer, with which libfuse frees the request. struct fuse_ctx: uid, gid, pid,
       // umask
       long context = libFuse.fuse_req_ctx(request);
-      long uid = Integer.toUnsignedLong(Memory.getInt(context));
-      long gid = Integer.toUnsignedLong(Memory.getInt(context + 4));
-      long pid = Integer.toUnsignedLong(Memory.getInt(context + 8));
-      int umask = Memory.getInt(context + 12);
+      long uid = Integer.toUnsignedLong(NativeMemory.getInt(context));
+      long gid = Integer.toUnsignedLong(NativeMemory.getInt(context + 4));
+      long pid = Integer.toUnsignedLong(NativeMemory.getInt(context + 8));
+      int umask = NativeMemory.getInt(context + 12);
       Instant time = clock.instant();
       long begun = System.nanoTime();
       inner.call(request, b, c, d, e, f);
@@ -96,7 +97,7 @@ final class AccessTrace {
 
   /** Quoted; what would break a line or end the quotes is written as {@code \xNN}. */
   private static String name(long address) {
-    String text = new String(Memory.string(address), StandardCharsets.UTF_8);
+    String text = new String(NativeMemory.string(address), StandardCharsets.UTF_8);
     StringBuilder quoted = new StringBuilder(text.length() + 2).append('\'');
     for (int i = 0; i < text.length(); i++) {
       char next = text.charAt(i);

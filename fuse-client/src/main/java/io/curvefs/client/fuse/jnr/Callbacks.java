@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.libc.NativeMemory;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.EnumMap;
@@ -113,7 +114,7 @@ final class Callbacks {
     void call(long request, long b, long c, long d, long e, long f) throws IOException;
   }
 
-  private final long address = Memory.allocate(BYTES);
+  private final long address = NativeMemory.allocate(BYTES);
   private final Requests requests;
   private final @Nullable AccessTrace trace;
   private final Map<Place, Native> callbacks = new EnumMap<>(Place.class);
@@ -161,6 +162,6 @@ final class Callbacks {
         Runtime.getSystemRuntime().getClosureManager().getClosurePointer(Native.class, callback);
     callbacks.put(place, callback);
     functions.add(function);
-    Memory.putLong(address + place.index * 8L, function.address());
+    NativeMemory.putLong(address + place.index * 8L, function.address());
   }
 }

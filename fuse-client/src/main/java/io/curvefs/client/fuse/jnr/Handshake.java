@@ -1,5 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import java.io.IOException;
 
 /**
@@ -107,12 +109,12 @@ final class Handshake {
    */
   private boolean makeRoom(long bytes) {
     long before = libFuse.fuse_chan_bufsize(channel);
-    if (Memory.getLong(channel + ROOM) != before) {
+    if (NativeMemory.getLong(channel + ROOM) != before) {
       return false;
     }
-    Memory.putLong(channel + ROOM, bytes);
+    NativeMemory.putLong(channel + ROOM, bytes);
     if (libFuse.fuse_chan_bufsize(channel) != bytes) {
-      Memory.putLong(channel + ROOM, before);
+      NativeMemory.putLong(channel + ROOM, before);
       return false;
     }
     return true;
@@ -130,43 +132,43 @@ final class Handshake {
    */
   void run(int dataBytesMax, boolean localFiles, boolean acls) throws IOException {
     boolean hasRoom = makeRoom(dataBytesMax + HEADERS_BYTES_MAX);
-    long buffer = Memory.allocate(FIRST_REQUEST_BYTES);
-    long holder = Memory.allocate(Long.BYTES);
-    Memory.putLong(holder, channel);
+    long buffer = NativeMemory.allocate(FIRST_REQUEST_BYTES);
+    long holder = NativeMemory.allocate(Long.BYTES);
+    NativeMemory.putLong(holder, channel);
     int received = libFuse.fuse_chan_recv(holder, buffer, FIRST_REQUEST_BYTES);
     if (received <= IN_FLAGS) {
       throw new IOException(
           "the kernel aborted the mount (" + received + "): unmount it and mount it again");
     }
-    int offeredMinor = Memory.getInt(buffer + IN_MINOR);
-    int offered = Memory.getInt(buffer + IN_FLAGS);
-    int offeredMore = (offered & MORE_FLAGS) == 0 ? 0 : Memory.getInt(buffer + IN_MORE_FLAGS);
+    int offeredMinor = NativeMemory.getInt(buffer + IN_MINOR);
+    int offered = NativeMemory.getInt(buffer + IN_FLAGS);
+    int offeredMore = (offered & MORE_FLAGS) == 0 ? 0 : NativeMemory.getInt(buffer + IN_MORE_FLAGS);
     if (localFiles && (offeredMore & PASSTHROUGH) == 0) {
       throw new IOException(
           "option passthrough needs Linux 6.9 or later, built with FUSE_PASSTHROUGH: mount without"
               + " it");
     }
     int[] pipe = new int[2];
-    if (libFuse.pipe(pipe) != 0) {
+    if (LibC.INSTANCE.pipe(pipe) != 0) {
       throw new IOException("cannot create a pipe: too many open files; see ulimit -n");
     }
     long aside = libFuse.fuse_kern_chan_new(pipe[1]);
     try {
       libFuse.fuse_session_process(session, buffer, received, aside);
       long length = OUT_HEADER_BYTES + INIT_OUT_BYTES;
-      Memory.clear(buffer, length);
-      long answered = libFuse.read(pipe[0], buffer, length);
+      NativeMemory.clear(buffer, length);
+      long answered = LibC.INSTANCE.read(pipe[0], buffer, length);
       if (answered <= OUT_MAX_WRITE) {
         throw new IOException(
             "libfuse rejected the kernel's FUSE_INIT request ("
                 + answered
                 + "): install libfuse 2.9 (Debian, Ubuntu: libfuse2)");
       }
-      if (Memory.getInt(buffer + OUT_ERROR) == 0) {
-        Memory.putInt(buffer + OUT_LENGTH, (int) length);
+      if (NativeMemory.getInt(buffer + OUT_ERROR) == 0) {
+        NativeMemory.putInt(buffer + OUT_LENGTH, (int) length);
         answered = length;
         if (offeredMinor >= MINOR_WITH_RENAME2) {
-          Memory.putInt(buffer + OUT_MINOR, MINOR_WITH_RENAME2);
+          NativeMemory.putInt(buffer + OUT_MINOR, MINOR_WITH_RENAME2);
         }
         addFlags(
             buffer + OUT_FLAGS,
@@ -176,26 +178,26 @@ final class Handshake {
         }
         if (hasRoom && (offered & MAX_PAGES) != 0) {
           addFlags(buffer + OUT_FLAGS, offered & (MAX_PAGES | PARALLEL_DIROPS));
-          Memory.putInt(buffer + OUT_MAX_WRITE, dataBytesMax);
-          Memory.putInt(buffer + OUT_MAX_PAGES, dataBytesMax / PAGE_BYTES);
+          NativeMemory.putInt(buffer + OUT_MAX_WRITE, dataBytesMax);
+          NativeMemory.putInt(buffer + OUT_MAX_PAGES, dataBytesMax / PAGE_BYTES);
         }
         if (localFiles) {
           addFlags(buffer + OUT_FLAGS, MORE_FLAGS);
           addFlags(buffer + OUT_MORE_FLAGS, PASSTHROUGH);
-          Memory.putInt(buffer + OUT_MAX_STACK_DEPTH, 1);
+          NativeMemory.putInt(buffer + OUT_MAX_STACK_DEPTH, 1);
         }
       }
-      if (libFuse.write(libFuse.fuse_chan_fd(channel), buffer, answered) != answered) {
+      if (LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), buffer, answered) != answered) {
         throw new IOException(
             "the kernel rejected the FUSE_INIT reply: check the kernel log (dmesg)");
       }
     } finally {
       libFuse.fuse_chan_destroy(aside); // closes its end of the pipe
-      libFuse.close(pipe[0]);
+      LibC.INSTANCE.close(pipe[0]);
     }
   }
 
   private static void addFlags(long address, int flags) {
-    Memory.putInt(address, Memory.getInt(address) | flags);
+    NativeMemory.putInt(address, NativeMemory.getInt(address) | flags);
   }
 }

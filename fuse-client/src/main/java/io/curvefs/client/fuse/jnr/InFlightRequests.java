@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.libc.NativeMemory;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -79,14 +80,14 @@ final class InFlightRequests {
     private boolean hasEnded;
 
     private Request(long header) {
-      opcode = Memory.getInt(header + OPCODE);
-      unique = Memory.getLong(header + UNIQUE);
-      node = Memory.getLong(header + NODE);
-      thread = Memory.getInt(header + PID);
+      opcode = NativeMemory.getInt(header + OPCODE);
+      unique = NativeMemory.getLong(header + UNIQUE);
+      node = NativeMemory.getLong(header + NODE);
+      thread = NativeMemory.getInt(header + PID);
       if (opcode == COPY_FILE_RANGE) {
-        otherNode = Memory.getLong(header + COPY_TARGET);
+        otherNode = NativeMemory.getLong(header + COPY_TARGET);
       } else {
-        otherNode = RENAMES.contains(opcode) ? Memory.getLong(header + RENAME_TARGET) : node;
+        otherNode = RENAMES.contains(opcode) ? NativeMemory.getLong(header + RENAME_TARGET) : node;
       }
     }
 

@@ -5,6 +5,8 @@ import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.text.RawText;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.Refusal;
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -100,7 +102,7 @@ public final class JnrFuseMount {
     LocalFiles localFiles =
         options.localFiles().isEmpty()
             ? null
-            : new LocalFiles(libFuse, libFuse.fuse_chan_fd(channel), metrics);
+            : new LocalFiles(libFuse.fuse_chan_fd(channel), metrics);
     InFlightRequests inFlight =
         new InFlightRequests(FatalSignals::isKilled, this::interrupt, System::nanoTime);
     this.threads = new RequestThreads(options.threads(), this::serve, inFlight::check, LAST_MAX);
@@ -169,19 +171,20 @@ public final class JnrFuseMount {
     }
     all.addAll(options.more());
     List<String> arguments = List.of("curvefs", "-o", String.join(",", all));
-    long argv = Memory.allocate(8L * (arguments.size() + 1));
+    long argv = NativeMemory.allocate(8L * (arguments.size() + 1));
     for (int i = 0; i < arguments.size(); i++) {
-      Memory.putLong(argv + 8L * i, string(arguments.get(i).getBytes(StandardCharsets.UTF_8)));
+      NativeMemory.putLong(
+          argv + 8L * i, string(arguments.get(i).getBytes(StandardCharsets.UTF_8)));
     }
-    long args = Memory.allocate(ARGS_BYTES);
-    Memory.putInt(args, arguments.size());
-    Memory.putLong(args + 8, argv);
+    long args = NativeMemory.allocate(ARGS_BYTES);
+    NativeMemory.putInt(args, arguments.size());
+    NativeMemory.putLong(args + 8, argv);
     return args;
   }
 
   private static long string(byte[] text) {
-    long address = Memory.allocate(text.length + 1L);
-    Memory.putString(address, text);
+    long address = NativeMemory.allocate(text.length + 1L);
+    NativeMemory.putString(address, text);
     return address;
   }
 
@@ -241,12 +244,12 @@ public final class JnrFuseMount {
 
   /** Fails a request with EINTR past libfuse, which ignores that its own reply then comes late. */
   private void interrupt(long unique) {
-    long reply = Memory.allocate(OUT_HEADER_BYTES);
-    Memory.putInt(reply, OUT_HEADER_BYTES);
-    Memory.putInt(reply + 4, -Refusal.EINTR.code());
-    Memory.putLong(reply + 8, unique);
-    libFuse.write(libFuse.fuse_chan_fd(channel), reply, OUT_HEADER_BYTES);
-    Memory.free(reply);
+    long reply = NativeMemory.allocate(OUT_HEADER_BYTES);
+    NativeMemory.putInt(reply, OUT_HEADER_BYTES);
+    NativeMemory.putInt(reply + 4, -Refusal.EINTR.code());
+    NativeMemory.putLong(reply + 8, unique);
+    LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), reply, OUT_HEADER_BYTES);
+    NativeMemory.free(reply);
   }
 
   /**
@@ -270,7 +273,7 @@ public final class JnrFuseMount {
 
   /** See {@link io.curvefs.client.mount.MountProcess#leaveWorkingDirectory}. */
   public void leaveWorkingDirectory() {
-    libFuse.chdir("/");
+    LibC.INSTANCE.chdir("/");
   }
 
   /**

@@ -64,24 +64,6 @@ public interface LibFuse {
 
   int fuse_req_interrupted(long request);
 
-  // Of libc, which libfuse brings along.
-
-  int pipe(@Out int[] descriptors);
-
-  long read(int descriptor, long buffer, long bytes);
-
-  long write(int descriptor, long buffer, long bytes);
-
-  int open(String path, int flags, int mode);
-
-  int close(int descriptor);
-
-  int chdir(String path);
-
-  long lseek(int descriptor, long offset, int from);
-
-  int ioctl(int descriptor, long request, long argument);
-
   int fuse_lowlevel_notify_inval_entry(long channel, long parent, @In byte[] name, long length);
 
   int fuse_lowlevel_notify_inval_inode(long channel, long inode, long offset, long length);

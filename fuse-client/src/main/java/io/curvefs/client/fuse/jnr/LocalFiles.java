@@ -2,13 +2,14 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.LocalCopy;
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 import java.util.function.Supplier;
-import jnr.ffi.LastError;
-import jnr.ffi.Runtime;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -22,17 +23,11 @@ import org.slf4j.LoggerFactory;
 final class LocalFiles {
   private static final Logger log = LoggerFactory.getLogger(LocalFiles.class);
 
-  /** O_RDONLY, O_CLOEXEC: open(2). */
-  private static final int READ = 02000000;
-
   /** O_RDWR, O_CLOEXEC, O_TMPFILE, which has O_DIRECTORY; that has a number of its own on ARM. */
   private static final int NEW_WITHOUT_NAME =
       02 | 02000000 | 020000000 | (isArm() ? 040000 : 0200000);
 
   private static final int OWNER_ONLY = 0600;
-
-  /** SEEK_END, lseek(2). */
-  private static final int END = 2;
 
   /** FUSE_DEV_IOC_BACKING_OPEN and FUSE_DEV_IOC_BACKING_CLOSE of linux/fuse.h. */
   private static final long REGISTER = 0x4010e501L;
@@ -42,11 +37,10 @@ final class LocalFiles {
   /** struct fuse_backing_map: descriptor, flags, padding. */
   private static final int MAP_BYTES = 16;
 
-  private final LibFuse libFuse;
   private final int device;
   private final FuseMetrics metrics;
   private final ThreadLocal<Long> scratch =
-      ThreadLocal.withInitial(() -> Memory.allocate(MAP_BYTES));
+      ThreadLocal.withInitial(() -> NativeMemory.allocate(MAP_BYTES));
   private final ConcurrentMap<Long, Opens> inodes = new ConcurrentHashMap<>();
 
   /**
@@ -64,8 +58,7 @@ final class LocalFiles {
   /**
    * @param device descriptor of /dev/fuse, of this mount
    */
-  LocalFiles(LibFuse libFuse, int device, FuseMetrics metrics) {
-    this.libFuse = libFuse;
+  LocalFiles(int device, FuseMetrics metrics) {
     this.device = device;
     this.metrics = metrics;
   }
@@ -76,17 +69,17 @@ final class LocalFiles {
    * @throws IOException naming the remedy if not
    */
   void check(Path directory) throws IOException {
-    int file = libFuse.open(directory.toString(), NEW_WITHOUT_NAME, OWNER_ONLY);
+    int file = LibC.INSTANCE.open(directory.toString(), NEW_WITHOUT_NAME, OWNER_ONLY);
     if (file < 0) {
       throw new IOException(
           "option passthrough: "
               + directory
               + " does not support O_TMPFILE (errno "
-              + LastError.getLastError(Runtime.getSystemRuntime())
+              + Errno.last()
               + "): put cache_dir on ext4, xfs, btrfs or tmpfs");
     }
     int registered = register(file);
-    libFuse.close(file);
+    LibC.INSTANCE.close(file);
     if (registered <= 0) {
       throw new IOException(
           "option passthrough: the kernel rejected a backing file in "
@@ -144,13 +137,13 @@ final class LocalFiles {
     if (copy == null) {
       return 0;
     }
-    int file = libFuse.open(copy.path().toString(), READ, 0);
+    int file = LibC.INSTANCE.open(copy.path().toString(), LibC.O_CLOEXEC, 0);
     if (file < 0) {
       return 0;
     }
-    boolean isWhole = libFuse.lseek(file, 0, END) == copy.length();
+    boolean isWhole = LibC.INSTANCE.lseek(file, 0, LibC.SEEK_END) == copy.length();
     int registered = isWhole ? register(file) : 0;
-    libFuse.close(file);
+    LibC.INSTANCE.close(file);
     if (registered < 0) {
       log.warn(
           "passthrough failed for {} with errno {}; reading it through the mount process",
@@ -163,16 +156,16 @@ final class LocalFiles {
   /** The kernel's number, or below 0: an errno. */
   private int register(int file) {
     long map = scratch.get();
-    Memory.clear(map, MAP_BYTES);
-    Memory.putInt(map, file);
-    int registered = libFuse.ioctl(device, REGISTER, map);
-    return registered >= 0 ? registered : -LastError.getLastError(Runtime.getSystemRuntime());
+    NativeMemory.clear(map, MAP_BYTES);
+    NativeMemory.putInt(map, file);
+    int registered = LibC.INSTANCE.ioctl(device, REGISTER, map);
+    return registered >= 0 ? registered : -Errno.last();
   }
 
   @CanIgnoreReturnValue
   private int forget(int registered) {
     long number = scratch.get();
-    Memory.putInt(number, registered);
-    return libFuse.ioctl(device, FORGET, number);
+    NativeMemory.putInt(number, registered);
+    return LibC.INSTANCE.ioctl(device, FORGET, number);
   }
 }

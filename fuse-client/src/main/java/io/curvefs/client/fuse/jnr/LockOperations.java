@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.fuse.jnr.Callbacks.Place;
 import io.curvefs.client.vfs.FileLocks;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import java.io.IOException;
@@ -45,26 +46,26 @@ final class LockOperations {
   }
 
   private static FileLock read(long fileInfo, long lock) {
-    long start = Memory.getLong(lock + START);
-    long length = Memory.getLong(lock + LENGTH);
+    long start = NativeMemory.getLong(lock + START);
+    long length = NativeMemory.getLong(lock + LENGTH);
     return FileLock.newBuilder()
         .setOwner(Replies.lockOwner(fileInfo))
-        .setType(TYPES.get((short) Memory.getInt(lock)))
+        .setType(TYPES.get((short) NativeMemory.getInt(lock)))
         .setFirst(start)
         .setLast(length == 0 ? LockList.END : start + length - 1)
-        .setPid(Memory.getInt(lock + PID))
+        .setPid(NativeMemory.getInt(lock + PID))
         .build();
   }
 
   private void getlk(long request, long inode, long fileInfo, long lock) throws IOException {
     FileLock found = locks.test(Replies.handle(fileInfo), read(fileInfo, lock));
-    Memory.putInt(lock, TYPES.indexOf(found == null ? FileLock.Type.NONE : found.getType()));
+    NativeMemory.putInt(lock, TYPES.indexOf(found == null ? FileLock.Type.NONE : found.getType()));
     if (found != null) {
-      Memory.putLong(lock + START, found.getFirst());
-      Memory.putLong(
+      NativeMemory.putLong(lock + START, found.getFirst());
+      NativeMemory.putLong(
           lock + LENGTH,
           found.getLast() == LockList.END ? 0 : found.getLast() - found.getFirst() + 1);
-      Memory.putInt(lock + PID, found.getPid());
+      NativeMemory.putInt(lock + PID, found.getPid());
     }
     replies.lock(request, lock);
   }

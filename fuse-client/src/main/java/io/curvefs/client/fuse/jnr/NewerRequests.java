@@ -1,5 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.libc.NativeMemory;
+
 /**
  * What requests say that libfuse 2.9 does not know of. One that is newer as a whole is given to it
  * as the older one that has the same body, or as one that the kernel never sends to us (access,
@@ -61,22 +63,23 @@ final class NewerRequests {
     now.endsPrivileges = false;
     now.renameFlags = 0;
     now.body = request + HEADER_BYTES;
-    switch (Memory.getInt(request + OPCODE)) {
+    switch (NativeMemory.getInt(request + OPCODE)) {
       case READDIRPLUS -> {
         now.wantsAttributes = true;
-        Memory.putInt(request + OPCODE, READDIR);
+        NativeMemory.putInt(request + OPCODE, READDIR);
       }
       case RENAME2 -> {
-        now.renameFlags = Memory.getInt(request + RENAME2_FLAGS);
-        Memory.putInt(request, Memory.getInt(request) - RENAME2_MORE_BYTES);
-        Memory.putInt(request + OPCODE, RENAME);
+        now.renameFlags = NativeMemory.getInt(request + RENAME2_FLAGS);
+        NativeMemory.putInt(request, NativeMemory.getInt(request) - RENAME2_MORE_BYTES);
+        NativeMemory.putInt(request + OPCODE, RENAME);
         for (int at = RENAME2_FLAGS - Long.BYTES; at >= 0; at -= Long.BYTES) {
-          Memory.putLong(request + at + RENAME2_MORE_BYTES, Memory.getLong(request + at));
+          NativeMemory.putLong(
+              request + at + RENAME2_MORE_BYTES, NativeMemory.getLong(request + at));
         }
         return RENAME2_MORE_BYTES;
       }
-      case LSEEK -> Memory.putInt(request + OPCODE, BMAP);
-      case COPY_FILE_RANGE -> Memory.putInt(request + OPCODE, ACCESS);
+      case LSEEK -> NativeMemory.putInt(request + OPCODE, BMAP);
+      case COPY_FILE_RANGE -> NativeMemory.putInt(request + OPCODE, ACCESS);
       case SETATTR -> now.endsPrivileges = takeFlag(request + SETATTR_VALID, FATTR_KILL_SUIDGID);
       case WRITE -> now.endsPrivileges = takeFlag(request + WRITE_FLAGS, WRITE_KILL_SUIDGID);
       default -> {
@@ -87,8 +90,8 @@ final class NewerRequests {
   }
 
   private static boolean takeFlag(long address, int flag) {
-    int flags = Memory.getInt(address);
-    Memory.putInt(address, flags & ~flag);
+    int flags = NativeMemory.getInt(address);
+    NativeMemory.putInt(address, flags & ~flag);
     return (flags & flag) != 0;
   }
 
@@ -109,11 +112,11 @@ final class NewerRequests {
 
   /** The kernel's number for the request. */
   long number() {
-    return Memory.getLong(told.get().body - HEADER_BYTES + UNIQUE);
+    return NativeMemory.getLong(told.get().body - HEADER_BYTES + UNIQUE);
   }
 
   /** The field of 64 bits at an index of the request's body. */
   long field(int index) {
-    return Memory.getLong(told.get().body + (long) index * Long.BYTES);
+    return NativeMemory.getLong(told.get().body + (long) index * Long.BYTES);
   }
 }

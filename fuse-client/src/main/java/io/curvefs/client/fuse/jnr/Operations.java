@@ -9,6 +9,7 @@ import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.time.WallClock;
@@ -395,7 +396,7 @@ final class Operations {
   private void write(long request, long inode, long buffer, long size, long offset, long fileInfo)
       throws IOException {
     long handle = Replies.handle(fileInfo);
-    ByteBuffer data = Memory.buffer(buffer, (int) size);
+    ByteBuffer data = NativeMemory.buffer(buffer, (int) size);
     if (newer.endsPrivileges()
         && vfs.endPrivileges(requests.inode(inode), replies.asker(request))) {
       invalidator.forgetAttributes(inode);

@@ -6,6 +6,7 @@ import io.curvefs.client.vfs.Caller;
 import io.curvefs.client.vfs.ControlAttributes;
 import io.curvefs.error.Refusal;
 import io.curvefs.id.InodeId;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.proto.FileType;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -78,10 +79,11 @@ final class Replies {
 
   /** Memory of one thread. */
   private static final class Scratch {
-    final long entry = Memory.allocate(ENTRY_BYTES);
-    final long statvfs = Memory.allocate(Struct.size(new Statvfs(Runtime.getSystemRuntime())));
-    final long data = Memory.allocateUntouched(DATA_BYTES_MAX);
-    final ByteBuffer dataBuffer = Memory.buffer(data, DATA_BYTES_MAX);
+    final long entry = NativeMemory.allocate(ENTRY_BYTES);
+    final long statvfs =
+        NativeMemory.allocate(Struct.size(new Statvfs(Runtime.getSystemRuntime())));
+    final long data = NativeMemory.allocateUntouched(DATA_BYTES_MAX);
+    final ByteBuffer dataBuffer = NativeMemory.buffer(data, DATA_BYTES_MAX);
   }
 
   /**
@@ -131,19 +133,19 @@ final class Replies {
 
   private long entry(Attributes attributes, boolean cached) {
     long entry = scratch.get().entry;
-    Memory.putLong(entry, attributes.id().value());
-    Memory.putLong(entry + 8, attributes.born()); // the kernel compares 32 bits
+    NativeMemory.putLong(entry, attributes.id().value());
+    NativeMemory.putLong(entry + 8, attributes.born()); // the kernel compares 32 bits
     StatLayout.write(entry + ENTRY_ATTR, attributes);
-    Memory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES, attributeSeconds);
-    Memory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, cached ? entrySeconds : 0);
+    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES, attributeSeconds);
+    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, cached ? entrySeconds : 0);
     return entry;
   }
 
   /** The same of the root of the mount, for which the kernel has a number of its own. */
   void rootEntry(long request, Attributes attributes) {
     long entry = entry(attributes, true);
-    Memory.putLong(entry, Requests.KERNEL_ROOT);
-    Memory.putLong(entry + 8, 0);
+    NativeMemory.putLong(entry, Requests.KERNEL_ROOT);
+    NativeMemory.putLong(entry + 8, 0);
     answer().fuse_reply_entry(request, entry);
   }
 
@@ -155,8 +157,8 @@ final class Replies {
     }
     failed.accept(Refusal.ENOENT.code());
     long entry = scratch.get().entry;
-    Memory.clear(entry, ENTRY_BYTES);
-    Memory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, negativeSeconds);
+    NativeMemory.clear(entry, ENTRY_BYTES);
+    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, negativeSeconds);
     answer().fuse_reply_entry(request, entry);
   }
 
@@ -168,7 +170,7 @@ final class Replies {
 
   void link(long request, byte[] target) {
     long data = scratch.get().data;
-    Memory.putString(data, target);
+    NativeMemory.putString(data, target);
     answer().fuse_reply_readlink(request, data);
   }
 
@@ -196,9 +198,9 @@ final class Replies {
     setHandle(fileInfo, handle, keepPages);
     int kind = localFile > 0 ? FOPEN_PASSTHROUGH : keepPages ? FOPEN_KEEP_CACHE : 0;
     long out = scratch.get().entry;
-    Memory.putLong(out, handle);
-    Memory.putInt(out + 8, isLocked ? kind : kind | FOPEN_NO_FLUSH);
-    Memory.putInt(out + 12, localFile);
+    NativeMemory.putLong(out, handle);
+    NativeMemory.putInt(out + 8, isLocked ? kind : kind | FOPEN_NO_FLUSH);
+    NativeMemory.putInt(out + 12, localFile);
     return answer().fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
   }
 
@@ -209,18 +211,18 @@ final class Replies {
   }
 
   private static void setHandle(long fileInfo, long handle, boolean keepPages) {
-    Memory.putLong(fileInfo + HANDLE, handle);
-    int bits = Memory.getInt(fileInfo + BITS);
-    Memory.putInt(fileInfo + BITS, keepPages ? bits | KEEP_CACHE : bits & ~KEEP_CACHE);
+    NativeMemory.putLong(fileInfo + HANDLE, handle);
+    int bits = NativeMemory.getInt(fileInfo + BITS);
+    NativeMemory.putInt(fileInfo + BITS, keepPages ? bits | KEEP_CACHE : bits & ~KEEP_CACHE);
   }
 
   static long handle(long fileInfo) {
-    return Memory.getLong(fileInfo + HANDLE);
+    return NativeMemory.getLong(fileInfo + HANDLE);
   }
 
   /** The process or open file that locks, or closes. */
   static long lockOwner(long fileInfo) {
-    return Memory.getLong(fileInfo + HANDLE + Long.BYTES);
+    return NativeMemory.getLong(fileInfo + HANDLE + Long.BYTES);
   }
 
   /**
@@ -241,12 +243,12 @@ final class Replies {
 
   /** O_ flags of open(2). */
   static int flags(long fileInfo) {
-    return Memory.getInt(fileInfo + FLAGS);
+    return NativeMemory.getInt(fileInfo + FLAGS);
   }
 
   /** Whether a write is of the kernel's own accord: pages of a mapped file. */
   static boolean isOfMappedFile(long fileInfo) {
-    return Memory.getInt(fileInfo + WRITE_PAGE) != 0;
+    return NativeMemory.getInt(fileInfo + WRITE_PAGE) != 0;
   }
 
   void written(long request, int count) {
@@ -268,8 +270,8 @@ final class Replies {
   void data(long request, List<ByteBuffer> buffers) {
     long vector = scratch.get().data; // struct iovec: base, length
     for (int i = 0; i < buffers.size(); i++) {
-      Memory.putLong(vector + 16L * i, Memory.address(buffers.get(i)));
-      Memory.putLong(vector + 16L * i + 8, buffers.get(i).remaining());
+      NativeMemory.putLong(vector + 16L * i, NativeMemory.address(buffers.get(i)));
+      NativeMemory.putLong(vector + 16L * i + 8, buffers.get(i).remaining());
     }
     answer().fuse_reply_iov(request, vector, buffers.size());
   }
@@ -308,9 +310,9 @@ final class Replies {
   void releaseScratch() {
     Scratch own = scratch.get();
     scratch.remove();
-    Memory.free(own.entry);
-    Memory.free(own.statvfs);
-    Memory.free(own.data);
+    NativeMemory.free(own.entry);
+    NativeMemory.free(own.statvfs);
+    NativeMemory.free(own.data);
   }
 
   void xattrBytes(long request, int count) {
@@ -337,14 +339,16 @@ final class Replies {
 
   /** The thread that asks, by the kernel's number. */
   int thread(long request) {
-    return Memory.getInt(libFuse.fuse_req_ctx(request) + 8);
+    return NativeMemory.getInt(libFuse.fuse_req_ctx(request) + 8);
   }
 
   /** Who asks: struct fuse_ctx has uid, gid, pid and umask. */
   Caller caller(long request) {
     long context = libFuse.fuse_req_ctx(request);
     return new Caller(
-        Memory.getInt(context), Memory.getInt(context + 4), Memory.getInt(context + 12) & 0777);
+        NativeMemory.getInt(context),
+        NativeMemory.getInt(context + 4),
+        NativeMemory.getInt(context + 12) & 0777);
   }
 
   /** The same, with all of its groups: they are looked up once somebody asks for one. */

@@ -1,5 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.libc.NativeMemory;
+
 /**
  * Takes requests from the kernel and has libfuse call whoever answers them, as its own session loop
  * would, but for those that it does not know ({@link NewerRequests}). Thread-safe.
@@ -29,11 +31,11 @@ final class RequestLoop {
    */
   RequestThreads.Exit run(RequestThreads threads) {
     long bytes = libFuse.fuse_chan_bufsize(channel);
-    long buffer = Memory.allocateUntouched(bytes);
-    long holder = Memory.allocate(Long.BYTES);
+    long buffer = NativeMemory.allocateUntouched(bytes);
+    long holder = NativeMemory.allocate(Long.BYTES);
     try {
       while (true) {
-        Memory.putLong(holder, channel); // which receiving may change
+        NativeMemory.putLong(holder, channel); // which receiving may change
         int received = libFuse.fuse_chan_recv(holder, buffer, bytes);
         if (received > 0) {
           threads.begun();
@@ -49,8 +51,8 @@ final class RequestLoop {
       Thread.currentThread().interrupt();
       return RequestThreads.Exit.FAILED;
     } finally {
-      Memory.free(buffer);
-      Memory.free(holder);
+      NativeMemory.free(buffer);
+      NativeMemory.free(holder);
     }
   }
 

@@ -9,6 +9,7 @@ import io.curvefs.client.vfs.PathResolver;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.Refusal;
 import io.curvefs.id.InodeId;
+import io.curvefs.libc.NativeMemory;
 import java.io.IOException;
 
 /** How requests of the kernel are carried out, and what names inodes in them. Thread-safe. */
@@ -78,6 +79,6 @@ final class Requests {
   }
 
   static ByteString name(long address) {
-    return UnsafeByteOperations.unsafeWrap(Memory.string(address));
+    return UnsafeByteOperations.unsafeWrap(NativeMemory.string(address));
   }
 }

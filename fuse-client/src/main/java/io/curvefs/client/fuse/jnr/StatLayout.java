@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
@@ -52,26 +53,26 @@ final class StatLayout {
   private StatLayout() {}
 
   static void write(long stat, Attributes attributes) {
-    Memory.clear(stat, BYTES);
-    Memory.putLong(stat + INO, attributes.id().value());
+    NativeMemory.clear(stat, BYTES);
+    NativeMemory.putLong(stat + INO, attributes.id().value());
     if (WIDE_NLINK) {
-      Memory.putLong(stat + NLINK, attributes.nlink());
+      NativeMemory.putLong(stat + NLINK, attributes.nlink());
     } else {
-      Memory.putInt(stat + NLINK, attributes.nlink());
+      NativeMemory.putInt(stat + NLINK, attributes.nlink());
     }
-    Memory.putInt(stat + MODE, typeBits(attributes.type()) | attributes.mode());
-    Memory.putInt(stat + UID, attributes.uid());
-    Memory.putInt(stat + GID, attributes.gid());
-    Memory.putLong(stat + RDEV, attributes.rdev() & 0xFFFF_FFFFL);
-    Memory.putLong(stat + SIZE, attributes.length());
-    Memory.putLong(stat + BLKSIZE, PREFERRED_IO_BYTES);
-    Memory.putLong(stat + BLOCKS, blocks(attributes));
-    Memory.putLong(stat + ATIME, attributes.atimeSeconds());
-    Memory.putLong(stat + ATIME_NANOS, attributes.atimeNanos());
-    Memory.putLong(stat + MTIME, attributes.mtimeSeconds());
-    Memory.putLong(stat + MTIME_NANOS, attributes.mtimeNanos());
-    Memory.putLong(stat + CTIME, attributes.ctimeSeconds());
-    Memory.putLong(stat + CTIME_NANOS, attributes.ctimeNanos());
+    NativeMemory.putInt(stat + MODE, typeBits(attributes.type()) | attributes.mode());
+    NativeMemory.putInt(stat + UID, attributes.uid());
+    NativeMemory.putInt(stat + GID, attributes.gid());
+    NativeMemory.putLong(stat + RDEV, attributes.rdev() & 0xFFFF_FFFFL);
+    NativeMemory.putLong(stat + SIZE, attributes.length());
+    NativeMemory.putLong(stat + BLKSIZE, PREFERRED_IO_BYTES);
+    NativeMemory.putLong(stat + BLOCKS, blocks(attributes));
+    NativeMemory.putLong(stat + ATIME, attributes.atimeSeconds());
+    NativeMemory.putLong(stat + ATIME_NANOS, attributes.atimeNanos());
+    NativeMemory.putLong(stat + MTIME, attributes.mtimeSeconds());
+    NativeMemory.putLong(stat + MTIME_NANOS, attributes.mtimeNanos());
+    NativeMemory.putLong(stat + CTIME, attributes.ctimeSeconds());
+    NativeMemory.putLong(stat + CTIME_NANOS, attributes.ctimeNanos());
   }
 
   /** The same as the kernel has it: {@code struct fuse_attr}, 88 bytes. */
@@ -126,16 +127,16 @@ final class StatLayout {
   static SetAttributes.Builder read(long inode, long stat, int toSet, Timestamp now) {
     SetAttributes.Builder set = SetAttributes.newBuilder().setInode(inode);
     if ((toSet & SET_MODE) != 0) {
-      set.setMode(permissions(Memory.getInt(stat + MODE)));
+      set.setMode(permissions(NativeMemory.getInt(stat + MODE)));
     }
     if ((toSet & SET_UID) != 0) {
-      set.setUid(Memory.getInt(stat + UID));
+      set.setUid(NativeMemory.getInt(stat + UID));
     }
     if ((toSet & SET_GID) != 0) {
-      set.setGid(Memory.getInt(stat + GID));
+      set.setGid(NativeMemory.getInt(stat + GID));
     }
     if ((toSet & SET_SIZE) != 0) {
-      set.setLength(Memory.getLong(stat + SIZE));
+      set.setLength(NativeMemory.getLong(stat + SIZE));
     }
     if ((toSet & SET_ATIME_NOW) != 0) {
       set.setAtime(now);
@@ -152,8 +153,8 @@ final class StatLayout {
 
   private static Timestamp time(long seconds, long nanos) {
     return Timestamp.newBuilder()
-        .setSeconds(Memory.getLong(seconds))
-        .setNanos((int) Memory.getLong(nanos))
+        .setSeconds(NativeMemory.getLong(seconds))
+        .setNanos((int) NativeMemory.getLong(nanos))
         .build();
   }
 }

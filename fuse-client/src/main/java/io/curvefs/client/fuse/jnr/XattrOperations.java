@@ -5,6 +5,7 @@ import io.curvefs.client.fuse.jnr.Callbacks.Place;
 import io.curvefs.client.vfs.Xattrs;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -46,7 +47,7 @@ final class XattrOperations {
       long request, long inode, long nameAddress, long value, long size, long flags)
       throws IOException {
     ByteString bytes =
-        size == 0 ? ByteString.EMPTY : ByteString.copyFrom(Memory.buffer(value, (int) size));
+        size == 0 ? ByteString.EMPTY : ByteString.copyFrom(NativeMemory.buffer(value, (int) size));
     xattrs.set(
         replies.asker(request),
         SetXattr.newBuilder()

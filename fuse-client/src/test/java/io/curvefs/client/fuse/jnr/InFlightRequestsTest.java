@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.libc.NativeMemory;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -23,11 +24,11 @@ class InFlightRequestsTest {
       new InFlightRequests(thread -> thread == KILLED, interrupted::add, System::nanoTime);
 
   private static long header(int opcode, long unique, long node, int thread) {
-    long header = Memory.allocate(128);
-    Memory.putInt(header + 4, opcode);
-    Memory.putLong(header + 8, unique);
-    Memory.putLong(header + 16, node);
-    Memory.putInt(header + 32, thread);
+    long header = NativeMemory.allocate(128);
+    NativeMemory.putInt(header + 4, opcode);
+    NativeMemory.putLong(header + 8, unique);
+    NativeMemory.putLong(header + 16, node);
+    NativeMemory.putInt(header + 32, thread);
     return header;
   }
 

@@ -8,6 +8,7 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.Caller;
 import io.curvefs.error.Refusal;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.proto.FileType;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.Timer;
@@ -34,9 +35,9 @@ class OperationsTest {
   private static LocalMount mount;
   private static long root;
 
-  private final long context = Memory.allocate(16);
-  private final long fileInfo = Memory.allocate(64);
-  private final long name = Memory.allocate(16);
+  private final long context = NativeMemory.allocate(16);
+  private final long fileInfo = NativeMemory.allocate(64);
+  private final long name = NativeMemory.allocate(16);
 
   /** What libfuse was told, in order. */
   private final List<String> answers = new ArrayList<>();
@@ -107,7 +108,7 @@ class OperationsTest {
   }
 
   private void create(String file) {
-    Memory.putString(name, file.getBytes(StandardCharsets.UTF_8));
+    NativeMemory.putString(name, file.getBytes(StandardCharsets.UTF_8));
     callbacks.get(Place.CREATE).call(REQUEST, root, name, 0644, fileInfo, 0);
   }
 

@@ -1,8 +1,8 @@
 package io.curvefs.space.device.iscsi;
 
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceRefusedException;
-import io.curvefs.space.device.posix.NativeMemory;
 import io.curvefs.space.device.posix.Poller;
 import io.curvefs.space.device.remote.ConnectionLostException;
 import io.curvefs.space.device.remote.Connector;

@@ -1,6 +1,6 @@
 package io.curvefs.space.device.iscsi;
 
-import io.curvefs.space.device.posix.NativeMemory;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.remote.Command;
 import io.curvefs.space.device.remote.ConnectionLostException;
 import io.curvefs.space.device.remote.Export;

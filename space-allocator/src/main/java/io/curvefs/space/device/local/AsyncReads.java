@@ -1,8 +1,8 @@
 package io.curvefs.space.device.local;
 
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceTimeoutException;
-import io.curvefs.space.device.posix.NativeMemory;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 import java.util.Deque;

@@ -1,9 +1,9 @@
 package io.curvefs.space.device.local;
 
-import io.curvefs.space.device.posix.Errno;
-import io.curvefs.space.device.posix.LibC;
-import io.curvefs.space.device.posix.NativeMemory;
-import io.curvefs.space.device.posix.SystemCall;
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
+import io.curvefs.libc.SystemCall;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 

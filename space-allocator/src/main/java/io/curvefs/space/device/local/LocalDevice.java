@@ -1,13 +1,13 @@
 package io.curvefs.space.device.local;
 
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.flush.Durability;
 import io.curvefs.space.device.flush.FlushTurns;
-import io.curvefs.space.device.posix.Errno;
-import io.curvefs.space.device.posix.LibC;
-import io.curvefs.space.device.posix.NativeMemory;
 import java.io.IOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;

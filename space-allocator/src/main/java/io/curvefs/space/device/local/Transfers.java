@@ -1,9 +1,9 @@
 package io.curvefs.space.device.local;
 
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.posix.Errno;
-import io.curvefs.space.device.posix.LibC;
-import io.curvefs.space.device.posix.NativeMemory;
 import java.io.IOException;
 
 /** Reads and writes of a descriptor: whole, and with the memory that direct I/O wants. */

@@ -1,7 +1,7 @@
 package io.curvefs.space.device.nbd;
 
-import io.curvefs.space.device.posix.Errno;
-import io.curvefs.space.device.posix.LibC;
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
 import io.curvefs.space.device.remote.Command;
 import io.curvefs.space.device.remote.ConnectionLostException;
 import io.curvefs.space.device.remote.Export;

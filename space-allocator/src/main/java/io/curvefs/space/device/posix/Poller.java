@@ -1,5 +1,8 @@
 package io.curvefs.space.device.posix;
 
+import io.curvefs.libc.Errno;
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 

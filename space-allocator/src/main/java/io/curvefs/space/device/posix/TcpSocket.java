@@ -1,5 +1,7 @@
 package io.curvefs.space.device.posix;
 
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import java.time.Duration;
 
 /**

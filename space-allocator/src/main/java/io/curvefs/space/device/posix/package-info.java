@@ -1,5 +1,5 @@
 /**
- * The functions of libc that the drivers call, and native memory.
+ * Polling and socket options for the device drivers.
  *
  * <p>Must not know: devices.
  */

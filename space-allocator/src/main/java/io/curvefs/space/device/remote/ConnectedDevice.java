@@ -1,8 +1,8 @@
 package io.curvefs.space.device.remote;
 
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.ReadableDevice;
-import io.curvefs.space.device.posix.NativeMemory;
 import java.io.IOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;

@@ -1,6 +1,7 @@
 package io.curvefs.space.device.remote;
 
 import io.curvefs.flow.ExponentialBackoff;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
@@ -9,7 +10,6 @@ import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
 import io.curvefs.space.device.flush.Durability;
 import io.curvefs.space.device.flush.FlushTurns;
-import io.curvefs.space.device.posix.NativeMemory;
 import java.io.IOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;

@@ -3,8 +3,8 @@ package io.curvefs.space.device.local;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.libc.LibC;
 import io.curvefs.space.device.DeviceTimeoutException;
-import io.curvefs.space.device.posix.LibC;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;
 import io.curvefs.space.device.testing.SparseFile;

@@ -2,10 +2,10 @@ package io.curvefs.space.device.remote;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.posix.LibC;
-import io.curvefs.space.device.posix.NativeMemory;
 import java.io.IOException;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;

@@ -1,7 +1,8 @@
-package io.curvefs.space.device.posix;
+package io.curvefs.libc;
 
 import com.kenai.jffi.MemoryIO;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 
 /** Memory by address, for what native functions read and write. */
 public final class NativeMemory {
@@ -12,6 +13,11 @@ public final class NativeMemory {
   /** Zeroed memory; whoever allocates it frees it. */
   public static long allocate(long bytes) {
     return IO.allocateMemory(bytes, true);
+  }
+
+  /** Allocates without zeroing, so the kernel provides each page on its first write. */
+  public static long allocateUntouched(long bytes) {
+    return IO.allocateMemory(bytes, false);
   }
 
   /** Ends what {@link #allocate} began. */
@@ -64,5 +70,30 @@ public final class NativeMemory {
   /** Writes a 64-bit number. */
   public static void putLong(long address, long value) {
     IO.putLong(address, value);
+  }
+
+  /** Writes a double. */
+  public static void putDouble(long address, double value) {
+    IO.putDouble(address, value);
+  }
+
+  /** Fills a range with zeros. */
+  public static void clear(long address, long bytes) {
+    IO.setMemory(address, bytes, (byte) 0);
+  }
+
+  /** Reads the bytes of a C string, without the NUL. */
+  public static byte[] string(long address) {
+    return IO.getZeroTerminatedByteArray(address);
+  }
+
+  /** Writes a C string. The memory must have room for the terminating NUL. */
+  public static void putString(long address, byte[] text) {
+    IO.putByteArray(address, Arrays.copyOf(text, text.length + 1), 0, text.length + 1);
+  }
+
+  /** Wraps the memory in a buffer that does not own it. */
+  public static ByteBuffer buffer(long address, int bytes) {
+    return IO.newDirectByteBuffer(address, bytes);
   }
 }

@@ -1,4 +1,4 @@
-package io.curvefs.space.device.posix;
+package io.curvefs.libc;
 
 import jnr.ffi.LastError;
 import jnr.ffi.Runtime;
@@ -11,10 +11,12 @@ public final class Errno {
   public static final int ENXIO = 6;
   public static final int EACCES = 13;
   public static final int EBUSY = 16;
+  public static final int EEXIST = 17;
   public static final int EINVAL = 22;
   public static final int ENOSPC = 28;
   public static final int EROFS = 30;
   public static final int ENOSYS = 38;
+  public static final int ENODATA = 61;
   public static final int EOPNOTSUPP = 95;
   public static final int ESHUTDOWN = 108;
 

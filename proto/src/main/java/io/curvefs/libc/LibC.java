@@ -1,7 +1,8 @@
-package io.curvefs.space.device.posix;
+package io.curvefs.libc;
 
 import jnr.ffi.LibraryLoader;
 import jnr.ffi.annotations.In;
+import jnr.ffi.annotations.Out;
 
 /** The functions of libc that we call; see section 2 of the manual. Addresses are plain numbers. */
 @SuppressWarnings("MethodName") // named by POSIX
@@ -10,6 +11,7 @@ public interface LibC {
   LibC INSTANCE = LibraryLoader.create(LibC.class).failImmediately().load("c");
 
   int O_RDWR = 2;
+  int O_CREAT = 0x40;
 
   /** Without O_CREAT: a block device that nobody has mounted or claimed. */
   int O_EXCL = 0x80;
@@ -38,15 +40,25 @@ public interface LibC {
   int EFD_NONBLOCK = 0x800;
   int EFD_CLOEXEC = 0x80000;
 
+  int POSIX_FADV_DONTNEED = 4;
+  int SC_CLK_TCK = 2;
+
   int open(String path, int flags, int mode);
+
+  /** A path given as bytes must end with a NUL, here and in the other functions. */
+  int open(@In byte[] path, int flags, int mode);
 
   int close(int descriptor);
 
   long pread(int descriptor, long buffer, long count, long offset);
 
+  long pread(int descriptor, @Out byte[] buffer, long count, long offset);
+
   long preadv2(int descriptor, @In long[] vector, int count, long offset, int flags);
 
   long pwrite(int descriptor, long buffer, long count, long offset);
+
+  long pwrite(int descriptor, @In byte[] buffer, long count, long offset);
 
   long read(int descriptor, long buffer, long count);
 
@@ -67,6 +79,50 @@ public interface LibC {
   int eventfd(int value, int flags);
 
   int setsockopt(int descriptor, int level, int option, long value, int length);
+
+  int pipe(@Out int[] descriptors);
+
+  int chdir(String path);
+
+  int ftruncate(int descriptor, long length);
+
+  int fsync(int descriptor);
+
+  void sync();
+
+  /** Returns the error instead of setting errno. */
+  int posix_fadvise(int descriptor, long offset, long length, int advice);
+
+  int madvise(long address, long length, int advice);
+
+  /** With six plain numbers, as for null offsets, the call through jnr-ffi ends in EINVAL. */
+  long copy_file_range(
+      int from, @In long[] fromOffset, int to, @In long[] toOffset, long bytes, int flags);
+
+  int mknod(@In byte[] path, int mode, long device);
+
+  int chmod(@In byte[] path, int mode);
+
+  int lchown(@In byte[] path, int uid, int gid);
+
+  int utimensat(int directory, @In byte[] path, @In long[] times, int flags);
+
+  long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
+
+  int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
+
+  long llistxattr(@In byte[] path, @Out byte[] names, long size);
+
+  long lgetxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
+
+  int lsetxattr(@In byte[] path, @In byte[] name, @In byte[] value, long size, int flags);
+
+  int lremovexattr(@In byte[] path, @In byte[] name);
+
+  /** The time is seconds and nanoseconds. */
+  int clock_gettime(int clock, @Out long[] time);
+
+  long sysconf(int name);
 
   String strerror(int error);
 }

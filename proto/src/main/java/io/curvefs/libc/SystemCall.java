@@ -1,4 +1,4 @@
-package io.curvefs.space.device.posix;
+package io.curvefs.libc;
 
 import com.kenai.jffi.CallContext;
 import com.kenai.jffi.Invoker;

@@ -1,0 +1,5 @@
+/** Bindings for libc, raw system calls and native memory. Depends on no other CurveFS package. */
+@NullMarked
+package io.curvefs.libc;
+
+import org.jspecify.annotations.NullMarked;
