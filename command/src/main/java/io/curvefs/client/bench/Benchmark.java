@@ -4,6 +4,7 @@ import io.curvefs.client.bench.Results.Place;
 import io.curvefs.client.bench.Results.Series;
 import io.curvefs.client.installation.Cleanup;
 import io.curvefs.client.installation.Trees;
+import io.curvefs.client.terminal.LiveBar;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -60,7 +61,7 @@ public final class Benchmark implements AutoCloseable {
     int rounds = options.rounds() * options.crews().size() + 1;
     long steps = (long) rounds * (Item.values().length * places + rawSteps);
     Results results = new Results();
-    try (Progress progress = Progress.onStandardError("bench", steps)) {
+    try (LiveBar progress = LiveBar.withEta("bench", steps)) {
       round(new Round(options.warmUp(), options.threads(), 0, new Results()), progress);
       for (int number = 1; number <= options.rounds(); number++) {
         for (int threads : options.crews()) {
@@ -91,7 +92,7 @@ public final class Benchmark implements AutoCloseable {
   /** The files of one round in one place. */
   private record Share(Place place, Target target, Path files, FileWork work) {}
 
-  private void round(Round round, Progress progress) throws IOException {
+  private void round(Round round, LiveBar progress) throws IOException {
     long seed = options.seed() + 1_000L * round.number + round.threads;
     FileWork work = new FileWork(round.options, round.threads, seed);
     List<Share> shares = new ArrayList<>();
@@ -128,7 +129,7 @@ public final class Benchmark implements AutoCloseable {
     return new Share(place, target, files, work);
   }
 
-  private void measure(Item item, Share share, Round round, Progress progress) throws IOException {
+  private void measure(Item item, Share share, Round round, LiveBar progress) throws IOException {
     String step = round.title(share.target.directory() + ": " + item.title());
     progress.begin(step);
     if (item.cold()) {
@@ -153,7 +154,7 @@ public final class Benchmark implements AutoCloseable {
 
   /** The object store alone, before the items that it bounds. */
   private static void measureRaw(
-      RawS3 raw, RawS3.Objects objects, Item item, Round round, Progress progress)
+      RawS3 raw, RawS3.Objects objects, Item item, Round round, LiveBar progress)
       throws IOException {
     if (!RAW_ITEMS.contains(item)) {
       return;

@@ -2,6 +2,7 @@ package io.curvefs.client.cli;
 
 import io.curvefs.client.inspect.InodeReads;
 import io.curvefs.client.objects.BucketCheck;
+import io.curvefs.client.terminal.LiveProgress;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -23,12 +24,15 @@ record BucketReport(
   static BucketReport of(AskedFileSystem asked, boolean read) throws IOException {
     InodeReads reads = new InodeReads(asked);
     try (ObjectStore store = asked.bucket("its space allocation is checked instead");
-        TaskBars bars = new TaskBars()) {
-      BucketCheck.Findings findings = new BucketCheck(reads, store, read, bars).run();
+        LiveProgress bars = new LiveProgress()) {
+      BucketCheck.Findings findings = new BucketCheck(reads, store, read, bars::showTask).run();
       List<Long> damaged =
           findings.damages().stream().map(each -> each.file().value()).distinct().toList();
       return new BucketReport(
-          reads.fileSystem().getName(), findings, NamedInode.all(reads, damaged, bars), read);
+          reads.fileSystem().getName(),
+          findings,
+          NamedInode.all(reads, damaged, bars::showTask),
+          read);
     }
   }
 

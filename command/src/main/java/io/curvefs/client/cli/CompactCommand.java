@@ -3,6 +3,7 @@ package io.curvefs.client.cli;
 import io.curvefs.client.inspect.InodeReads;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.objects.TreeCompaction;
+import io.curvefs.client.terminal.LiveProgress;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.ObjectStore;
 import java.io.IOException;
@@ -50,7 +51,7 @@ final class CompactCommand extends PathCommand {
     TreeCompaction work;
     Map<Long, NamedInode> failed = new HashMap<>();
     try (AdminClient client = connect();
-        TaskBars bars = new TaskBars()) {
+        LiveProgress bars = new LiveProgress()) {
       AskedFileSystem asked = new AskedFileSystem(client, fileSystem());
       InodeReads reads = new InodeReads(asked);
       try (ObjectStore store =
@@ -64,12 +65,12 @@ final class CompactCommand extends PathCommand {
                 store,
                 meta == null ? null : QuotaAdminCommand.namespace(meta),
                 clones,
-                bars);
+                bars::showTask);
         work.run(find(reads, path));
       }
       List<Long> ids =
           work.failures().stream().map(each -> each.file().value()).distinct().toList();
-      NamedInode.all(reads, ids, bars).forEach(file -> failed.put(file.id(), file));
+      NamedInode.all(reads, ids, bars::showTask).forEach(file -> failed.put(file.id(), file));
     }
     if (json) {
       Json.print(described(work, failed));

@@ -3,6 +3,7 @@ package io.curvefs.client.cli;
 import io.curvefs.client.inspect.InodeReads;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.objects.BucketSweep;
+import io.curvefs.client.terminal.LiveProgress;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.Printable;
@@ -89,14 +90,18 @@ final class GcCommand extends FileSystemCommand {
     BucketSweep sweep;
     Collection<Kept> journals;
     try (AdminClient client = connect();
-        TaskBars bars = new TaskBars()) {
+        LiveProgress bars = new LiveProgress()) {
       AskedFileSystem asked = new AskedFileSystem(client, name);
       try (ObjectStore store = asked.bucket("'curvefs fsck " + name + "' checks its space");
           MetaClient session = delete ? connect(name, "curvefs gc") : null) {
         asked.requireWriting(session);
         sweep =
             new BucketSweep(
-                new InodeReads(asked), store, wish, (key, bytes) -> leaked(key, bars), bars);
+                new InodeReads(asked),
+                store,
+                wish,
+                (key, bytes) -> leaked(key, bars),
+                bars::showTask);
         run(sweep);
         journals = journals(sweep, store);
       }
@@ -122,7 +127,7 @@ final class GcCommand extends FileSystemCommand {
     }
   }
 
-  private void leaked(String key, TaskBars bars) {
+  private void leaked(String key, LiveProgress bars) {
     if (list && !json) {
       bars.clear();
       System.out.println(key);

@@ -6,6 +6,7 @@ import io.curvefs.client.inspect.InodeReads;
 import io.curvefs.client.inspect.WorkProgress;
 import io.curvefs.client.objects.ObjectOwners;
 import io.curvefs.client.objects.ObjectPiece;
+import io.curvefs.client.terminal.LiveProgress;
 import io.curvefs.client.text.Printable;
 import io.curvefs.client.text.RawText;
 import io.curvefs.error.Refusal;
@@ -77,14 +78,15 @@ final class InfoCommand extends PathCommand {
     }
     Mounted mounted = what == null ? lookForMount(false) : null;
     try (AdminClient client = connect();
-        TaskBars bars = new TaskBars()) {
+        LiveProgress bars = new LiveProgress()) {
       AskedFileSystem asked = new AskedFileSystem(client, fileSystem());
       Matcher object = OBJECT.matcher(what == null || what.startsWith("/") ? "" : what);
       if (object.matches()) {
         tellObject(asked, key(asked.routing().getFileSystem(), object), bars);
       } else {
         InodeReads reads = new InodeReads(asked);
-        InodeReport report = new InodeReport(reads, named(reads, mounted, bars), piecesMax);
+        InodeReport report =
+            new InodeReport(reads, named(reads, mounted, bars::showTask), piecesMax);
         bars.clear();
         if (json) {
           Json.print(report.described());
@@ -149,13 +151,14 @@ final class InfoCommand extends PathCommand {
         Integer.parseInt(typed.group(4)));
   }
 
-  private void tellObject(AskedFileSystem asked, BlockKey key, TaskBars bars) throws IOException {
+  private void tellObject(AskedFileSystem asked, BlockKey key, LiveProgress bars)
+      throws IOException {
     InodeReads reads = new InodeReads(asked);
     ObjectOwners owners;
     try (ObjectStore store = asked.bucket("give a path or an inode")) {
-      owners = ObjectOwners.of(reads, store, key, bars);
+      owners = ObjectOwners.of(reads, store, key, bars::showTask);
     }
-    List<NamedInode> files = NamedInode.all(reads, owners.files().keySet(), bars);
+    List<NamedInode> files = NamedInode.all(reads, owners.files().keySet(), bars::showTask);
     Optional<Session> writer =
         asked.sessions().stream()
             .filter(session -> session.getId() == key.sliceId() >>> Integer.SIZE)

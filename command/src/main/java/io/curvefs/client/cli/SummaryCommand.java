@@ -2,6 +2,7 @@ package io.curvefs.client.cli;
 
 import io.curvefs.client.inspect.InodeReads;
 import io.curvefs.client.inspect.TreeSums;
+import io.curvefs.client.terminal.LiveProgress;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import java.io.IOException;
@@ -57,9 +58,9 @@ final class SummaryCommand extends PathCommand {
     }
     TreeSums sums;
     try (AdminClient client = connect();
-        TaskBars bars = new TaskBars()) {
+        LiveProgress bars = new LiveProgress()) {
       InodeReads reads = new InodeReads(new AskedFileSystem(client, fileSystem()));
-      sums = TreeSums.of(reads, find(reads, path), depth, bars);
+      sums = TreeSums.of(reads, find(reads, path), depth, bars::showTask);
     }
     if (json) {
       JsonObject described = new JsonObject().with("file_system", fileSystem());

@@ -1,11 +1,15 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.defrag.DefragListener;
 import io.curvefs.client.defrag.Defragmenter;
+import io.curvefs.client.defrag.FileEnd;
 import io.curvefs.client.defrag.Totals;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.pace.Bandwidth;
+import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.terminal.LiveProgress;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.volume.KnownVolumes;
 import io.curvefs.client.volume.Mover;
@@ -68,14 +72,45 @@ final class VolumeDefragCommand extends FileSystemCommand {
       KnownVolumes volumes = new KnownVolumes(meta);
       try (Mover mover = Mover.open(namespace, volumes.forWriting(), volumes.numbers(), limit)) {
         DefragReport report = new DefragReport(name, defragmenter.survey());
-        Totals after;
-        try (DefragProgress progress = new DefragProgress(report, json)) {
-          after = defragmenter.run(mover, progress);
-        }
-        report.ended(after);
+        report.ended(defragment(defragmenter, mover, report));
         report.print(json);
         return report.exit();
       }
+    }
+  }
+
+  /** Runs the defragmenter and, unless the output is JSON, shows its progress. */
+  private Totals defragment(Defragmenter defragmenter, Mover mover, DefragReport report)
+      throws IOException, InterruptedException {
+    if (!json) {
+      System.err.println(DefragReport.text(report.before()));
+    }
+    LiveProgress lines = new LiveProgress(); // unused on a terminal, so there is nothing to clear
+    try (LiveBar bar =
+        json ? LiveBar.NONE : LiveBar.ofBytes("defrag", report.before().bytesToMove())) {
+      return defragmenter.run(
+          mover,
+          new DefragListener() {
+            @Override
+            public void ended(FileEnd end) {
+              report.ended(end);
+              show();
+            }
+
+            @Override
+            public void copied(long bytes) {
+              report.copied(bytes);
+              show();
+            }
+
+            private void show() {
+              if (bar.isShown()) {
+                bar.show(report.bytesCopied(), report.filesEnded() + " files, " + report.rate());
+              } else if (!json) {
+                lines.show(report.progress());
+              }
+            }
+          });
     }
   }
 }

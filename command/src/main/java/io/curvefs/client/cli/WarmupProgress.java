@@ -6,14 +6,14 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.Printable;
 import io.curvefs.client.warmup.JobState;
 import io.curvefs.client.warmup.JobStatus;
+import io.curvefs.flow.ExponentialBackoff;
 import java.io.IOException;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /** Watches a job to its end: a bar on a terminal, else a line every few seconds. */
 final class WarmupProgress {
-  private static final long LOOK_MILLIS_MIN = 20;
-  private static final long LOOK_MILLIS_MAX = 500;
+  private static final ExponentialBackoff POLL_MILLIS = new ExponentialBackoff(20, 500);
 
   /** Without a bar to show, something is said after so long, then after twice as long. */
   private static final long SILENCE_NANOS = TimeUnit.SECONDS.toNanos(5);
@@ -27,7 +27,7 @@ final class WarmupProgress {
    */
   static JobStatus await(WarmupHandle mount, int id, boolean quiet)
       throws IOException, InterruptedException {
-    long pause = LOOK_MILLIS_MIN;
+    long pause = POLL_MILLIS.first();
     boolean totalsTold = false;
     long began = System.nanoTime();
     long silence = SILENCE_NANOS;
@@ -64,7 +64,7 @@ final class WarmupProgress {
                   : "curvefs: job " + id + patience(job));
         }
         TimeUnit.MILLISECONDS.sleep(pause);
-        pause = Math.min(LOOK_MILLIS_MAX, pause * 2);
+        pause = POLL_MILLIS.after(pause);
       }
     } finally {
       bar.close();

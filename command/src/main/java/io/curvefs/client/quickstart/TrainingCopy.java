@@ -7,9 +7,9 @@ import static java.nio.file.StandardOpenOption.WRITE;
 
 import io.curvefs.client.bench.Content;
 import io.curvefs.client.bench.Crew;
-import io.curvefs.client.bench.Progress;
 import io.curvefs.client.quickstart.TrainingSet.Part;
 import io.curvefs.client.quickstart.TrainingSet.Sample;
+import io.curvefs.client.terminal.LiveBar;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -171,7 +171,7 @@ public final class TrainingCopy implements AutoCloseable {
   }
 
   private <T> double share(String what, List<T> order, Crew.Step<T> step) throws IOException {
-    try (Progress progress = Progress.onStandardError(what, order.size())) {
+    try (LiveBar progress = LiveBar.withEta(what, order.size())) {
       return crew.share(
           threads,
           order,

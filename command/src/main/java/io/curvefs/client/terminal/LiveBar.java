@@ -1,14 +1,16 @@
 package io.curvefs.client.terminal;
 
+import java.util.function.UnaryOperator;
 import me.tongfei.progressbar.ConsoleProgressBarConsumer;
 import me.tongfei.progressbar.ProgressBar;
 import me.tongfei.progressbar.ProgressBarBuilder;
 import me.tongfei.progressbar.ProgressBarStyle;
 import org.jspecify.annotations.Nullable;
 
-/** Shows how far something else has come, if standard error is a terminal. For one thread. */
+/** Shows how far something else has come, if standard error is a terminal. Thread-safe. */
 public final class LiveBar implements AutoCloseable {
   private static final int COLUMNS = 110;
+  private static final int COLUMNS_WITH_ETA = 100;
   private static final long MIB = 1 << 20;
 
   /** Fewer bytes than so many MiB are shown in KiB. */
@@ -29,26 +31,35 @@ public final class LiveBar implements AutoCloseable {
    */
   public static LiveBar ofBytes(String task, long bytes) {
     boolean many = bytes >= MIB_MIN * MIB;
-    return onStandardError(task, bytes, many ? " MiB" : " KiB", many ? MIB : MIB / 1024);
+    return onStandardError(
+        task,
+        bytes,
+        COLUMNS,
+        bar -> bar.hideEta().setUnit(many ? " MiB" : " KiB", many ? MIB : MIB / 1024));
   }
 
   /** As {@link #ofBytes}, of steps, files or rows. */
   public static LiveBar ofSteps(String task, long steps) {
-    return onStandardError(task, steps, "", 1);
+    return onStandardError(task, steps, COLUMNS, ProgressBarBuilder::hideEta);
   }
 
-  private static LiveBar onStandardError(String task, long steps, String unit, long unitSteps) {
+  /** As {@link #ofSteps}, with an estimate of the remaining time. */
+  public static LiveBar withEta(String task, long steps) {
+    return onStandardError(task, steps, COLUMNS_WITH_ETA, UnaryOperator.identity());
+  }
+
+  private static LiveBar onStandardError(
+      String task, long steps, int columns, UnaryOperator<ProgressBarBuilder> style) {
     if (!Terminal.isError()) {
       return NONE;
     }
     return new LiveBar(
-        new ProgressBarBuilder()
+        style
+            .apply(new ProgressBarBuilder())
             .setTaskName(task)
             .setInitialMax(Math.max(1, steps))
-            .setUnit(unit, unitSteps)
             .setStyle(ProgressBarStyle.ASCII)
-            .hideEta() // said by who knows more
-            .setConsumer(new ConsoleProgressBarConsumer(System.err, COLUMNS))
+            .setConsumer(new ConsoleProgressBarConsumer(System.err, columns))
             .clearDisplayOnFinish()
             .build());
   }
@@ -61,6 +72,28 @@ public final class LiveBar implements AutoCloseable {
     if (bar != null) {
       bar.stepTo(Math.min(done, bar.getMax()));
       bar.setExtraMessage(" " + more);
+    }
+  }
+
+  /** Shows the name of the current step beside the bar. */
+  public void begin(String step) {
+    if (bar != null) {
+      bar.setExtraMessage(step);
+    }
+  }
+
+  /** Counts one finished step. */
+  public void advance() {
+    if (bar != null) {
+      bar.step();
+    }
+  }
+
+  /** Counts one finished step, and prints its result if no bar is shown. */
+  public void end(String result) {
+    advance();
+    if (bar == null) {
+      System.err.println(result);
     }
   }
 

@@ -3,8 +3,8 @@ package io.curvefs.client.terminal;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Shows on standard error a count whose end is not known: in place on a terminal, else as a line
- * every few seconds. For one thread.
+ * Shows a command's progress on standard error: in place on a terminal, otherwise as a line every
+ * few seconds. Not thread-safe.
  */
 public final class LiveProgress implements AutoCloseable {
   private static final String CLEAR = "\r\033[K";
@@ -12,6 +12,8 @@ public final class LiveProgress implements AutoCloseable {
   private final boolean isTerminal = Terminal.isError();
   private final long everyNanos = TimeUnit.MILLISECONDS.toNanos(isTerminal ? 200 : 5000);
   private long shownAt = System.nanoTime();
+  private LiveBar bar = LiveBar.NONE;
+  private String currentTask = "";
 
   public void show(String text) {
     long now = System.nanoTime();
@@ -22,8 +24,34 @@ public final class LiveProgress implements AutoCloseable {
     }
   }
 
+  /**
+   * Shows one of several consecutive tasks: as a bar if possible, otherwise as a count.
+   *
+   * @param total 0 if unknown
+   */
+  public void showTask(String task, long done, long total) {
+    if (!task.equals(currentTask)) {
+      clear();
+      currentTask = task;
+      bar = total > 0 ? LiveBar.ofSteps(task, total) : LiveBar.NONE;
+    }
+    if (bar.isShown()) {
+      bar.show(done, "");
+    } else {
+      show(task + ": " + done + (total >= done && total > 0 ? " of " + total : ""));
+    }
+  }
+
   @Override
   public void close() {
+    clear();
+  }
+
+  /** Frees the line for other output. */
+  public void clear() {
+    bar.close();
+    bar = LiveBar.NONE;
+    currentTask = "";
     if (isTerminal) {
       System.err.print(CLEAR);
       System.err.flush();
