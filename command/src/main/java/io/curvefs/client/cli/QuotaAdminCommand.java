@@ -47,7 +47,7 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
 
   /** With one slash before each name. */
   static String shown(ByteString path) {
-    return DirectoryPaths.names(path).stream()
+    return RawText.names(path).stream()
         .map(each -> RawText.of(each.toByteArray()))
         .collect(Collectors.joining("/", "/", ""));
   }

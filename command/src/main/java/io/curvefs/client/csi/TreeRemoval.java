@@ -2,15 +2,15 @@ package io.curvefs.client.csi;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.PagedTreeWalker;
+import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
@@ -22,35 +22,10 @@ final class TreeRemoval {
   /** Requests under way at once: they share entries of the raft log. */
   private static final int THREADS = 16;
 
-  private final NamespaceClient namespace;
-  private final ExecutorService threads;
+  /** A directory is visited twice: to empty it, and then to remove it. */
+  private record Directory(InodeId parent, ByteString name, InodeId id, boolean isEmptied) {}
 
-  /** The directories that were entered, the innermost first; a tree may be deeper than a stack. */
-  private final Deque<Level> way = new ArrayDeque<>();
-
-  /** A directory that is being emptied. */
-  private static final class Level {
-    final InodeId parent;
-    final ByteString name;
-    final InodeId directory;
-
-    /** Of the last page that was listed. */
-    final Deque<DirectoryEntry> subdirectories = new ArrayDeque<>();
-
-    ByteString after = ByteString.EMPTY;
-    boolean isListed;
-
-    Level(InodeId parent, ByteString name, InodeId directory) {
-      this.parent = parent;
-      this.name = name;
-      this.directory = directory;
-    }
-  }
-
-  private TreeRemoval(NamespaceClient namespace, ExecutorService threads) {
-    this.namespace = namespace;
-    this.threads = threads;
-  }
+  private TreeRemoval() {}
 
   /**
    * @throws RefusedException ENOTEMPTY when somebody goes on writing there; a repetition removes
@@ -60,43 +35,45 @@ final class TreeRemoval {
       throws IOException {
     ExecutorService threads = Executors.newFixedThreadPool(THREADS);
     try {
-      new TreeRemoval(namespace, threads).run(new Level(parent, name, directory));
+      PagedTreeWalker<Directory> walker =
+          new PagedTreeWalker<>(new Directory(parent, name, directory, false), ByteString.EMPTY);
+      while (walker.hasNext()) {
+        Cursor<Directory> cursor = walker.next();
+        Directory at = cursor.directory();
+        if (at.isEmptied) {
+          namespace.names().removeDirectory(at.parent, at.name);
+          continue;
+        }
+        NamespaceClient.Page page = namespace.list(at.id, cursor.after(), namespace.beginListing());
+        List<Directory> next = removeFiles(namespace, threads, at.id, page);
+        if (page.resumeAfter() == null) {
+          next.add(new Directory(at.parent, at.name, at.id, true));
+        }
+        walker.listed(cursor, page.resumeAfter(), next);
+      }
     } finally {
       threads.shutdownNow();
     }
   }
 
-  private void run(Level top) throws IOException {
-    way.push(top);
-    while (!way.isEmpty()) {
-      Level level = way.element();
-      DirectoryEntry next = level.subdirectories.poll();
-      if (next != null) {
-        way.push(
-            new Level(level.directory, next.getName(), new InodeId(next.getDentry().getChild())));
-      } else if (!level.isListed) {
-        removeFilesOfNextPage(level);
-      } else {
-        namespace.names().removeDirectory(level.parent, level.name);
-        way.pop();
-      }
-    }
-  }
-
-  private void removeFilesOfNextPage(Level level) throws IOException {
-    NamespaceClient.Page page =
-        namespace.list(level.directory, level.after, namespace.beginListing());
-    level.isListed = page.last() || page.entries().isEmpty();
+  /** Unlinks the files of a page and returns its subdirectories. */
+  private static List<Directory> removeFiles(
+      NamespaceClient namespace,
+      ExecutorService threads,
+      InodeId directory,
+      NamespaceClient.Page page)
+      throws IOException {
+    List<Directory> subdirectories = new ArrayList<>();
     List<Future<?>> removals = new ArrayList<>();
     for (DirectoryEntry entry : page.entries()) {
-      level.after = entry.getName();
       if (entry.getDentry().getType() == FileType.DIRECTORY) {
-        level.subdirectories.add(entry);
+        InodeId child = new InodeId(entry.getDentry().getChild());
+        subdirectories.add(new Directory(directory, entry.getName(), child, false));
       } else {
         removals.add(
             threads.submit(
                 () -> {
-                  namespace.names().unlink(level.directory, entry.getName());
+                  namespace.names().unlink(directory, entry.getName());
                   return entry;
                 }));
       }
@@ -104,6 +81,7 @@ final class TreeRemoval {
     for (Future<?> removal : removals) {
       await(removal);
     }
+    return subdirectories;
   }
 
   /** Each request has a bound of its own. */

@@ -1,16 +1,23 @@
 package io.curvefs.client.defrag;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.PagedTreeWalker;
+import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.client.text.RawText;
 import io.curvefs.client.volume.FileMover;
 import io.curvefs.client.volume.Mover;
+import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 
 /**
  * Walks through the tree of a file system on volumes and moves what lies in pieces. Files are moved
@@ -24,7 +31,14 @@ public final class Defragmenter {
   /** Failures one behind the other: metaservers or volumes are not there any more. */
   private static final int FAILURES_MAX = 10;
 
+  /** The most hard-linked files that are remembered; others may be visited once per name. */
+  private static final int LINKED_MAX = 1_000_000;
+
+  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
+
   private final NamespaceClient namespace;
+
+  private record Directory(ByteString path, InodeId id) {}
 
   public Defragmenter(NamespaceClient namespace) {
     this.namespace = namespace;
@@ -50,26 +64,59 @@ public final class Defragmenter {
   }
 
   /** One walk through the tree, which adds up what it finds. */
-  private class Survey implements FileWalk.Visitor {
+  private class Survey {
     private final Map<InodeId, ByteString> waiting = new LinkedHashMap<>();
+    private final Set<InodeId> linked = new HashSet<>();
     private Totals totals = Totals.NONE;
 
     Totals run() throws IOException, InterruptedException {
-      new FileWalk(namespace, this).walk();
+      PagedTreeWalker<Directory> walker =
+          new PagedTreeWalker<>(new Directory(ByteString.EMPTY, InodeId.ROOT), ByteString.EMPTY);
+      while (walker.hasNext()) {
+        list(walker, walker.next());
+      }
       flush();
       return totals;
     }
 
-    @Override
-    public void file(ByteString path, InodeId inode) throws IOException, InterruptedException {
+    private void list(PagedTreeWalker<Directory> walker, Cursor<Directory> cursor)
+        throws IOException, InterruptedException {
+      Directory directory = cursor.directory();
+      NamespaceClient.WholePage page;
+      try {
+        page = namespace.listWhole(directory.id, cursor.after());
+      } catch (RefusedException e) {
+        if (e.refusal() != Refusal.ENOENT) {
+          failed(directory.path.isEmpty() ? SLASH : directory.path, e);
+        }
+        return;
+      }
+      List<Directory> subdirectories = new ArrayList<>();
+      for (NamespaceClient.WholeEntry entry : page.entries()) {
+        Attributes child = entry.attributes();
+        ByteString path = directory.path.concat(SLASH).concat(entry.name());
+        if (child != null && child.isDirectory()) {
+          subdirectories.add(new Directory(path, child.id()));
+        } else if (child != null && child.isRegular() && isFirstName(child)) {
+          file(path, child.id());
+        }
+      }
+      walker.listed(cursor, page.resumeAfter(), subdirectories);
+    }
+
+    private boolean isFirstName(Attributes file) {
+      return file.nlink() < 2 || linked.size() == LINKED_MAX || linked.add(file.id());
+    }
+
+    private void file(ByteString path, InodeId inode) throws IOException, InterruptedException {
       waiting.put(inode, path);
       if (waiting.size() == FILES_PER_REQUEST) {
         flush();
       }
     }
 
-    @Override
-    public void failed(ByteString path, IOException reason) throws IOException {
+    /** A directory could not be listed, or a file could not be inspected. */
+    void failed(ByteString path, IOException reason) throws IOException {
       throw new IOException(text(path) + ": " + reason.getMessage(), reason);
     }
 
@@ -147,7 +194,7 @@ public final class Defragmenter {
     }
 
     @Override
-    public void failed(ByteString path, IOException reason) throws IOException {
+    void failed(ByteString path, IOException reason) throws IOException {
 
       String message = String.valueOf(reason.getMessage()).replace('\n', ' ');
       listener.ended(new FileEnd(text(path), FileEnd.Kind.FAILED, message));

@@ -1,7 +1,7 @@
 package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.paths.DirectoryPaths;
+import io.curvefs.client.text.RawText;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
@@ -199,7 +199,7 @@ public final class InodeReads {
    */
   public Inode find(ByteString path) throws IOException {
     InodeId at = InodeId.ROOT;
-    for (ByteString name : DirectoryPaths.names(path)) {
+    for (ByteString name : RawText.names(path)) {
       Lookup.Builder lookup = Lookup.newBuilder().setParent(at.value()).setName(name);
       at = new InodeId(ask(at, ReadRequest.newBuilder().setLookup(lookup)).getDentry().getChild());
     }

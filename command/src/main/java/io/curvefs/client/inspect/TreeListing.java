@@ -1,6 +1,8 @@
 package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.PagedTreeWalker;
+import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
@@ -14,6 +16,7 @@ import io.curvefs.proto.ReadRequest;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
@@ -34,9 +37,6 @@ public final class TreeListing<T> {
   private final Visitor<T> visitor;
   private final WorkProgress progress;
 
-  /** The deepest first, so that few wait. */
-  private final Deque<Page<T>> waiting = new ArrayDeque<>();
-
   /** Files with several names that were seen. */
   private final Set<Long> linked = new HashSet<>();
 
@@ -48,9 +48,9 @@ public final class TreeListing<T> {
     void files(T parent, List<Inode> files) throws IOException;
   }
 
-  private record Page<T>(T known, InodeId directory, ByteString after) {}
+  private record Directory<T>(T known, InodeId id) {}
 
-  private record Asked<T>(Page<T> page, CompletableFuture<ReadReply> answer) {}
+  private record Asked<T>(Cursor<Directory<T>> page, CompletableFuture<ReadReply> answer) {}
 
   public TreeListing(InodeReads reads, Visitor<T> visitor, WorkProgress progress) {
     this.reads = reads;
@@ -62,31 +62,34 @@ public final class TreeListing<T> {
     long total = top.equals(InodeId.ROOT) ? reads.count() : 0;
     long names = 0;
     Deque<Asked<T>> asked = new ArrayDeque<>();
-    waiting.push(new Page<>(known, top, ByteString.EMPTY));
-    while (!waiting.isEmpty() || !asked.isEmpty()) {
-      while (!waiting.isEmpty() && asked.size() < PAGES_AT_ONCE) {
-        asked.add(ask(waiting.pop()));
+    PagedTreeWalker<Directory<T>> walker =
+        new PagedTreeWalker<>(new Directory<>(known, top), ByteString.EMPTY);
+    while (walker.hasNext() || !asked.isEmpty()) {
+      while (walker.hasNext() && asked.size() < PAGES_AT_ONCE) {
+        asked.add(ask(walker.next()));
       }
-      names += take(asked.remove());
+      names += take(walker, asked.remove());
       progress.show("listing names", names, total);
     }
   }
 
-  private Asked<T> ask(Page<T> page) throws IOException {
+  private Asked<T> ask(Cursor<Directory<T>> page) throws IOException {
     ListDirectory.Builder list =
         ListDirectory.newBuilder()
-            .setInode(page.directory.value())
-            .setAfter(page.after)
+            .setInode(page.directory().id.value())
+            .setAfter(page.after())
             .setLimit(NAMES_PER_PAGE);
     return new Asked<>(
         page,
         reads
             .reader()
-            .read(reads.groupOf(page.directory), ReadRequest.newBuilder().setListDirectory(list)));
+            .read(
+                reads.groupOf(page.directory().id),
+                ReadRequest.newBuilder().setListDirectory(list)));
   }
 
   /** Returns how many names there were. */
-  private int take(Asked<T> asked) throws IOException {
+  private int take(PagedTreeWalker<Directory<T>> walker, Asked<T> asked) throws IOException {
     ReadReply reply;
     try {
       reply = InodeReads.await(asked.answer);
@@ -96,31 +99,30 @@ public final class TreeListing<T> {
       }
       return 0; // removed meanwhile
     }
-    Page<T> page = asked.page;
-    if (!reply.getEnd()) {
-      waiting.push(
-          new Page<>(
-              page.known, page.directory, reply.getEntries(reply.getEntriesCount() - 1).getName()));
-    }
+    T known = asked.page.directory().known;
+    List<Directory<T>> subdirectories = new ArrayList<>();
     List<Inode> files = new ArrayList<>();
     List<Long> elsewhere = new ArrayList<>();
     for (DirectoryEntry entry : reply.getEntriesList()) {
       Dentry dentry = entry.getDentry();
       if (dentry.getType() == FileType.DIRECTORY) {
-        waiting.push(
-            new Page<>(
-                visitor.directory(page.known, entry.getName()),
-                new InodeId(dentry.getChild()),
-                ByteString.EMPTY));
+        subdirectories.add(
+            new Directory<>(
+                visitor.directory(known, entry.getName()), new InodeId(dentry.getChild())));
       } else if (entry.getInode().isEmpty()) {
         elsewhere.add(dentry.getChild());
       } else {
         files.add(Inode.parseFrom(entry.getInode()));
       }
     }
+    Collections.reverse(subdirectories); // the order decides where a hard-linked file counts
+    walker.listed(
+        asked.page,
+        reply.getEnd() ? null : reply.getEntries(reply.getEntriesCount() - 1).getName(),
+        subdirectories);
     files.addAll(reads.inodes(elsewhere));
     files.removeIf(file -> file.getNlink() > 1 && !linked.add(file.getId()));
-    visitor.files(page.known, files);
+    visitor.files(known, files);
     return reply.getEntriesCount();
   }
 }

@@ -4,14 +4,13 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetadataCache;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.text.RawText;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
-import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
@@ -38,28 +37,13 @@ public final class DirectoryPaths {
    */
   public InodeId find(ByteString path) throws RefusedException {
     InodeId at = InodeId.ROOT;
-    for (ByteString name : names(path)) {
+    for (ByteString name : RawText.names(path)) {
       at = namespace.child(at, name);
     }
     if (!namespace.attributes(at).isDirectory()) {
       throw new RefusedException(Refusal.ENOTDIR);
     }
     return at;
-  }
-
-  /** What stands between the slashes. */
-  public static List<ByteString> names(ByteString path) {
-    List<ByteString> names = new ArrayList<>();
-    int begin = 0;
-    for (int at = 0; at <= path.size(); at++) {
-      if (at == path.size() || path.byteAt(at) == '/') {
-        if (at > begin) {
-          names.add(path.substring(begin, at));
-        }
-        begin = at + 1;
-      }
-    }
-    return names;
   }
 
   /** The root's is empty. Null: the directory is not there. */
@@ -90,16 +74,15 @@ public final class DirectoryPaths {
     Map<InodeId, ByteString> found = new HashMap<>();
     MetadataCache.Listing listing = namespace.beginListing();
     ByteString after = ByteString.EMPTY;
-    NamespaceClient.Page page;
-    do {
-      page = namespace.list(directory, after, listing);
+    while (after != null) {
+      NamespaceClient.Page page = namespace.list(directory, after, listing);
       for (DirectoryEntry entry : page.entries()) {
-        after = entry.getName();
         if (entry.getDentry().getType() == FileType.DIRECTORY) {
           found.put(new InodeId(entry.getDentry().getChild()), entry.getName());
         }
       }
-    } while (!page.last() && !page.entries().isEmpty());
+      after = page.resumeAfter();
+    }
     names.put(directory, found);
     return found;
   }

@@ -3,6 +3,8 @@ package io.curvefs.client.quota;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.PagedTreeWalker;
+import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
@@ -14,6 +16,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One walk through a tree: what each quota in it should count, and which inodes name other quotas
@@ -25,10 +28,13 @@ final class TreeCensus {
 
   private final NamespaceClient namespace;
   private final LongConsumer progress;
-  private final Deque<Place> waiting = new ArrayDeque<>();
   private final Map<InodeId, Linked> linked = new HashMap<>();
   private final Map<InodeId, Sum> sums = new LinkedHashMap<>();
   private final Map<InodeId, Strays> strays = new LinkedHashMap<>();
+
+  /** The subdirectories found so far in the directory that is being listed, last first. */
+  private final Deque<Place> found = new ArrayDeque<>();
+
   private long names;
 
   /** What lies below a directory with a quota. */
@@ -56,9 +62,17 @@ final class TreeCensus {
     Attributes directory = namespace.attributes(top);
     List<Long> above = new ArrayList<>(directory.extras().getTreesList());
     above.remove(Long.valueOf(top.value()));
-    enter(directory, path, above);
-    while (!waiting.isEmpty()) {
-      list(waiting.pop());
+    PagedTreeWalker<Place> walker =
+        new PagedTreeWalker<>(enter(directory, path, above), ByteString.EMPTY);
+    while (walker.hasNext()) {
+      Cursor<Place> cursor = walker.next();
+      ByteString resumeAfter = list(cursor.directory(), cursor.after());
+      if (resumeAfter != null) {
+        walker.listed(cursor, resumeAfter, List.of());
+      } else {
+        walker.listed(cursor, null, List.copyOf(found));
+        found.clear();
+      }
     }
 
     for (Linked one : linked.values()) {
@@ -71,43 +85,42 @@ final class TreeCensus {
     }
   }
 
-  private List<Long> enter(Attributes directory, ByteString path, List<Long> above) {
+  private Place enter(Attributes directory, ByteString path, List<Long> above) {
     List<Long> trees = new ArrayList<>(above);
     if (directory.extras().hasQuota()) {
       trees.add(directory.id().value());
       sums.put(directory.id(), new Sum(path, 0, 0));
     }
-    waiting.push(new Place(directory.id(), path, trees));
-    return trees;
+    return new Place(directory.id(), path, trees);
   }
 
-  private void list(Place place) throws RefusedException {
-    ByteString after = ByteString.EMPTY;
+  /** Counts one page. Returns where the next page starts, or null if there is none. */
+  private @Nullable ByteString list(Place place, ByteString after) throws RefusedException {
     NamespaceClient.WholePage page;
-    do {
-      try {
-        page = namespace.listWhole(place.directory, after);
-      } catch (RefusedException e) {
-        if (e.refusal() == Refusal.ENOENT) {
-          return; // removed meanwhile
-        }
-        throw e;
+    try {
+      page = namespace.listWhole(place.directory, after);
+    } catch (RefusedException e) {
+      if (e.refusal() == Refusal.ENOENT) {
+        return null; // removed meanwhile
       }
-      for (NamespaceClient.WholeEntry entry : page.entries()) {
-        after = entry.name();
-        Attributes child = entry.attributes();
-        if (child != null) {
-          visit(place, entry.name(), child);
-        }
+      throw e;
+    }
+    for (NamespaceClient.WholeEntry entry : page.entries()) {
+      Attributes child = entry.attributes();
+      if (child != null) {
+        visit(place, entry.name(), child);
       }
-      names += page.entries().size();
-      progress.accept(names);
-    } while (!page.last() && !page.entries().isEmpty());
+    }
+    names += page.entries().size();
+    progress.accept(names);
+    return page.resumeAfter();
   }
 
   private void visit(Place place, ByteString name, Attributes child) {
     if (child.isDirectory()) {
-      count(child, place, enter(child, place.path.concat(SLASH).concat(name), place.trees));
+      Place below = enter(child, place.path.concat(SLASH).concat(name), place.trees);
+      found.push(below);
+      count(child, place, below.trees);
     } else if (child.nlink() < 2) {
       count(child, place, place.trees);
     } else {

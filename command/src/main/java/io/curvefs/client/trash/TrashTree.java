@@ -5,6 +5,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.TrashClient;
 import io.curvefs.client.meta.TrashedNames;
 import io.curvefs.client.paths.DirectoryPaths;
+import io.curvefs.client.text.RawText;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -46,7 +47,7 @@ public final class TrashTree {
    * too.
    */
   public List<Removed> at(ByteString path) throws RefusedException {
-    List<ByteString> names = DirectoryPaths.names(path);
+    List<ByteString> names = RawText.names(path);
     InodeId directory = InodeId.ROOT;
     for (int i = 0; i < names.size() - 1; i++) {
       InodeId next = subdirectory(directory, names.get(i));
@@ -105,7 +106,7 @@ public final class TrashTree {
    * their paths, and of the names.
    */
   public void below(ByteString path, NameVisitor visitor) throws IOException {
-    ByteString top = joined(DirectoryPaths.names(path));
+    ByteString top = joined(RawText.names(path));
     DirectoryPaths paths = new DirectoryPaths(namespace);
     Map<ByteString, List<InodeId>> directories =
         new TreeMap<>(ByteString.unsignedLexicographicalComparator());

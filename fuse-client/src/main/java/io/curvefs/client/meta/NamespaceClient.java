@@ -123,7 +123,12 @@ public final class NamespaceClient {
   }
 
   /** One page of a directory. */
-  public record Page(List<DirectoryEntry> entries, boolean last) {}
+  public record Page(List<DirectoryEntry> entries, boolean last) {
+    /** The name after which the next page starts, or null if there is no next page. */
+    public @Nullable ByteString resumeAfter() {
+      return last || entries.isEmpty() ? null : entries.get(entries.size() - 1).getName();
+    }
+  }
 
   /** Another number as soon as this mount has changed the names in a directory. */
   public long changesOf(InodeId directory) {
@@ -163,7 +168,12 @@ public final class NamespaceClient {
   public record WholeEntry(ByteString name, @Nullable Attributes attributes) {}
 
   /** One page of a directory with all attributes. */
-  public record WholePage(List<WholeEntry> entries, boolean last) {}
+  public record WholePage(List<WholeEntry> entries, boolean last) {
+    /** The name after which the next page starts, or null if there is no next page. */
+    public @Nullable ByteString resumeAfter() {
+      return last || entries.isEmpty() ? null : entries.get(entries.size() - 1).name();
+    }
+  }
 
   /**
    * The names behind {@code after} with all their attributes: one request, and one more for each

@@ -3,6 +3,7 @@ package io.curvefs.client.text;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.google.protobuf.ByteString;
 import java.io.ByteArrayOutputStream;
 import java.net.URI;
 import java.nio.ByteBuffer;
@@ -12,6 +13,8 @@ import java.nio.charset.CharsetDecoder;
 import java.nio.charset.CharsetEncoder;
 import java.nio.charset.CoderResult;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 
 /**
  * Names of files as text, whatever bytes they are and whatever the locale: UTF-8, where a byte that
@@ -138,5 +141,20 @@ public final class RawText {
       }
       return CoderResult.UNDERFLOW;
     }
+  }
+
+  /** Splits a path at its slashes, dropping empty names. */
+  public static List<ByteString> names(ByteString path) {
+    List<ByteString> names = new ArrayList<>();
+    int begin = 0;
+    for (int at = 0; at <= path.size(); at++) {
+      if (at == path.size() || path.byteAt(at) == '/') {
+        if (at > begin) {
+          names.add(path.substring(begin, at));
+        }
+        begin = at + 1;
+      }
+    }
+    return names;
   }
 }

@@ -2,12 +2,12 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.text.RawText;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.ArrayDeque;
-import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 
@@ -55,7 +55,7 @@ final class Paths {
    */
   Attributes resolve(ByteString path) throws IOException {
     Deque<Attributes> way = new ArrayDeque<>(List.of(tree.root()));
-    Deque<ByteString> left = new ArrayDeque<>(names(path));
+    Deque<ByteString> left = new ArrayDeque<>(RawText.names(path));
     int links = 0;
     while (!left.isEmpty()) {
       ByteString name = left.pop();
@@ -81,9 +81,9 @@ final class Paths {
       if (++links > LINKS_MAX) {
         throw new NotFollowedException("more than " + LINKS_MAX + " symbolic links on its way");
       }
-      List<ByteString> target = names(child.symlinkTarget());
+      List<ByteString> target = RawText.names(child.symlinkTarget());
       if (child.symlinkTarget().startsWith(ROOT)) {
-        target = names(inside(child.symlinkTarget()));
+        target = RawText.names(inside(child.symlinkTarget()));
         while (way.size() > 1) {
           way.pop();
         }
@@ -103,19 +103,5 @@ final class Paths {
       throw new NotFollowedException("a symbolic link that leads out of the mount");
     }
     return target.substring(mountPoint.size());
-  }
-
-  private static List<ByteString> names(ByteString path) {
-    List<ByteString> names = new ArrayList<>();
-    int from = 0;
-    for (int i = 0; i <= path.size(); i++) {
-      if (i == path.size() || path.byteAt(i) == '/') {
-        if (i > from) {
-          names.add(path.substring(from, i));
-        }
-        from = i + 1;
-      }
-    }
-    return names;
   }
 }

@@ -4,16 +4,18 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient.WholeEntry;
 import io.curvefs.client.meta.NamespaceClient.WholePage;
+import io.curvefs.client.meta.PagedTreeWalker;
+import io.curvefs.client.meta.PagedTreeWalker.Cursor;
 import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
-import java.util.ArrayDeque;
-import java.util.Deque;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Goes through trees, page by page: however large a directory is, one page of each level is in
@@ -30,7 +32,6 @@ final class TreeWalk {
   private final FileTree tree;
   private final Paths paths;
   private final Visitor visitor;
-  private final Deque<Frame> frames = new ArrayDeque<>();
   private final Set<InodeId> linked = new HashSet<>();
 
   /** What becomes of the names; of all but files nothing, unless it is said. */
@@ -48,17 +49,18 @@ final class TreeWalk {
     default void unlisted(ByteString path, ByteString after, String reason) {}
   }
 
-  private static final class Frame {
-    final ByteString path;
-    final InodeId directory;
-    final Deque<Frame> subdirectories = new ArrayDeque<>();
-    ByteString after;
-    boolean listed;
+  /** A directory and the chain of directories through which the walk reached it. */
+  private record Directory(ByteString path, InodeId id, @Nullable Directory parent, int depth) {
+    Directory child(ByteString childPath, InodeId childId) {
+      return new Directory(childPath, childId, this, depth + 1);
+    }
 
-    Frame(ByteString path, InodeId directory, ByteString after) {
-      this.path = path;
-      this.directory = directory;
-      this.after = after;
+    boolean isWithin(InodeId other) {
+      Directory at = this;
+      while (at != null && !at.id.equals(other)) {
+        at = at.parent;
+      }
+      return at != null;
     }
   }
 
@@ -80,71 +82,61 @@ final class TreeWalk {
   /** Walks a directory, from the names behind {@code after} on. */
   void walkDirectory(ByteString path, InodeId directory, ByteString after)
       throws InterruptedException {
-    frames.clear();
-    frames.push(new Frame(path, directory, after));
-    while (!frames.isEmpty()) {
-      Frame frame = frames.getFirst();
-      Frame next = frame.subdirectories.poll();
-      if (next != null) {
-        enter(next);
-      } else if (frame.listed) {
-        frames.pop();
-      } else {
-        list(frame);
-      }
+    PagedTreeWalker<Directory> walker =
+        new PagedTreeWalker<>(new Directory(path, directory, null, 1), after);
+    while (walker.hasNext()) {
+      list(walker, walker.next());
     }
   }
 
-  private void enter(Frame frame) {
-    if (frames.size() == DEPTH_MAX) {
-      visitor.failed(frame.path, "more than " + DEPTH_MAX + " directories, one within the other");
-    } else {
-      frames.push(frame);
+  private void list(PagedTreeWalker<Directory> walker, Cursor<Directory> cursor)
+      throws InterruptedException {
+    Directory directory = cursor.directory();
+    if (directory.depth > DEPTH_MAX) {
+      visitor.failed(
+          directory.path, "more than " + DEPTH_MAX + " directories, one within the other");
+      return;
     }
-  }
-
-  private void list(Frame frame) throws InterruptedException {
     WholePage page;
     try {
-      page = tree.list(frame.directory, frame.after);
+      page = tree.list(directory.id, cursor.after());
     } catch (RefusedException e) {
-      frame.listed = true;
       if (e.refusal() == Refusal.ENOENT) {
-        visitor.skipped(frame.path, Reasons.VANISHED);
+        visitor.skipped(directory.path, Reasons.VANISHED);
       } else {
-        visitor.unlisted(frame.path, frame.after, Reasons.of(e));
+        visitor.unlisted(directory.path, cursor.after(), Reasons.of(e));
       }
       return;
     }
-    List<WholeEntry> children = page.entries();
-    frame.listed = page.last() || children.isEmpty();
-    for (WholeEntry child : children) {
+    List<Directory> subdirectories = new ArrayList<>();
+    for (WholeEntry child : page.entries()) {
       Attributes attributes = child.attributes();
-      ByteString path = Paths.join(frame.path, child.name());
-      frame.after = child.name();
+      ByteString path = Paths.join(directory.path, child.name());
       if (attributes == null) {
         visitor.skipped(path, Reasons.VANISHED);
       } else if (attributes.isDirectory()) {
-        frame.subdirectories.add(new Frame(path, attributes.id(), ByteString.EMPTY));
+        subdirectories.add(directory.child(path, attributes.id()));
       } else if (attributes.type() == FileType.SYMLINK) {
-        follow(frame, path);
+        follow(directory, path, subdirectories);
       } else {
         leaf(path, attributes);
       }
     }
+    walker.listed(cursor, page.resumeAfter(), subdirectories);
   }
 
-  private void follow(Frame frame, ByteString path) throws InterruptedException {
+  private void follow(Directory directory, ByteString path, List<Directory> subdirectories)
+      throws InterruptedException {
     try {
       Attributes target = paths.resolve(path);
       if (!target.isDirectory()) {
         leaf(path, target);
-      } else if (isOnTheWay(target.id()) || linked.size() >= LINKED_MAX) {
+      } else if (directory.isWithin(target.id()) || linked.size() >= LINKED_MAX) {
         visitor.skipped(path, "a symbolic link to a directory that is being walked");
       } else if (!linked.add(target.id())) {
         visitor.skipped(path, "a symbolic link to a directory that has been walked");
       } else {
-        frame.subdirectories.add(new Frame(path, target.id(), ByteString.EMPTY));
+        subdirectories.add(directory.child(path, target.id()));
       }
     } catch (Paths.NotFollowedException e) {
       visitor.skipped(path, String.valueOf(e.getMessage()));
@@ -155,10 +147,6 @@ final class TreeWalk {
         visitor.failed(path, Reasons.of(e));
       }
     }
-  }
-
-  private boolean isOnTheWay(InodeId directory) {
-    return frames.stream().anyMatch(frame -> frame.directory.equals(directory));
   }
 
   private void leaf(ByteString path, Attributes attributes) throws InterruptedException {
