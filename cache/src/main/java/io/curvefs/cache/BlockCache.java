@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collection;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -104,6 +105,14 @@ public interface BlockCache extends AutoCloseable {
    * @throws IllegalArgumentException if {@code content} is not as long as the block
    */
   void offer(BlockId id, PagedBytes content);
+
+  /**
+   * Stores a block that is being uploaded in the shared cache, if policy says so. Never blocks.
+   *
+   * @param content must stay valid until the future completes; its positions do not change
+   * @return completes normally, within a bounded time, once the block is stored or given up
+   */
+  CompletableFuture<@Nullable Void> share(BlockId id, List<ByteBuffer> content);
 
   /**
    * Forgets every block in memory and on disk. What memcached servers have stays there, for other

@@ -46,9 +46,6 @@ class CacheClusterTest {
   private static final int FILES = 20;
   private static final int LARGE = (5 << 20) + 12_345;
 
-  /** What memcached has in one item at most. */
-  private static final int PART = 512 << 10;
-
   private static Cluster cluster;
   private static String fileSystem;
 
@@ -233,8 +230,6 @@ class CacheClusterTest {
     Memcached server = memcached();
     register(server);
     write(writer);
-    int parts = FILES + (LARGE + PART - 1) / PART;
-    Await.until("the blocks in memcached", FOLLOW_MAX, () -> server.counted("curr_items") >= parts);
     assertThat(epoch(reader)).isZero();
   }
 

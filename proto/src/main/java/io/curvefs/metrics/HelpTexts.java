@@ -37,6 +37,9 @@ final class HelpTexts {
       curvefs.cache.misses Reads that a tier of the block cache could not serve.
       curvefs.cache.bytes.served Bytes served by a tier.
       curvefs.cache.bytes.stored Bytes of blocks written to the disk cache or to memcached.
+      curvefs.memcached.memory.bytes.max Memory of the memcached servers in service.
+      curvefs.memcached.ssd.bytes.max SSD space (extstore) of the memcached servers in service.
+      curvefs.memcached.usable.bytes File data that fits on the memcached servers in service.
       curvefs.cache.blocks Blocks that a tier holds; always 0 for memcached.
       curvefs.cache.bytes Space used by the blocks of a tier; always 0 for memcached.
       curvefs.cache.evictions Blocks evicted from a tier.

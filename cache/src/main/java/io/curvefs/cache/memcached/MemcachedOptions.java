@@ -36,6 +36,7 @@ public record MemcachedOptions(
     Duration storeWaitMax,
     Duration readWaitMax) {
   private static final int QUICK_SHARE = 4;
+  private static final int SSD_TIMEOUT_FACTOR = 3;
 
   public MemcachedOptions {
     requirePositive("answers", silenceMax);
@@ -71,6 +72,26 @@ public record MemcachedOptions(
         16 << 20,
         Duration.ofSeconds(30),
         Duration.ofSeconds(10));
+  }
+
+  /**
+   * The options for a server of this kind. An extstore server sends nothing until it has read all
+   * parts of a request, behind the reads of other hosts and its own writes.
+   */
+  MemcachedOptions suitedTo(ServerCapacity server) {
+    int factor = server.hasSsd() ? SSD_TIMEOUT_FACTOR : 1;
+    return new MemcachedOptions(
+        namespace,
+        silenceMax.multipliedBy(factor),
+        requestMax.multipliedBy(factor),
+        connectMax,
+        retryAfter,
+        connections,
+        readBytesMax,
+        storeBytesMax,
+        fillBytesMax,
+        storeWaitMax,
+        readWaitMax);
   }
 
   /** How long an answer may take besides its transfer: a server that is slower is left alone. */

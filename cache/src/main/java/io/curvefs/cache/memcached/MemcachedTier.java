@@ -21,10 +21,10 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -64,6 +64,7 @@ public final class MemcachedTier implements AutoCloseable {
 
   private final WarmedBytes warmed = new WarmedBytes();
   private final TierCounters counters = new TierCounters();
+  private final WriteThrough writeThrough;
 
   /**
    * A tier without servers, for now.
@@ -78,6 +79,7 @@ public final class MemcachedTier implements AutoCloseable {
     this.storeBytes = new Semaphore(options.storeBytesMax(), true);
     this.fill =
         new WorkQueue("memcached", "curvefs-memcached-fill", FILL_THREADS, options.fillBytesMax());
+    this.writeThrough = new WriteThrough(options.storeWaitMax(), counters);
     this.servers = new Servers(options);
   }
 
@@ -233,6 +235,30 @@ public final class MemcachedTier implements AutoCloseable {
     }
   }
 
+  /**
+   * Stores a block that is being uploaded. Never blocks.
+   *
+   * @param content must stay valid until the future completes
+   * @return completes normally once the block is stored or given up
+   */
+  public CompletableFuture<@Nullable Void> writeThrough(BlockId id, List<ByteBuffer> content) {
+    if (nodeOf(id) == null) {
+      if (isOn()) {
+        counters.drops.increment();
+      }
+      return CompletableFuture.completedFuture(null);
+    }
+    List<ByteBuffer> views = content.stream().map(ByteBuffer::duplicate).toList();
+    return writeThrough.submit(
+        () -> {
+          try {
+            store(serverOf(id), id, views);
+          } catch (ServerLostException e) {
+            store(serverOf(id), id, views); // readers now look for it on the next server
+          }
+        });
+  }
+
   private void storeOffered(BlockId id, PagedBytes content) {
     try {
       store(serverOf(id), id, content);
@@ -320,6 +346,10 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   private void store(ServerNode node, BlockId id, PagedBytes content) throws IOException {
+    store(node, id, content.buffers());
+  }
+
+  private void store(ServerNode node, BlockId id, List<ByteBuffer> content) throws IOException {
     await(id.length());
     try {
       node.store(format, id, content);
@@ -344,7 +374,7 @@ public final class MemcachedTier implements AutoCloseable {
 
   /** Whether a server has every part of the block, for a warmup. The content does not travel. */
   public boolean contains(BlockId id) throws IOException {
-    return isOn() && !patiently(id, node -> present(node, List.of(id))).isEmpty();
+    return isOn() && !patiently(id, node -> BlockPresence.on(node, format, List.of(id))).isEmpty();
   }
 
   /**
@@ -363,22 +393,7 @@ public final class MemcachedTier implements AutoCloseable {
     }
     Set<BlockId> present = new HashSet<>();
     for (Map.Entry<ServerNode, List<BlockId>> asked : byNode.entrySet()) {
-      present.addAll(present(asked.getKey(), asked.getValue()));
-    }
-    return present;
-  }
-
-  private List<BlockId> present(ServerNode node, List<BlockId> ids) throws IOException {
-    List<String> keys = ids.stream().flatMap(id -> keys(id).stream()).toList();
-    List<Boolean> answers = node.use(connection -> connection.touch(keys));
-    List<BlockId> present = new ArrayList<>();
-    int from = 0;
-    for (BlockId id : ids) {
-      int to = from + PartLayout.count(id);
-      if (!answers.subList(from, to).contains(false)) {
-        present.add(id);
-      }
-      from = to;
+      present.addAll(BlockPresence.on(asked.getKey(), format, asked.getValue()));
     }
     return present;
   }
@@ -389,11 +404,15 @@ public final class MemcachedTier implements AutoCloseable {
    * @return whether any of it was there
    */
   public boolean evict(BlockId id) throws IOException {
-    return serverOf(id).use(connection -> connection.delete(keys(id))).contains(true);
+    return serverOf(id).use(connection -> connection.delete(format.keys(id))).contains(true);
   }
 
-  private List<String> keys(BlockId id) {
-    return IntStream.range(0, PartLayout.count(id)).mapToObj(part -> format.key(id, part)).toList();
+  /** The capacity of each server in service. Sends no request. */
+  public List<ServerCapacity> capacities() {
+    return servers.all().stream()
+        .filter(ServerNode::isInService)
+        .map(ServerNode::capacity)
+        .toList();
   }
 
   /**
@@ -431,6 +450,7 @@ public final class MemcachedTier implements AutoCloseable {
   /** Stores what waits if that is quickly done, and lets go of the servers. */
   @Override
   public void close() {
+    writeThrough.close();
     fill.close();
     servers.close();
   }

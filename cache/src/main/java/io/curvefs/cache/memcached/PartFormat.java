@@ -4,6 +4,7 @@ import io.curvefs.cache.BlockId;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
+import java.util.stream.IntStream;
 
 /**
  * The name and the bytes of a part on a server, all integers big-endian:
@@ -63,6 +64,11 @@ final class PartFormat {
    */
   String key(BlockId id, int part) {
     return keyPrefix + id + ":" + part;
+  }
+
+  /** The names of all parts of a block. */
+  List<String> keys(BlockId id) {
+    return IntStream.range(0, PartLayout.count(id)).mapToObj(part -> key(id, part)).toList();
   }
 
   /** Whether both give parts the same names. */

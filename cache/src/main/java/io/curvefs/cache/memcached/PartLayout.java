@@ -2,6 +2,8 @@ package io.curvefs.cache.memcached;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.page.PagePool;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 
@@ -30,6 +32,21 @@ final class PartLayout {
   /** Content bytes of one part. */
   static int length(BlockId id, int part) {
     return Math.min(BYTES, id.length() - part * BYTES);
+  }
+
+  /** The bytes of one part, as views of a block's content in buffers of any sizes. */
+  static List<ByteBuffer> slice(List<ByteBuffer> content, int part) {
+    List<ByteBuffer> slices = new ArrayList<>();
+    int from = part * BYTES;
+    for (ByteBuffer piece : content) {
+      int start = Math.max(0, from);
+      int end = Math.min(piece.remaining(), from + BYTES);
+      if (start < end) {
+        slices.add(piece.slice(piece.position() + start, end - start));
+      }
+      from -= piece.remaining();
+    }
+    return slices;
   }
 
   /**

@@ -5,7 +5,6 @@ import com.google.code.yanf4j.core.Session;
 import com.google.code.yanf4j.core.SocketOption;
 import com.google.code.yanf4j.core.impl.StandardSocketOption;
 import io.curvefs.cache.BlockId;
-import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
@@ -21,7 +20,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 import net.rubyeye.xmemcached.MemcachedClient;
@@ -30,12 +28,14 @@ import net.rubyeye.xmemcached.XMemcachedClient;
 import net.rubyeye.xmemcached.XMemcachedClientBuilder;
 import net.rubyeye.xmemcached.buffer.SimpleBufferAllocator;
 import net.rubyeye.xmemcached.command.Command;
+import net.rubyeye.xmemcached.command.CommandType;
 import net.rubyeye.xmemcached.command.TextCommandFactory;
 import net.rubyeye.xmemcached.exception.MemcachedException;
 import net.rubyeye.xmemcached.impl.ArrayMemcachedSessionLocator;
 import net.rubyeye.xmemcached.impl.IndexMemcachedSessionComparator;
 import net.rubyeye.xmemcached.networking.MemcachedSession;
 import net.rubyeye.xmemcached.transcoders.SerializingTranscoder;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The connections to one server, through which requests go out without waiting for the answers to
@@ -54,7 +54,11 @@ final class ServerConnection extends XMemcachedClient {
   private static final String TOO_LARGE = "SERVER_ERROR object too large for cache";
 
   private final MemcachedServer server;
-  private final Patience patience;
+  private final MemcachedOptions options;
+  private volatile Patience patience;
+
+  /** Null unless the server uses extstore. */
+  private volatile @Nullable FlushPacer pacer;
 
   /** Latches of those who wait for answers now. */
   private final Set<CountDownLatch> waiting = ConcurrentHashMap.newKeySet();
@@ -89,6 +93,7 @@ final class ServerConnection extends XMemcachedClient {
         false,
         true);
     this.server = server;
+    this.options = options;
     this.lastByte = System.nanoTime();
     this.patience = new Patience(options.silenceMax(), options.requestMax());
     setEnableHealSession(false); // a server that failed is tried by ServerNode
@@ -156,6 +161,30 @@ final class ServerConnection extends XMemcachedClient {
     return options;
   }
 
+  /** Asks the server for its capacity, and adapts timeouts and the pacing of writes to it. */
+  ServerCapacity configure() throws IOException {
+    ServerCapacity capacity;
+    try {
+      capacity = ServerCapacity.of(stats("stats"), stats("stats settings"));
+    } catch (NumberFormatException e) {
+      throw new ServerLostException(server, e);
+    }
+    MemcachedOptions suited = options.suitedTo(capacity);
+    patience = new Patience(suited.silenceMax(), suited.requestMax());
+    pacer = capacity.hasSsd() ? new FlushPacer(capacity, this::slabUsage) : null;
+    return capacity;
+  }
+
+  private SlabUsage slabUsage() throws IOException {
+    return SlabUsage.of(stats("stats"), stats("stats slabs"));
+  }
+
+  private Map<String, String> stats(String request) throws IOException {
+    StatsCommand command = new StatsCommand(request, this::heard);
+    exchange(List.of(command), command.getLatch());
+    return command.values();
+  }
+
   /** Asks for all the parts in one request; each then tells what came of it. */
   void get(List<IncomingPart> parts) throws IOException {
     GetPartsCommand command = new GetPartsCommand(parts, this::heard);
@@ -171,13 +200,12 @@ final class ServerConnection extends XMemcachedClient {
    *
    * @throws IOException if the server refuses one, with what it said
    */
-  void store(PartFormat format, BlockId id, PagedBytes content) throws IOException {
+  void store(PartFormat format, BlockId id, List<ByteBuffer> content) throws IOException {
     int count = PartLayout.count(id);
     CountDownLatch answered = new CountDownLatch(count);
     List<LineCommand> commands = new ArrayList<>();
-    List<ByteBuffer> pages = content.buffers();
     for (int part = 0; part < count; part++) {
-      List<ByteBuffer> piece = PartLayout.pagesOf(pages, part);
+      List<ByteBuffer> piece = PartLayout.slice(content, part);
       commands.add(LineCommand.set(format, id, part, piece, answered, this::heard));
     }
     for (String answer : ask(commands, answered)) {
@@ -257,9 +285,7 @@ final class ServerConnection extends XMemcachedClient {
     waiting.add(answered);
     exchanges.increment();
     try {
-      for (Command command : commands) {
-        sendCommand(command);
-      }
+      send(commands);
       // Of a connection that was lost before our latch was there nobody would tell us.
       if (!lost) {
         await(answered);
@@ -278,6 +304,19 @@ final class ServerConnection extends XMemcachedClient {
       Exception why = command.getException();
       if (why != null) {
         throw new ServerLostException(server, why);
+      }
+    }
+  }
+
+  private void send(List<? extends Command> commands)
+      throws IOException, InterruptedException, MemcachedException {
+    FlushPacer paced = pacer;
+    long deadline = System.nanoTime() + options.requestMax().toNanos();
+    for (Command command : commands) {
+      if (paced != null && command.getCommandType() == CommandType.SET) {
+        paced.send(command.getIoBuffer().remaining(), deadline, () -> sendCommand(command));
+      } else {
+        sendCommand(command);
       }
     }
   }
@@ -332,14 +371,9 @@ final class ServerConnection extends XMemcachedClient {
    */
   long counter(String name) throws IOException {
     try {
-      for (Map<String, String> counters : getStats(patience.silenceMax().toMillis()).values()) {
-        return Long.parseLong(counters.getOrDefault(name, ""));
-      }
-      throw new ServerLostException(server, "no connection");
-    } catch (TimeoutException | MemcachedException | NumberFormatException e) {
+      return ServerCapacity.number(stats("stats"), name);
+    } catch (NumberFormatException e) {
       throw new ServerLostException(server, e);
-    } catch (InterruptedException e) {
-      throw interrupted();
     }
   }
 

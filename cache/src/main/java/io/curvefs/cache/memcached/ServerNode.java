@@ -2,11 +2,11 @@ package io.curvefs.cache.memcached;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
-import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -53,7 +53,7 @@ final class ServerNode {
   /** Bytes that may still be asked of the server: a line that many share must not seem dead. */
   private final Semaphore readBytes;
 
-  private final ReadPace pace;
+  private volatile ReadPace pace;
   private final Backoff backoff;
 
   /** Bytes of blocks that are on their way to the server: reads share the connection with them. */
@@ -62,8 +62,8 @@ final class ServerNode {
   /** Null: out of service. Written under the lock. */
   private volatile @Nullable ServerConnection connection;
 
-  /** Of the server's memory, as it said when it was connected to. */
-  private volatile long bytesMax;
+  /** As the server reported it when it was last connected to. */
+  private volatile ServerCapacity capacity = ServerCapacity.NONE;
 
   /** When it was last lost, in nanoseconds of this process; meaningful while out of service. */
   private volatile long lostAt;
@@ -117,9 +117,9 @@ final class ServerNode {
     return known && now - lostAt < options.retryAfter().toNanos() * TRIES_AWAITED;
   }
 
-  /** The memory that the server may fill; meaningful once it has been in service. */
-  long bytesMax() {
-    return bytesMax;
+  /** What the server can hold; meaningful once it has been in service. */
+  ServerCapacity capacity() {
+    return capacity;
   }
 
   /**
@@ -194,7 +194,7 @@ final class ServerNode {
    * @throws ServerLostException if it is out of service, or is now
    * @throws IOException if the server refuses it, with what it said
    */
-  void store(PartFormat format, BlockId id, PagedBytes content) throws IOException {
+  void store(PartFormat format, BlockId id, List<ByteBuffer> content) throws IOException {
     storing.addAndGet(id.length());
     try {
       use(
@@ -309,7 +309,9 @@ final class ServerNode {
   private ServerConnection connectTo(InetSocketAddress address) throws IOException {
     ServerConnection made = ServerConnection.open(server, address, options, this::connectionEnded);
     try {
-      bytesMax = made.counter("limit_maxbytes");
+      capacity = made.configure();
+      MemcachedOptions suited = options.suitedTo(capacity);
+      pace = new ReadPace(suited.quickMax(), suited.slowMax());
       long nanos = made.tryPart(options.namespace());
       if (known && !pace.isQuick(nanos, PartLayout.BYTES)) {
         throw tooSlow();

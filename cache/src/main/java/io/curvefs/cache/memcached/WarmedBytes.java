@@ -9,15 +9,12 @@ import java.util.concurrent.ConcurrentMap;
  * be told to keep anything; so a job stops before it would push out its own blocks. Thread-safe.
  */
 final class WarmedBytes {
-  /** Of a server's memory, what blocks surely find room in: the rest its allocator may waste. */
-  private static final int USABLE_PERCENT = 85;
-
   private final ConcurrentMap<Integer, ConcurrentMap<ServerNode, Long>> jobs =
       new ConcurrentHashMap<>();
 
   /** What a job can put on a server at most. */
   static long usable(ServerNode server) {
-    return server.bytesMax() / 100 * USABLE_PERCENT;
+    return server.capacity().usableBytes();
   }
 
   /**
@@ -56,7 +53,7 @@ final class WarmedBytes {
   private static CacheFullException full(ServerNode server) {
     return new CacheFullException(
         "this job has filled memcached server %s: of its %d bytes at most %d can be used"
-            .formatted(server, server.bytesMax(), usable(server)));
+            .formatted(server, server.capacity().totalBytes(), usable(server)));
   }
 
   /** Takes {@link #add} back. */

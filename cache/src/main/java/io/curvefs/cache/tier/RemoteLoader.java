@@ -1,6 +1,5 @@
 package io.curvefs.cache.tier;
 
-
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.memcached.MemcachedTier;

@@ -24,6 +24,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
@@ -308,9 +309,13 @@ public final class TieredBlockCache implements BlockCache {
     if (options.writtenToDisk() && disk != null) {
       disk.offer(id, content);
     }
-    if (options.writtenToMemcached() && memcached != null) {
-      memcached.offer(id, content);
-    }
+  }
+
+  @Override
+  public CompletableFuture<@Nullable Void> share(BlockId id, List<ByteBuffer> content) {
+    return options.writtenToMemcached() && memcached != null
+        ? memcached.writeThrough(id, content)
+        : CompletableFuture.completedFuture(null);
   }
 
   @Override

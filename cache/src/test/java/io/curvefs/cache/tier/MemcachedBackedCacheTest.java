@@ -176,7 +176,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     cache = open(pool, source, new TieredOptions(LONG, 2, 4, true, true, true, false, false));
     cache.read(LARGE).release();
     PagedBytes content = TestBlocks.content(pool, BLOCK);
-    cache.offer(BLOCK, content);
+    cache.share(BLOCK, content.buffers()).get();
     content.release();
     TestOptions.untilIdle(memcached);
     assertThat(memcached.present(List.of(LARGE, BLOCK))).containsExactly(BLOCK);

@@ -1,5 +1,6 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.cache.memcached.ServerCapacity;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
@@ -148,14 +149,28 @@ final class CacheClusterCommand {
 
     private static String text(MemcachedProbe.State state) {
       return state.answers()
-          ? "memcached %s, %s of %s, items up to %s%s"
+          ? "memcached %s, %s of %s%s, items up to %s%s"
               .formatted(
                   state.version(),
                   ByteSize.text((double) state.bytesUsed()),
-                  ByteSize.text((double) state.bytesMax()),
+                  ByteSize.text((double) state.capacity().totalBytes()),
+                  ssdText(state.capacity()),
                   ByteSize.text((double) state.itemBytesMax()),
                   state.isNarrow() ? ", too small to be used: " + WIDEN : "")
           : "does not respond: " + state.problem();
+    }
+
+    private static String ssdText(ServerCapacity capacity) {
+      if (!capacity.hasSsd()) {
+        return "";
+      }
+      return " (%s memory, %s SSD%s)"
+          .formatted(
+              ByteSize.text((double) capacity.memoryBytes()),
+              ByteSize.text((double) capacity.ssdBytes()),
+              capacity.flushesAtOnce()
+                  ? ""
+                  : "; start it with '-o ext_item_age=0' to avoid evictions");
     }
 
     private static JsonObject describe(
@@ -182,7 +197,11 @@ final class CacheClusterCommand {
       return described
           .with("memcached", state.version())
           .with("bytes_used", state.bytesUsed())
-          .with("bytes_max", state.bytesMax())
+          .with("bytes_max", state.capacity().totalBytes())
+          .with("bytes_usable", state.capacity().usableBytes())
+          .with("memory_bytes_max", state.capacity().memoryBytes())
+          .with("ssd_bytes_used", state.ssdBytesUsed())
+          .with("ssd_bytes_max", state.capacity().ssdBytes())
           .with("item_bytes_max", state.itemBytesMax());
     }
   }

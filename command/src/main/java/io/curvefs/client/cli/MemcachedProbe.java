@@ -1,6 +1,7 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.memcached.ServerCapacity;
 import io.curvefs.rpc.HostPort;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
@@ -43,8 +44,9 @@ final class MemcachedProbe {
    *
    * @param server who was asked
    * @param version of memcached
-   * @param bytesUsed by items
-   * @param bytesMax for items: its {@code -m}
+   * @param bytesUsed by items, in memory or on the SSD
+   * @param ssdBytesUsed by items on the SSD
+   * @param capacity its memory and SSD space
    * @param itemBytesMax of one item: its {@code -I}
    * @param problem why it did not answer, then nothing else is known; null: it did
    */
@@ -52,7 +54,8 @@ final class MemcachedProbe {
       HostPort server,
       String version,
       long bytesUsed,
-      long bytesMax,
+      long ssdBytesUsed,
+      ServerCapacity capacity,
       long itemBytesMax,
       @Nullable String problem) {
     boolean answers() {
@@ -109,7 +112,8 @@ final class MemcachedProbe {
           server,
           version.substring("VERSION ".length()),
           number(stats, "bytes"),
-          number(stats, "limit_maxbytes"),
+          Long.parseLong(stats.getOrDefault("extstore_bytes_used", "0")),
+          ServerCapacity.of(stats, settings),
           number(settings, "item_size_max"),
           null);
     } catch (SocketTimeoutException e) {
@@ -123,7 +127,7 @@ final class MemcachedProbe {
   }
 
   private static State silent(HostPort server, String problem) {
-    return new State(server, "", 0, 0, 0, problem);
+    return new State(server, "", 0, 0, ServerCapacity.NONE, 0, problem);
   }
 
   private static long number(Map<String, String> stats, String name) throws IOException {

@@ -3,6 +3,7 @@ package io.curvefs.client.cli;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.cache.memcached.ServerCapacity;
 import io.curvefs.rpc.HostPort;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -11,7 +12,7 @@ import org.junit.jupiter.api.Test;
 class CacheClusterCommandTest {
   private static MemcachedProbe.State server(int port, long itemBytesMax) {
     return new MemcachedProbe.State(
-        new HostPort("10.0.0.1", port), "1.6.18", 0, 64 << 20, itemBytesMax, null);
+        new HostPort("10.0.0.1", port), "1.6.18", 0, 0, ServerCapacity.NONE, itemBytesMax, null);
   }
 
   @Test

@@ -75,10 +75,7 @@ public final class FileCommits implements BlockPlace {
   }
 
   private void upload(PendingBlock block, List<ByteBuffer> content) {
-    store
-        .objects()
-        .put(store.key(block.id), content)
-        .whenComplete((done, failure) -> uploaded(block, failure));
+    store.upload(block.id, content).whenComplete((done, failure) -> uploaded(block, failure));
   }
 
   /** Starts the uploads that have failed again, with the same keys and bytes. */

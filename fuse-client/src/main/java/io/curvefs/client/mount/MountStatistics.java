@@ -2,6 +2,8 @@ package io.curvefs.client.mount;
 
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.TierStatistics;
+import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.memcached.ServerCapacity;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.content.Backlog;
@@ -108,6 +110,15 @@ final class MountStatistics {
     counter("curvefs.cache.loads", () -> cache.statistics().sourceLoads());
     counter("curvefs.cache.prefetches", () -> cache.statistics().prefetchesIssued());
     counter("curvefs.cache.prefetches.dropped", () -> cache.statistics().prefetchesDropped());
+  }
+
+  /** The capacity of the memcached servers in service. */
+  void register(MemcachedTier memcached) {
+    Function<ToLongFunction<ServerCapacity>, DoubleSupplier> sum =
+        bytes -> () -> memcached.capacities().stream().mapToLong(bytes).sum();
+    gauge("curvefs.memcached.memory.bytes.max", sum.apply(ServerCapacity::memoryBytes));
+    gauge("curvefs.memcached.ssd.bytes.max", sum.apply(ServerCapacity::ssdBytes));
+    gauge("curvefs.memcached.usable.bytes", sum.apply(ServerCapacity::usableBytes));
   }
 
   private void tier(String name, Supplier<TierStatistics> tier) {

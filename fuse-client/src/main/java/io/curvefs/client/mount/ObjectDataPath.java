@@ -57,6 +57,7 @@ final class ObjectDataPath implements DataPath {
   private final Supplier<FileSystem> fileSystem;
   private final ObjectStore objects;
   private final @Nullable DiskTier disk;
+  private final MemcachedTier memcached;
   private final TieredBlockCache cache;
   private final DataClient data;
 
@@ -89,7 +90,7 @@ final class ObjectDataPath implements DataPath {
               : opened(
                   new ClaimingStore(
                       store, uuid.toString(), journal.name(), () -> journal.usage().blocks() == 0));
-      MemcachedTier memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool);
+      this.memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
@@ -182,6 +183,7 @@ final class ObjectDataPath implements DataPath {
     MountStatistics statistics = new MountStatistics(registry);
     statistics.register(objects.metrics());
     statistics.register(cache);
+    statistics.register(memcached);
   }
 
   @Override

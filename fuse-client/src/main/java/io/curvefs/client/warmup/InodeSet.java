@@ -31,4 +31,9 @@ final class InodeSet {
     }
     return true;
   }
+
+  boolean contains(InodeId inode) {
+    long word = words.getOrDefault(inode.value() / Long.SIZE, 0L);
+    return (word & 1L << (inode.value() % Long.SIZE)) != 0;
+  }
 }

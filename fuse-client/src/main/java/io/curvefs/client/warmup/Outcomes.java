@@ -88,6 +88,13 @@ final class Outcomes {
     append(failed, entry);
   }
 
+  /** A file that was counted as cached is no longer in the cache. */
+  void lost(Entry entry, long bytes) {
+    filesCached.updateAndGet(files -> Math.max(0, files - 1));
+    undone(bytes);
+    failed(entry);
+  }
+
   void skipped(ByteString path, String reason) {
     filesSkipped.incrementAndGet();
     append(skipped, Entry.of(Entry.Kind.SKIPPED, path, reason));

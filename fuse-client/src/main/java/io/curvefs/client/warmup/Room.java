@@ -69,8 +69,8 @@ record Room(CacheTier tier, TierRoom room, long blocksMax, long blocksHeld) {
                   + " deleted files), warm less data, or continue with --force")
               .formatted(text(needed), text(room.bytesObtainable()));
       case MEMCACHED ->
-          ("needs %s, the memcached servers can take %s: give them more memory, add servers,"
-                  + " warm less data, or continue with --force")
+          ("needs %s, the memcached servers can take %s: give them more memory or SSD space,"
+                  + " add servers, warm less data, or continue with --force")
               .formatted(text(needed), text(room.bytesObtainable()));
     };
   }

@@ -9,6 +9,7 @@ import io.curvefs.cache.LastingTiers;
 import io.curvefs.client.data.BlockLists.FilePart;
 import io.curvefs.client.pace.Bandwidth;
 import io.curvefs.client.warmup.PresenceAhead.Presence;
+import io.curvefs.id.InodeId;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.util.List;
@@ -50,6 +51,12 @@ final class Warmer implements Parts.Sink, AutoCloseable {
 
   /** What has failed is tried once more: what of it is there was counted before. */
   private volatile boolean retrying;
+
+  @GuardedBy("this")
+  private InodeSet failedFiles = new InodeSet();
+
+  @GuardedBy("this")
+  private InodeSet skippedFiles = new InodeSet();
 
   Warmer(
       LastingTiers tiers,
@@ -104,15 +111,28 @@ final class Warmer implements Parts.Sink, AutoCloseable {
   }
 
   /** From now on files come that have failed before. */
-  void retry() {
+  synchronized void retry() {
     retrying = true;
+    failedFiles = new InodeSet();
+    memcached.forget();
   }
 
   /** From now on all files come once more. */
-  void repeat() {
+  synchronized void repeat() {
+    failedFiles = new InodeSet();
+    skippedFiles = new InodeSet();
     retrying = false;
     memcached.forget();
     tiers.recount(hold.job());
+  }
+
+  /** Whether the last attempt at a file failed or skipped it. */
+  synchronized boolean isUncached(InodeId file) {
+    return failedFiles.contains(file) || skippedFiles.contains(file);
+  }
+
+  private synchronized void noteUncached(InodeId file, boolean failed) {
+    (failed ? failedFiles : skippedFiles).add(file);
   }
 
   /** Waits until every block that was named is where it belongs, or has failed. */
@@ -305,6 +325,9 @@ final class Warmer implements Parts.Sink, AutoCloseable {
       }
       if (stop.isAsked()) {
         return; // nobody knows what became of it
+      }
+      if (why != null || whyNot != null) {
+        noteUncached(target.inode(), why != null);
       }
       if (why != null) {
         long inode = target.inode().value();

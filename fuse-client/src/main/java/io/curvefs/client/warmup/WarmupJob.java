@@ -322,11 +322,15 @@ final class WarmupJob {
 
   /** What is held or pinned on disk of the files that were counted. */
   private Need held() throws IOException, InterruptedException {
-    EntryFile nowhere = new EntryFile(part(Part.RETRY), 0);
-    Outcomes unseen = new Outcomes(nowhere, nowhere, around.counters);
     HeldFiles files = new HeldFiles(around.tiers, request.share(), stop);
-    pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, files), unseen);
+    pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, files), uncounted());
     return files.held();
+  }
+
+  /** For a pass whose outcomes are not the job's. */
+  private Outcomes uncounted() {
+    EntryFile nowhere = new EntryFile(part(Part.RETRY), 0);
+    return new Outcomes(nowhere, nowhere, around.counters);
   }
 
   // ---- the work ----
@@ -386,7 +390,27 @@ final class WarmupJob {
         outcomes.restart();
         passAndRetry(parts, warmer);
       }
+      if (!ordered && request.storage().tiers().contains(CacheTier.MEMCACHED)) {
+        verifyAndRepair(parts, warmer);
+      }
     }
+  }
+
+  /** Stores again what memcached has evicted meanwhile. What is missing in the end has failed. */
+  private void verifyAndRepair(Parts parts, Warmer warmer)
+      throws IOException, InterruptedException {
+    for (int times = 0; findsLoss(warmer) && times < REPEATS_MAX; times++) {
+      log.info("warmup job {}: memcached has lost some files; storing them again", id);
+      warmer.retry();
+      retry(parts);
+      warmer.finish();
+    }
+  }
+
+  private boolean findsLoss(Warmer warmer) throws IOException, InterruptedException {
+    Verifier verifier = new Verifier(around.tiers, warmer::isUncached, outcomes, stop);
+    pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, verifier), uncounted());
+    return verifier.foundLoss();
   }
 
   private void passAndRetry(Parts parts, Warmer warmer) throws IOException, InterruptedException {

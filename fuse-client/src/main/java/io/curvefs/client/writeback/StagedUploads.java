@@ -14,6 +14,7 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.time.WallClock;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -29,7 +30,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -74,7 +75,7 @@ final class StagedUploads implements AutoCloseable {
   private final PagePool pool;
   private final long budgetBytes;
   private final Copies copies;
-  private final Function<BlockId, String> keys;
+  private final BiFunction<BlockId, List<ByteBuffer>, CompletableFuture<Void>> upload;
   private final WallClock clock;
   private final Duration deadline;
   private final ExponentialBackoff backoffMillis;
@@ -193,7 +194,7 @@ final class StagedUploads implements AutoCloseable {
       PagePool pool,
       long budgetBytes,
       Copies copies,
-      Function<BlockId, String> keys,
+      BiFunction<BlockId, List<ByteBuffer>, CompletableFuture<Void>> upload,
       WallClock clock,
       Duration deadline,
       Duration pauseMin,
@@ -203,7 +204,7 @@ final class StagedUploads implements AutoCloseable {
     this.pool = pool;
     this.budgetBytes = budgetBytes;
     this.copies = copies;
-    this.keys = keys;
+    this.upload = upload;
     this.clock = clock;
     this.deadline = deadline;
     this.backoffMillis = new ExponentialBackoff(pauseMin.toMillis(), PAUSE_MILLIS_MAX);
@@ -304,7 +305,7 @@ final class StagedUploads implements AutoCloseable {
       return;
     }
     try {
-      put = objects.put(keys.apply(id), content.buffers());
+      put = upload.apply(id, content.buffers());
     } catch (RuntimeException e) {
       put = CompletableFuture.failedFuture(e);
     }

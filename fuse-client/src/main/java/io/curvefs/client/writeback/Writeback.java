@@ -56,7 +56,7 @@ public final class Writeback implements BlockPlaces {
             store.buffer().pool(),
             uploadBytesMax,
             store.cache()::read,
-            store::key,
+            store::upload,
             store.clock(),
             deadline,
             pauseMin,

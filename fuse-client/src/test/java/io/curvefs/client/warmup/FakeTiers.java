@@ -80,6 +80,9 @@ final class FakeTiers implements LastingTiers {
   /** Thrown when room is asked for. */
   volatile @Nullable Error defect;
 
+  /** How many more times a block of the slice is evicted as soon as it is stored. */
+  final Map<Long, Integer> evictions = new HashMap<>();
+
   private volatile long generation;
 
   /** A tier loses all it has. */
@@ -138,7 +141,9 @@ final class FakeTiers implements LastingTiers {
       if (mayNotFit && id.length() > room(tier).bytesObtainable()) {
         throw new CacheFullException("full");
       }
-      there.put(id, hold);
+      if (evictions.merge(id.slice(), -1, Integer::sum) < 0) {
+        there.put(id, hold);
+      }
       used.merge(tier, (long) id.length(), Long::sum);
       return id.length();
     }

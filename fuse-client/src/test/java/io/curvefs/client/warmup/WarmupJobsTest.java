@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
@@ -129,6 +130,7 @@ class WarmupJobsTest extends JobsInMemory {
     tree.file(d, "large", 200L * MIB); // begins with the last small ones, goes on alone
     int blocks = 600 + 50;
     int batches = 4;
+    int passes = 2; // to warm, and to verify
 
     for (int run = 0; run < 2; run++) {
       JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/d");
@@ -137,9 +139,10 @@ class WarmupJobsTest extends JobsInMemory {
       assertThat(job.bytesMoved()).isEqualTo(run == 0 ? 600_000 + 200L * MIB : 0);
       assertThat(tiers.askedAlone).isEmpty();
       assertThat(tiers.asked).as("what was there is not touched again").hasSize(blocks);
-      assertThat(tiers.presenceAsked).hasSizeLessThanOrEqualTo(batches);
+      assertThat(tiers.presenceAsked).hasSizeLessThanOrEqualTo(passes * batches);
       assertThat(tiers.presenceAsked).allMatch(size -> size <= PresenceAhead.BATCH_MAX);
-      assertThat(tiers.presenceAsked.stream().mapToInt(size -> size).sum()).isEqualTo(blocks);
+      assertThat(tiers.presenceAsked.stream().mapToInt(size -> size).sum())
+          .isEqualTo(passes * blocks);
       tiers.presenceAsked.clear();
     }
   }
@@ -152,8 +155,26 @@ class WarmupJobsTest extends JobsInMemory {
     }
     tiers.presenceFails = true;
     JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/");
-    assertThat(job.filesCached()).isEqualTo(20);
-    assertThat(tiers.askedAlone).hasSize(20);
+    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(20);
+    assertThat(Set.copyOf(tiers.askedAlone)).hasSize(20);
+    assertThat(job.filesCached()).as("none could be verified").isZero();
+    assertThat(job.filesFailed()).isEqualTo(20);
+  }
+
+  @Test
+  void files_that_memcached_evicts_during_a_job_are_stored_again_or_reported() throws IOException {
+    tiers = new FakeTiers().tier(CacheTier.MEMCACHED, PLENTY);
+    tree.file(root, "kept", 1);
+    tiers.evictions.put(tree.file(root, "evicted once", 10).value(), 1);
+    tiers.evictions.put(tree.file(root, "always evicted", 100).value(), 1000);
+    tiers.failures.put(tree.file(root, "damaged", 1000).value(), 1000);
+
+    JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/");
+
+    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(2);
+    assertThat(job.filesCached()).isEqualTo(2);
+    assertThat(job.filesFailed()).isEqualTo(2);
+    assertThat(job.bytesDone()).isEqualTo(11);
   }
 
   @Test

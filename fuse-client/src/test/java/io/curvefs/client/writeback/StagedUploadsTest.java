@@ -140,7 +140,7 @@ class StagedUploadsTest {
             pool,
             4 * StagedUploads.BYTES_MIN,
             this::copy,
-            id -> Long.toString(id.slice()),
+            (id, content) -> objects.put(Long.toString(id.slice()), content),
             CLOCK,
             Duration.ofSeconds(30),
             StagedUploads.PAUSE_MIN,
