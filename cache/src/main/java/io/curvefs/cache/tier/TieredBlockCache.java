@@ -1,6 +1,5 @@
 package io.curvefs.cache.tier;
 
-
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.BlockId;
