@@ -128,7 +128,8 @@ record Doorkeeper(
         case KEEP_OPEN -> at(((KeepOpenRequest) request).getTarget(), method, request, deadline);
         case MUTATE -> {
           MutateRequest mutate = (MutateRequest) request;
-          if (grant.getReadOnly() && !mutate.hasSetLock()) { // readers lock too
+          boolean locks = mutate.hasSetLock() || mutate.hasReclaimLocks(); // readers lock too
+          if (grant.getReadOnly() && !locks) {
             throw new RefusedException(Refusal.EROFS, Grants.name(grant) + " is read-only");
           }
           yield at(mutate.getTarget(), method, request, deadline);

@@ -370,6 +370,7 @@ class DoorkeeperTest {
     assertThat(passing(reader, requests, Refusal.NOT_GRANTED, Refusal.EROFS, Refusal.NO_TOKEN))
         .containsExactlyInAnyOrder(
             "MUTATE set_lock",
+            "MUTATE reclaim_locks",
             "KEEP_OPEN",
             "HELLO",
             "STATS",
