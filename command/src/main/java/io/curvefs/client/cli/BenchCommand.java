@@ -100,7 +100,7 @@ final class BenchCommand implements Callable<Integer> {
     @Option(
         names = "--s3-bucket",
         paramLabel = "BUCKET",
-        description = "S3 endpoint. Default: the mount's endpoint")
+        description = "Bucket name. Default: the mount's bucket")
     private @Nullable String bucket;
 
     @Option(

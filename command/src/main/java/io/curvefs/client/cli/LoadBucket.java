@@ -25,7 +25,7 @@ final class LoadBucket {
   @Option(
       names = "--region",
       paramLabel = "REGION",
-      description = "Bucket name. Default: as in the dump")
+      description = "S3 region. Default: as in the dump")
   private @Nullable String region;
 
   @Mixin private BucketAddressing addressing;

@@ -59,7 +59,7 @@ final class MountCommand implements Callable<Integer> {
   @Option(
       names = "-t",
       paramLabel = "TYPE",
-      description = "Ignored; accepted because mount(8) passes it.")
+      description = "File system type; ignored, but mount(8) passes it.")
   @SuppressWarnings("UnusedVariable")
   private String type;
 

@@ -34,6 +34,17 @@ class HelpTest {
     assertThat(command.getUsageMessage()).isNotBlank().doesNotContain("%%", "%n", "${");
   }
 
+  @ParameterizedTest
+  @MethodSource("commands")
+  void no_two_options_or_parameters_of_a_command_share_a_description(CommandLine command) {
+    assertThat(
+            command.getCommandSpec().args().stream()
+                .filter(argument -> !argument.hidden())
+                .map(argument -> String.join(" ", argument.description())))
+        .as(command.getCommandSpec().qualifiedName())
+        .doesNotHaveDuplicates();
+  }
+
   @Test
   void the_top_level_help_groups_commands_by_task_with_one_line_each() {
     String help = AskedCluster.run("--help").out();
