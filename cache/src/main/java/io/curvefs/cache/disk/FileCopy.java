@@ -26,6 +26,8 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -44,6 +46,12 @@ import org.jspecify.annotations.Nullable;
  */
 final class FileCopy {
   private static final String PART = ".part";
+
+  /** Other files in a copy's directory, such as those of NFS or an editor, are ignored. */
+  private static final Pattern CONTENT_NAME =
+      Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}(\\.part)?");
+
+  private static final Pattern TAIL_NAME = Pattern.compile("([0-9_]+)@(0|[1-9][0-9]{0,17})");
 
   /** What its directory and the files of its blocks take, about. */
   private static final int DIRECTORY_BYTES = 8192;
@@ -124,7 +132,7 @@ final class FileCopy {
   private static @Nullable String contentOf(List<Path> files) {
     for (Path file : files) {
       String name = file.getFileName().toString();
-      if (name.indexOf('@') < 0) {
+      if (CONTENT_NAME.matcher(name).matches()) {
         return name;
       }
     }
@@ -142,11 +150,13 @@ final class FileCopy {
     String now = contentOf(files);
     Map<BlockId, Long> found = new HashMap<>();
     for (Path path : now == null ? List.<Path>of() : files) {
-      String name = path.getFileName().toString();
-      int at = name.indexOf('@');
-      BlockId id = at < 0 ? null : CacheDirectory.blockNamed(name.substring(0, at));
+      Matcher name = TAIL_NAME.matcher(path.getFileName().toString());
+      BlockId id = name.matches() ? CacheDirectory.blockNamed(name.group(1)) : null;
       if (id != null) {
-        found.put(id, Long.parseLong(name.substring(at + 1)));
+        long offset = Long.parseLong(name.group(2));
+        if (offset + id.length() <= file.length()) {
+          found.put(id, offset);
+        }
       }
     }
     boolean changed = false;

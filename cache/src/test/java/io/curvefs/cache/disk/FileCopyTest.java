@@ -100,6 +100,28 @@ class FileCopyTest {
   }
 
   @Test
+  void stray_files_in_the_directory_of_a_copy_are_ignored() throws Exception {
+    DiskTier first = open("cache");
+    warm(first, 1, JOB);
+    Path directory = first.plain(file(1)).getParent();
+    BlockId block = blocks(1).get(0);
+    for (String suffix :
+        List.of(
+            "@12.bak", "@", "@-1", "@007", "@0~", "@" + file(1).length(), "@" + "9".repeat(30))) {
+      Files.createFile(directory.resolve(block + suffix));
+    }
+    for (int i = 0; i < 20; i++) { // some are listed before the content
+      Files.createFile(directory.resolve(".nfs%04d".formatted(i)));
+    }
+    Files.createFile(Path.of(first.plain(file(1)) + ".bak"));
+
+    DiskTier next = open("cache");
+    next.keepWhole(file(1), 0, blocks(1), false);
+    assertPlain(next, 1);
+    assertReads(next, 1);
+  }
+
+  @Test
   void blocks_in_any_order_make_one_plain_file() throws Exception {
     DiskTier tier = open("cache");
     tier.keepWhole(file(1), 0, blocks(1), false);
