@@ -5,10 +5,11 @@ FROM debian:bookworm-slim
 ARG TARGETARCH=amd64
 
 COPY dist/packages/curvefs_*_${TARGETARCH}.deb /tmp/curvefs.deb
-# Java's package fails where man1 is missing, as in slim images. libnbd0 and libiscsi7 are for file systems on volumes.
+# Java's package fails where man1 is missing, as in slim images. libnbd0 and libiscsi7 are for file systems on volumes,
+# memcached for the shared cache.
 RUN mkdir -p /usr/share/man/man1 \
   && apt-get update \
-  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/curvefs.deb libnbd0 libiscsi7 \
+  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/curvefs.deb libnbd0 libiscsi7 memcached \
   && rm -rf /tmp/curvefs.deb /var/lib/apt/lists/*
 COPY deploy/curvefs-mounter /usr/local/bin/
 

@@ -45,6 +45,27 @@ mounter:
   resources:
     requests: {cpu: 100m, memory: 1Gi}
 
+# Servers of the shared cache on the nodes' SSDs; see docs/operating/shared-cache.md.
+memcached:
+  enabled: false
+  # Required: nodeIP for each node's primary address, or 0.0.0.0. memcached has no authentication: use a private network.
+  listen: ""
+  port: 11211
+  # Existing host directories, as {path: /ssd1/cache, size: 3T}. If empty, the servers use only memory.
+  ssds: []
+  # Such as 8G. If empty, 2G plus 1G for each TiB of SSD.
+  memory: ""
+  # Further flags of memcached.
+  options: ""
+  # The user id of the servers and their files. Choose one that the nodes do not use otherwise.
+  user: 11211
+  nodeSelector: {kubernetes.io/os: linux}
+  tolerations:
+    - operator: Exists
+  # Request the memory above plus 300 MiB. A limit would also count the page cache of the SSD files.
+  resources:
+    requests: {cpu: 500m, memory: 4Gi}
+
 sidecars:
   provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
   resizer: registry.k8s.io/sig-storage/csi-resizer:v1.14.0

@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.installation.Commands;
 import io.curvefs.e2e.testing.Checkout;
+import io.curvefs.e2e.testing.MemcachedLauncher;
 import io.curvefs.e2e.testing.Shell;
+import io.curvefs.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -12,6 +14,7 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** The Helm chart, and the manifests that are made of it. */
 @Tag("long")
@@ -78,5 +81,39 @@ class ChartTest {
                 .out())
         .contains("kind: StorageClass")
         .doesNotContain("secret");
+  }
+
+  @Test
+  void the_cache_servers_are_optional_and_need_a_listen_address() {
+    assertThat(template("--set", "image=i,metaservers={m:1}").ok().out())
+        .doesNotContain("memcached");
+    assertThat(template("--set", "image=i,metaservers={m:1},memcached.enabled=true").err())
+        .contains("set memcached.listen");
+  }
+
+  /** The pod's own commands and environment, with its volumes in a directory of the test. */
+  @Test
+  void the_cache_daemon_set_runs_memcached_on_the_configured_ssds(@TempDir Path directory)
+      throws IOException {
+    String values =
+        "image=i,metaservers={m:1},memcached.enabled=true,memcached.listen=nodeIP,"
+            + "memcached.ssds[0].path=/a,memcached.ssds[0].size=1G,"
+            + "memcached.ssds[1].path=/b,memcached.ssds[1].size=1G,memcached.port="
+            + FreePorts.one();
+    String manifest =
+        template("--set", values, "--show-only", "templates/memcached.yaml").ok().out();
+    assertThat(manifest)
+        .contains("runAsUser: 11211", "fieldPath: status.hostIP", "mountPath: /ssd/1")
+        .doesNotContain("privileged: true");
+    Files.writeString(directory.resolve("manifest"), manifest);
+    String settings =
+        """
+        sed -n 's/.*command: .\\/usr\\/lib\\/curvefs\\/bin\\(.*\\)]/.\\1/p' manifest | tr -d '",' > commands
+        { read -r prepare; read -r start; } < commands
+        eval "$(sed -n 's/.*{name: \\([A-Z]*\\), value: \\(".*"\\)}/export \\1=\\2/p' manifest)"
+        export LISTEN=127.0.0.1
+        export SSD=$(sed -n '/name: SSD/{n;p;q}' manifest | cut -d '"' -f 2 | sed "s|/ssd/|$PWD/ssd/|g")
+        """;
+    MemcachedLauncher.assertServes(directory, 11211, settings);
   }
 }

@@ -3,11 +3,14 @@ package io.curvefs.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.testing.Checkout;
+import io.curvefs.e2e.testing.MemcachedLauncher;
 import io.curvefs.e2e.testing.Shell;
 import io.curvefs.rpc.testing.FreePorts;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** What is cheap to know of the packages; {@code packaging/trial} installs them. */
 class PackageTest {
@@ -98,5 +101,37 @@ class PackageTest {
         """;
     assertThat(run(UNPACKED + script).ok().out().lines())
         .containsExactly("old", "new", "bin", "lib");
+  }
+
+  @Test
+  void the_cache_service_runs_memcached_on_the_configured_ssds() {
+    String settings =
+        """
+        unit=$checkout/packaging/systemd/curvefs-memcached.service
+        prepare=$(sed -n "s|^ExecStartPre=+/usr/lib/curvefs/bin|.|p" "$unit")
+        prepare=${prepare/$(sed -n 's/^User=//p' "$unit")/$user}
+        start=$(sed -n 's|^ExecStart=/usr/lib/curvefs/bin|.|p' "$unit")
+        sed "s|^#LISTEN=.*|LISTEN=127.0.0.1|; s|^#PORT=.*|PORT=$port|; s|^#SSD=.*|SSD=$PWD/ssd/0:1G,$PWD/ssd/1:1024m|" \\
+          "$checkout"/packaging/examples/memcached.conf > conf
+        set -a; . ./conf; set +a
+        """;
+    MemcachedLauncher.assertServes(directory, 65534, "port=" + FreePorts.one() + "\n" + settings);
+  }
+
+  @ParameterizedTest
+  @CsvSource(
+      delimiter = '|',
+      value = {
+        "LISTEN=|LISTEN is not set",
+        "PORT=70000|is not a port",
+        "MEMORY=4096|such as 800G",
+        "SSD=$PWD|is not /DIRECTORY:SIZE",
+        "SSD=$PWD:100M|at least 1G",
+        "SSD=$PWD/unmounted:1G|mount the SSD",
+        "SSD=$PWD:99999T|does not fit"
+      })
+  void the_cache_service_does_not_start_with_a_bad_setting(String setting, String message) {
+    String prepare = " \"$checkout\"/packaging/bin/run-memcached --prepare $(id -u)";
+    assertThat(run("LISTEN=127.0.0.1 " + setting + prepare).oneLineError()).contains(message);
   }
 }
