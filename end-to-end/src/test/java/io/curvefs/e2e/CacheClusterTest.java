@@ -3,10 +3,12 @@ package io.curvefs.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.testing.Await;
+import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
 import io.curvefs.e2e.testing.Memcached;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
+import io.curvefs.e2e.testing.Shell;
 import io.curvefs.rpc.HostPort;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -35,6 +37,7 @@ import org.junit.jupiter.api.Timeout;
 class CacheClusterTest {
   private static final String GETS = "curvefs.s3.requests{verb=GET}";
   private static final String HITS = "curvefs.cache.hits{tier=memcached}";
+  private static final String DISK_STORED = "curvefs.cache.bytes.stored{tier=disk}";
   private static final String MISSES = "curvefs.cache.misses{tier=memcached}";
 
   /** Longer than any mount needs to hear of a change, or a server to be tried again. */
@@ -312,5 +315,76 @@ class CacheClusterTest {
     after(server::restart, again);
     awaitFilled(reader);
     assertThat(server.counted("get_hits")).isGreaterThanOrEqualTo(FILES);
+  }
+
+  @Test
+  void adding_and_removing_a_server_moves_only_its_share_which_follows_its_size()
+      throws IOException {
+    Memcached first = memcached();
+    Memcached second = memcached();
+    Memcached large = Memcached.start("-m", "128");
+    servers.add(large);
+    int files = 200;
+    Random random = new Random(SEED);
+    String directory = Files.createTempDirectory(without.root(), "set").getFileName() + "/";
+    for (int i = 0; i < files; i++) {
+      write(without, directory + i, 4096, random);
+    }
+    register(first, second);
+    awaitFilled(reader);
+    long stored = first.counted("curr_items") + second.counted("curr_items");
+
+    after(
+        () ->
+            assertThat(cluster.cacheCluster("add-server", "shared", large.address()).ok().out())
+                .contains("3 servers", "about 50% of the blocks move", "weight 200 (50%)"),
+        Map.of(reader, large.address() + "=200"));
+    Await.until("blocks on the new server", FOLLOW_MAX, () -> coldEpoch(reader) > 0);
+    awaitFilled(reader);
+    long taken = large.counted("curr_items");
+    assertThat(taken).isBetween(files * 3L / 10, files * 7L / 10);
+    assertThat(first.counted("curr_items") + second.counted("curr_items"))
+        .as("stored again on the others")
+        .isEqualTo(stored);
+    assertThat(cluster.cacheCluster("list", "--json").ok().out())
+        .containsPattern("\"weight\": ?200");
+
+    // The others still have the blocks that return to them.
+    after(
+        () -> cluster.cacheCluster("remove-server", "shared", large.address()).ok(),
+        Map.of(reader, first.address()));
+    assertThat(coldEpoch(reader))
+        .as("only a read in flight at the switch misses")
+        .isLessThanOrEqualTo(1);
+    assertThat(cluster.cacheCluster("remove-server", "shared", large.address()).oneLineError())
+        .contains("is not a server of");
+    assertThat(
+            cluster
+                .cacheCluster("remove-server", "shared", addresses(first, second))
+                .oneLineError())
+        .contains("would have no servers");
+  }
+
+  @Test
+  void the_disk_cache_keeps_no_copy_of_what_a_server_on_this_host_holds_unless_asked()
+      throws IOException {
+    register(memcached());
+    Mount plain = cluster.mount(fileSystem, "memcached_populate=all");
+    Mount asked = cluster.mount(fileSystem, "cache_duplicates");
+    try {
+      write(plain);
+      awaitFilled(plain);
+      epoch(asked);
+      Await.until("copies on disk", FOLLOW_MAX, () -> asked.counted(DISK_STORED) >= LARGE);
+      assertThat(plain.counted(DISK_STORED)).isZero();
+
+      String large =
+          contents.keySet().stream().filter(name -> name.endsWith("large")).findAny().orElseThrow();
+      Shell.run(Checkout.CURVEFS, "warmup", "add", plain.path(large), "--pin").ok();
+      assertThat(plain.counted(DISK_STORED)).isGreaterThanOrEqualTo(LARGE);
+    } finally {
+      plain.unmount();
+      asked.unmount();
+    }
   }
 }

@@ -8,17 +8,18 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.Predicate;
+import java.util.function.ToIntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Consistent hashing: a ring of points, {@link #POINTS} of each server, at places that follow from
- * its name alone. What hashes between two points belongs to the server of the latter, so that a
- * server that comes or goes moves only its own share. Immutable; pure.
+ * Consistent hashing: a ring of points, for each server in proportion to its weight, at places that
+ * follow from its name alone. What hashes between two points belongs to the server of the latter,
+ * so that a server that comes or goes moves only its own share. Immutable; pure.
  *
  * @param <S> what is known of a server
  */
 final class HashRing<S> {
-  /** Points of a server. With so many, shares differ by about a tenth. */
+  /** Points of a server of the default weight. With so many, shares differ by about a tenth. */
   static final int POINTS = 160;
 
   private record Point<S>(long place, String name, S server) {}
@@ -29,12 +30,23 @@ final class HashRing<S> {
     this.points = points;
   }
 
-  /** The ring of these servers, in whatever order; {@code toString} names each. */
+  /** The ring of these servers, in whatever order, all with the default weight. */
   static <S> HashRing<S> of(Iterable<S> servers) {
+    return of(servers, server -> MemcachedServer.WEIGHT_DEFAULT);
+  }
+
+  /**
+   * The ring of these servers, in whatever order; {@code toString} names each. A server's points
+   * depend only on its own name and weight, and a larger weight only adds points, so changing one
+   * server never moves a block between two others.
+   */
+  static <S> HashRing<S> of(Iterable<S> servers, ToIntFunction<S> weight) {
     List<Point<S>> points = new ArrayList<>();
     for (S server : servers) {
       String name = server.toString();
-      for (int i = 0; i < POINTS / 2; i++) {
+      int pairs =
+          Math.max(1, POINTS / 2 * weight.applyAsInt(server) / MemcachedServer.WEIGHT_DEFAULT);
+      for (int i = 0; i < pairs; i++) {
         ByteBuffer digest = md5(name + "-" + i);
         points.add(new Point<>(digest.getLong(), name, server));
         points.add(new Point<>(digest.getLong(), name, server));

@@ -112,6 +112,11 @@ public final class MemcachedTier implements AutoCloseable {
     return !servers.all().isEmpty();
   }
 
+  /** Whether the block belongs to a server in service that runs on this host. */
+  public boolean isLocal(BlockId id) {
+    return servers.isLocal(PartLayout.hash(namespace, id));
+  }
+
   /** Servers that answer now, as far as is known. */
   public int serversInService() {
     return (int) servers.all().stream().filter(ServerNode::isInService).count();

@@ -8,11 +8,14 @@ import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -29,6 +32,9 @@ final class Servers implements AutoCloseable {
   private final ScheduledThreadPoolExecutor background;
   private volatile List<ServerNode> all = List.of();
   private volatile HashRing<ServerNode> ring = HashRing.of(all);
+
+  /** The servers in use that run on this host. */
+  private final Set<ServerNode> local = ConcurrentHashMap.newKeySet();
 
   @GuardedBy("this")
   private final Map<MemcachedServer, ServerNode> nodes = new LinkedHashMap<>();
@@ -73,6 +79,7 @@ final class Servers implements AutoCloseable {
         ServerNode node = new ServerNode(server, options, background);
         nodes.put(server, node);
         started.add(node.start());
+        started.add(CompletableFuture.runAsync(() -> locate(server, node), background));
       }
     }
     List<ServerNode> unused = new ArrayList<>();
@@ -80,9 +87,28 @@ final class Servers implements AutoCloseable {
         .entrySet()
         .removeIf(entry -> !servers.contains(entry.getKey()) && unused.add(entry.getValue()));
     all = List.copyOf(nodes.values());
-    ring = HashRing.of(all);
+    Map<ServerNode, Integer> weights = new HashMap<>();
+    nodes.forEach((server, node) -> weights.put(node, server.weight()));
+    ring = HashRing.of(all, node -> Objects.requireNonNull(weights.get(node)));
+    unused.forEach(local::remove);
     unused.forEach(ServerNode::retire);
     return started;
+  }
+
+  private void locate(MemcachedServer server, ServerNode node) {
+    if (server.isOnThisHost()) {
+      synchronized (this) {
+        if (all.contains(node)) {
+          local.add(node);
+        }
+      }
+    }
+  }
+
+  /** Whether the server that {@link #find} returns runs on this host. */
+  boolean isLocal(long hash) {
+    ServerNode node = local.isEmpty() ? null : find(hash);
+    return node != null && local.contains(node);
   }
 
   /** All of them, in service or not. */

@@ -220,11 +220,16 @@ public final class TieredBlockCache implements BlockCache {
     }
     if (content == null) {
       content = remote.loadFromAfar(id);
-      if (disk != null) {
+      if (disk != null && !isDuplicate(id, options.loadedToMemcached())) {
         disk.offer(id, content);
       }
     }
     return content;
+  }
+
+  /** Whether a copy on disk would only repeat that of a memcached server on this host. */
+  private boolean isDuplicate(BlockId id, boolean goesToMemcached) {
+    return goesToMemcached && !options.localToDisk() && memcached != null && memcached.isLocal(id);
   }
 
   @Override
@@ -305,7 +310,7 @@ public final class TieredBlockCache implements BlockCache {
     if (options.writtenToMemory()) {
       memory.put(id, content);
     }
-    if (options.writtenToDisk() && disk != null) {
+    if (options.writtenToDisk() && disk != null && !isDuplicate(id, options.writtenToMemcached())) {
       disk.offer(id, content);
     }
   }

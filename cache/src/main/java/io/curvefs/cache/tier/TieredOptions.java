@@ -13,6 +13,7 @@ import java.time.Duration;
  * @param writtenToMemcached whether blocks just written go to memcached
  * @param loadedToMemcached whether blocks loaded from the source go to memcached
  * @param wholeFiles whether warmups keep files whole on disk, for who can read them there
+ * @param localToDisk whether the disk also keeps blocks that go to a memcached server on this host
  */
 public record TieredOptions(
     Duration pageWaitMax,
@@ -22,7 +23,8 @@ public record TieredOptions(
     boolean writtenToDisk,
     boolean writtenToMemcached,
     boolean loadedToMemcached,
-    boolean wholeFiles) {
+    boolean wholeFiles,
+    boolean localToDisk) {
   /**
    * 10 s for pages, prefetches limited only by the link and by memory, blocks just written kept on
    * disk only, blocks just loaded in memcached too.
@@ -38,9 +40,35 @@ public record TieredOptions(
     }
   }
 
+  /** Options with which the disk keeps blocks wherever their memcached server runs. */
+  public TieredOptions(
+      Duration pageWaitMax,
+      int prefetchThreads,
+      int prefetchQueueMax,
+      boolean writtenToMemory,
+      boolean writtenToDisk,
+      boolean writtenToMemcached,
+      boolean loadedToMemcached,
+      boolean wholeFiles) {
+    this(
+        pageWaitMax,
+        prefetchThreads,
+        prefetchQueueMax,
+        writtenToMemory,
+        writtenToDisk,
+        writtenToMemcached,
+        loadedToMemcached,
+        wholeFiles,
+        true);
+  }
+
   /** The same with what a mount may choose. */
   public TieredOptions with(
-      Duration pageWaitMax, boolean writtenToDisk, boolean writtenToMemcached, boolean wholeFiles) {
+      Duration pageWaitMax,
+      boolean writtenToDisk,
+      boolean writtenToMemcached,
+      boolean wholeFiles,
+      boolean localToDisk) {
     return new TieredOptions(
         pageWaitMax,
         prefetchThreads,
@@ -49,6 +77,7 @@ public record TieredOptions(
         writtenToDisk,
         writtenToMemcached,
         loadedToMemcached,
-        wholeFiles);
+        wholeFiles,
+        localToDisk);
   }
 }

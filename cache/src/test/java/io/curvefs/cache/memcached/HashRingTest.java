@@ -81,4 +81,43 @@ class HashRingTest {
     assertThat(ring.find(Long.MAX_VALUE, server -> true))
         .isEqualTo(ring.find(Long.MIN_VALUE, server -> true));
   }
+
+  private static final Map<String, Integer> WEIGHTS =
+      Map.of("a:1", 100, "b:1", 100, "c:1", 200, "d:1", 400);
+
+  private static Map<Long, String> place(Map<String, Integer> weights) {
+    return place(HashRing.of(weights.keySet(), weights::get), List.copyOf(weights.keySet()));
+  }
+
+  @Test
+  void shares_follow_the_weights() {
+    Map<Long, String> places = place(WEIGHTS);
+    WEIGHTS.forEach(
+        (server, weight) ->
+            assertThat(Collections.frequency(places.values(), server))
+                .as(server)
+                .isBetween(BLOCKS * weight / 800 * 8 / 10, BLOCKS * weight / 800 * 12 / 10));
+  }
+
+  @Test
+  void a_new_or_heavier_server_takes_its_share_and_nothing_moves_between_the_others() {
+    Map<Long, String> before = place(WEIGHTS);
+    Map.of("e:1", 200 / 1000.0, "a:1", 200 / 900.0 - 100 / 800.0)
+        .forEach(
+            (server, share) -> {
+              Map<String, Integer> changed = new HashMap<>(WEIGHTS);
+              changed.put(server, 200);
+              Map<Long, String> moved = place(changed);
+              moved.entrySet().removeAll(before.entrySet());
+              assertThat(moved.values()).containsOnly(server);
+              assertThat((double) moved.size() / BLOCKS).isBetween(0.75 * share, 1.25 * share);
+            });
+  }
+
+  /** The expected value was computed by the ring of release 42136e6f. */
+  @Test
+  void placement_with_the_default_weight_is_frozen() {
+    assertThat(place(HashRing.of(ten, server -> MemcachedServer.weightOf(0)), ten).hashCode())
+        .isEqualTo(-1517164443);
+  }
 }

@@ -5,18 +5,17 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheClusterStatus;
-import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ListCacheClustersRequest;
-import io.curvefs.proto.PutCacheClusterRequest;
 import io.curvefs.proto.RemoveCacheClusterRequest;
 import io.curvefs.rpc.HostPort;
 import java.io.IOException;
-import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -31,6 +30,8 @@ import picocli.CommandLine.Parameters;
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       CacheClusterCommand.Add.class,
+      CacheClusterCommand.AddServer.class,
+      CacheClusterCommand.RemoveServer.class,
       CacheClusterCommand.ListAll.class,
       CacheClusterCommand.Remove.class,
       CacheClusterCommand.Bind.class,
@@ -38,6 +39,11 @@ import picocli.CommandLine.Parameters;
     })
 final class CacheClusterCommand {
   private static final String WIDEN = "start it with '-I 1m' or more";
+
+  private static final String SERVERS_LABEL = "HOST:PORT[=WEIGHT][,...]";
+
+  private static final String SERVERS_HELP =
+      "Addresses of the memcached servers. Each holds blocks in proportion to its weight, 1 to 10000. Default: its current weight, else derived from its capacity";
 
   private static final String FOLLOW = "; its mounts switch within seconds";
 
@@ -51,10 +57,7 @@ final class CacheClusterCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
-    @Parameters(
-        index = "1",
-        paramLabel = "HOST:PORT[,HOST:PORT...]",
-        description = "Addresses of the memcached servers.")
+    @Parameters(index = "1", paramLabel = SERVERS_LABEL, description = SERVERS_HELP)
     private String addresses;
 
     @Option(names = "--replace", description = "Replace the servers of an existing cluster.")
@@ -65,20 +68,23 @@ final class CacheClusterCommand {
 
     @Override
     public Integer call() throws IOException {
-      List<HostPort> given = Arrays.stream(addresses.split(",", -1)).map(HostPort::parse).toList();
-      if (!force) {
-        requireUsable(MemcachedProbe.askAll(given));
+      List<CacheMembers.Given> given = CacheMembers.Given.parseAll(addresses);
+      List<HostPort> listed = given.stream().map(CacheMembers.Given::address).toList();
+      Map<HostPort, Long> capacities = force ? Map.of() : probe(listed, List.of());
+      CacheClusterEditor.Change change;
+      try (AdminClient client = connect()) {
+        change =
+            new CacheClusterEditor(client, name)
+                .put(current -> current.filter(listed::contains).with(given, capacities), replace);
       }
-      PutCacheClusterRequest.Builder request =
-          PutCacheClusterRequest.newBuilder().setName(name).setReplace(replace);
-      for (HostPort server : given) {
-        request.addServers(CacheServer.newBuilder().setHost(server.host()).setPort(server.port()));
+      if (change.before().weights().isEmpty()) {
+        System.out.printf(
+            "%s; 'curvefs cachecluster bind' lets a file system use it%n",
+            size(name, change.after()));
+        printWeights(change.after());
+      } else {
+        report(name, change);
       }
-      askOnce(CoordinateRequest.newBuilder().setPutCacheCluster(request), AdminClient.BOUND);
-      System.out.printf(
-          "memcached cluster '%s' has %d server%s; 'curvefs cachecluster bind' lets a file system"
-              + " use it%n",
-          name, given.size(), given.size() == 1 ? "" : "s");
       return 0;
     }
 
@@ -109,6 +115,129 @@ final class CacheClusterCommand {
   }
 
   @Command(
+      name = "add-server",
+      description = {
+        "Add memcached servers to a cache cluster, or change their weights.",
+        "Mounts keep running, and only the share of these servers moves."
+      })
+  static final class AddServer extends AdminCommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
+    private String name;
+
+    @Parameters(index = "1", paramLabel = SERVERS_LABEL, description = SERVERS_HELP)
+    private String addresses;
+
+    @Option(names = "--force", description = "Skip the check that the servers are reachable.")
+    private boolean force;
+
+    @Override
+    public Integer call() throws IOException {
+      List<CacheMembers.Given> given = CacheMembers.Given.parseAll(addresses);
+      List<HostPort> listed = given.stream().map(CacheMembers.Given::address).toList();
+      try (AdminClient client = connect()) {
+        CacheClusterEditor editor = new CacheClusterEditor(client, name);
+        List<HostPort> members = addresses(editor.require());
+        Map<HostPort, Long> capacities = force ? Map.of() : probe(listed, members);
+        report(name, editor.update(current -> current.with(given, capacities)));
+      }
+      return 0;
+    }
+  }
+
+  @Command(
+      name = "remove-server",
+      description = {
+        "Remove memcached servers from a cache cluster. They are not contacted.",
+        "Mounts keep running, and fetch only the share of these servers again."
+      })
+  static final class RemoveServer extends AdminCommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
+    private String name;
+
+    @Parameters(
+        index = "1",
+        paramLabel = "HOST:PORT[,...]",
+        description = "Addresses of the servers, as 'list' shows them.")
+    private String addresses;
+
+    @Override
+    public Integer call() throws IOException {
+      List<HostPort> listed =
+          CacheMembers.Given.parseAll(addresses).stream().map(CacheMembers.Given::address).toList();
+      try (AdminClient client = connect()) {
+        CacheClusterEditor editor = new CacheClusterEditor(client, name);
+        List<HostPort> members = addresses(editor.require());
+        for (HostPort server : listed) {
+          if (!members.contains(server)) {
+            throw new IOException(
+                "%s is not a server of memcached cluster '%s': 'curvefs cachecluster list' shows its servers"
+                    .formatted(server, name));
+          }
+        }
+        report(name, editor.update(current -> without(current, listed)));
+      }
+      return 0;
+    }
+
+    private CacheMembers without(CacheMembers current, List<HostPort> listed) throws IOException {
+      CacheMembers left = current.filter(server -> !listed.contains(server));
+      if (left.weights().isEmpty()) {
+        throw new IOException(
+            "memcached cluster '%s' would have no servers: add another first, or use 'curvefs cachecluster unbind' and 'remove'"
+                .formatted(name));
+      }
+      return left;
+    }
+  }
+
+  /**
+   * The capacities of the servers that respond, in bytes.
+   *
+   * @throws IOException unless all required servers are usable
+   */
+  private static Map<HostPort, Long> probe(List<HostPort> required, List<HostPort> others)
+      throws IOException {
+    List<MemcachedProbe.State> states =
+        MemcachedProbe.askAll(
+            Stream.concat(required.stream(), others.stream()).distinct().toList());
+    Add.requireUsable(states.subList(0, required.size()));
+    return states.stream()
+        .filter(MemcachedProbe.State::answers)
+        .collect(Collectors.toMap(MemcachedProbe.State::server, MemcachedProbe.State::bytesMax));
+  }
+
+  private static String size(String name, CacheMembers members) {
+    int count = members.weights().size();
+    return "memcached cluster '%s' has %d server%s".formatted(name, count, count == 1 ? "" : "s");
+  }
+
+  private static void report(String name, CacheClusterEditor.Change change) {
+    if (change.before().equals(change.after())) {
+      System.out.println(size(name, change.after()) + "; nothing changed");
+      return;
+    }
+    System.out.printf(
+        "%s; about %.0f%% of the blocks move%s%n",
+        size(name, change.after()), 100 * change.before().movedTo(change.after()), FOLLOW);
+    printWeights(change.after());
+  }
+
+  private static void printWeights(CacheMembers members) {
+    if (members.weights().values().stream().distinct().count() > 1) {
+      members
+          .weights()
+          .keySet()
+          .forEach(
+              server -> System.out.printf("  %-32s %s%n", server, weightText(members, server)));
+    }
+  }
+
+  private static String weightText(CacheMembers members, HostPort server) {
+    return "weight %d (%.0f%%)"
+        .formatted(members.weights().get(server), 100 * members.share(server));
+  }
+
+  @Command(
       name = "list",
       description =
           "List cache clusters, the file systems that use them, and each server's status.")
@@ -136,7 +265,11 @@ final class CacheClusterCommand {
             "%s  (%s)%n",
             status.getCluster().getName(), users.isEmpty() ? "not used" : "used by " + users);
         for (HostPort server : addresses(status.getCluster())) {
-          System.out.printf("  %-32s %s%n", server, text(stateOf(server, states)));
+          System.out.printf(
+              "  %-32s %s, %s%n",
+              server,
+              weightText(CacheMembers.of(status.getCluster()), server),
+              text(stateOf(server, states)));
         }
       }
       return 0;
@@ -181,8 +314,11 @@ final class CacheClusterCommand {
           .with("file_systems", List.copyOf(status.getFileSystemsList()))
           .with(
               "servers",
-              addresses(status.getCluster()).stream()
-                  .map(server -> describe(stateOf(server, states)))
+              CacheMembers.of(status.getCluster()).weights().entrySet().stream()
+                  .map(
+                      server ->
+                          describe(stateOf(server.getKey(), states))
+                              .with("weight", server.getValue()))
                   .toList());
     }
 
@@ -216,26 +352,15 @@ final class CacheClusterCommand {
 
     @Override
     public Integer call() throws IOException {
-      List<CacheCluster> all = ask(this).stream().map(CacheClusterStatus::getCluster).toList();
-      CacheCluster seen =
-          all.stream()
-              .filter(cluster -> cluster.getName().equals(name))
-              .findFirst()
-              .orElseThrow(() -> noSuch(all));
-      RemoveCacheClusterRequest.Builder request =
-          RemoveCacheClusterRequest.newBuilder().setName(name).setVersion(seen.getVersion());
-      askOnce(CoordinateRequest.newBuilder().setRemoveCacheCluster(request), AdminClient.BOUND);
+      try (AdminClient client = connect()) {
+        CacheCluster seen = new CacheClusterEditor(client, name).require();
+        RemoveCacheClusterRequest.Builder request =
+            RemoveCacheClusterRequest.newBuilder().setName(name).setVersion(seen.getVersion());
+        client.ask(
+            CoordinateRequest.newBuilder().setRemoveCacheCluster(request), AdminClient.BOUND);
+      }
       System.out.println("memcached cluster '" + name + "' is removed");
       return 0;
-    }
-
-    private IOException noSuch(List<CacheCluster> all) {
-      String known =
-          all.isEmpty()
-              ? "none is registered"
-              : "registered clusters: "
-                  + String.join(", ", all.stream().map(CacheCluster::getName).toList());
-      return new IOException("no memcached cluster '" + name + "': " + known);
     }
   }
 

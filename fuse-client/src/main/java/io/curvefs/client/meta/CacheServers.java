@@ -3,6 +3,7 @@ package io.curvefs.client.meta;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.CacheCluster;
+import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.Routing;
 import io.curvefs.rpc.HostPort;
 import java.util.List;
@@ -18,10 +19,10 @@ final class CacheServers {
   private static final Logger log = LoggerFactory.getLogger(CacheServers.class);
 
   @GuardedBy("this")
-  private List<HostPort> latest = List.of();
+  private List<CacheServer> latest = List.of();
 
   @GuardedBy("this")
-  private Consumer<List<HostPort>> listener = servers -> {};
+  private Consumer<List<CacheServer>> listener = servers -> {};
 
   /** Empty: the cluster is open. */
   @GuardedBy("this")
@@ -50,7 +51,7 @@ final class CacheServers {
   }
 
   /** The listener hears of what is known now, then of each change, in order. */
-  synchronized void listen(Consumer<List<HostPort>> newListener) {
+  synchronized void listen(Consumer<List<CacheServer>> newListener) {
     listener = newListener;
     newListener.accept(latest);
   }
@@ -59,10 +60,7 @@ final class CacheServers {
    * @param cluster without servers: the file system uses none
    */
   private synchronized void use(CacheCluster cluster) {
-    List<HostPort> servers =
-        cluster.getServersList().stream()
-            .map(server -> new HostPort(server.getHost(), server.getPort()))
-            .toList();
+    List<CacheServer> servers = cluster.getServersList();
     if (servers.equals(latest)) {
       return;
     }
@@ -73,9 +71,14 @@ final class CacheServers {
           "memcached cluster '{}', version {}: {}",
           cluster.getName(),
           cluster.getVersion(),
-          servers);
+          servers.stream().map(CacheServers::describe).toList());
     }
     latest = servers;
     listener.accept(servers);
+  }
+
+  private static String describe(CacheServer server) {
+    HostPort address = new HostPort(server.getHost(), server.getPort());
+    return server.getWeight() == 0 ? address.toString() : address + "=" + server.getWeight();
   }
 }

@@ -9,6 +9,7 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetChunks;
@@ -205,7 +206,7 @@ public final class MetaClient implements AutoCloseable {
    * an empty list. There is one listener, the last given; it is called in order, by the thread that
    * keeps the session alive, and so must return within a few seconds.
    */
-  public void onCacheServers(Consumer<List<HostPort>> listener) {
+  public void onCacheServers(Consumer<List<CacheServer>> listener) {
     cacheServers.listen(listener);
   }
 

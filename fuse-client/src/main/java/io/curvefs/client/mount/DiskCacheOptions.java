@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param freeRatioMin share of each disk that stays free, at least 0 and below 1
  * @param freeBytesMin bytes of each disk that stay free, 0 or more; the larger floor holds
  * @param writtenThrough whether blocks that are written here go into it, not only what is read
+ * @param duplicates whether it also keeps blocks that a memcached server on this host holds
  */
 public record DiskCacheOptions(
     List<Path> directories,
@@ -26,7 +27,8 @@ public record DiskCacheOptions(
     int filesMax,
     double freeRatioMin,
     long freeBytesMin,
-    boolean writtenThrough) {
+    boolean writtenThrough,
+    boolean duplicates) {
 
   private static final Duration RETRY_AFTER = Duration.ofSeconds(30);
 
@@ -59,7 +61,8 @@ public record DiskCacheOptions(
         OptionList.CACHE_FILES.in(given),
         free.ratio(),
         free.bytes(),
-        OptionList.CACHE_POPULATE.in(given));
+        OptionList.CACHE_POPULATE.in(given),
+        MountOptions.isOn(OptionList.CACHE_DUPLICATES, given));
   }
 
   /**

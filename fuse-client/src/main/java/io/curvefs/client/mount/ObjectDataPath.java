@@ -26,9 +26,9 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.aws.S3Limits;
 import io.curvefs.objectstore.aws.S3ObjectStore;
+import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
-import io.curvefs.rpc.HostPort;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -103,7 +103,8 @@ final class ObjectDataPath implements DataPath {
               pageWaitMax,
               options.diskCache().writtenThrough(),
               options.writtenToMemcached(),
-              options.passthrough());
+              options.passthrough(),
+              options.diskCache().duplicates() || options.passthrough());
       this.cache = opened(new TieredBlockCache(pool, memory, disk, memcached, source, tiers));
       if (journal != null) {
         opened(journal); // closed before the cache, whose threads read it, and after what writes it
@@ -221,9 +222,14 @@ final class ObjectDataPath implements DataPath {
     return S3ObjectStore.open(location, limits);
   }
 
-  private static List<MemcachedServer> members(List<HostPort> servers) {
+  private static List<MemcachedServer> members(List<CacheServer> servers) {
     return servers.stream()
-        .map(server -> new MemcachedServer(server.host(), server.port()))
+        .map(
+            server ->
+                new MemcachedServer(
+                    server.getHost(),
+                    server.getPort(),
+                    MemcachedServer.weightOf(server.getWeight())))
         .toList();
   }
 

@@ -86,6 +86,10 @@ final class OptionList {
           "all",
           "data to store in the disk cache: only data that is read (read), or also written"
               + " data (all)");
+  static final MountOption<Boolean> CACHE_DUPLICATES =
+      CACHES.toggle(
+          "cache_duplicates",
+          "keep blocks in the disk cache even if a memcached server on this host holds them");
   static final MountOption<Boolean> PASSTHROUGH =
       CACHES.toggle(
           "passthrough",

@@ -36,6 +36,7 @@ final class OptionWarnings {
           OptionList.CACHE_FILES,
           OptionList.CACHE_FREE,
           OptionList.CACHE_POPULATE,
+          OptionList.CACHE_DUPLICATES,
           OptionList.MEMCACHED_POPULATE);
 
   private OptionWarnings() {}

@@ -9,7 +9,6 @@ import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.PutCacheClusterRequest;
 import io.curvefs.proto.Routing;
-import io.curvefs.rpc.HostPort;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -28,12 +27,13 @@ import org.junit.jupiter.api.io.TempDir;
 /** How a mount finds its memcached servers, from real metaservers. */
 @Timeout(120)
 class CacheServersTest {
-  private static final HostPort ONE = new HostPort("10.0.0.1", 11211);
-  private static final HostPort TWO = new HostPort("10.0.0.2", 11211);
+  private static final CacheServer ONE =
+      CacheServer.newBuilder().setHost("10.0.0.1").setPort(11211).build();
+  private static final CacheServer TWO = ONE.toBuilder().setHost("10.0.0.2").setWeight(250).build();
 
   @TempDir private Path directory;
 
-  private final BlockingQueue<List<HostPort>> heard = new LinkedBlockingQueue<>();
+  private final BlockingQueue<List<CacheServer>> heard = new LinkedBlockingQueue<>();
   private final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   private LocalCluster cluster;
   private MetaClient client;
@@ -52,17 +52,15 @@ class CacheServersTest {
     cluster.close();
   }
 
-  private List<HostPort> next() throws InterruptedException {
+  private List<CacheServer> next() throws InterruptedException {
     client.beatNow();
     return heard.poll(30, TimeUnit.SECONDS);
   }
 
-  private void put(HostPort... servers) throws IOException {
+  private void put(CacheServer... servers) throws IOException {
     PutCacheClusterRequest.Builder put =
         PutCacheClusterRequest.newBuilder().setName("c").setReplace(true);
-    for (HostPort server : servers) {
-      put.addServers(CacheServer.newBuilder().setHost(server.host()).setPort(server.port()));
-    }
+    put.addAllServers(List.of(servers));
     cluster.coordinate(CoordinateRequest.newBuilder().setPutCacheCluster(put));
   }
 
@@ -105,7 +103,7 @@ class CacheServersTest {
     servers.listenForKey(key -> told.add("key of " + key.length));
     servers.listen(all -> told.add(all.size() + " servers"));
     Routing.Builder closed = Routing.newBuilder().setCacheKey(ByteString.copyFrom(new byte[32]));
-    closed.getCacheClusterBuilder().addServersBuilder().setHost(ONE.host()).setPort(ONE.port());
+    closed.getCacheClusterBuilder().addServers(ONE);
 
     servers.update(Routing.getDefaultInstance());
     servers.update(closed.build());
@@ -120,7 +118,7 @@ class CacheServersTest {
   void a_mount_that_begins_later_knows_them_from_its_beginning() throws Exception {
     put(ONE, TWO);
     bind("c");
-    BlockingQueue<List<HostPort>> second = new LinkedBlockingQueue<>();
+    BlockingQueue<List<CacheServer>> second = new LinkedBlockingQueue<>();
     try (MetaClient later = cluster.connect("train")) {
       later.onCacheServers(second::add);
       assertThat(second).containsExactly(List.of(ONE, TWO));

@@ -22,7 +22,7 @@ class DiskCacheOptionsTest {
     assertThat(parse(""))
         .isEqualTo(
             new DiskCacheOptions(
-                List.of(Path.of("/var/cache/curvefs")), 10L << 30, 1_000_000, 0.1, 0, true));
+                List.of(Path.of("/var/cache/curvefs")), 10L << 30, 1_000_000, 0.1, 0, true, false));
   }
 
   @Test
@@ -33,7 +33,13 @@ class DiskCacheOptionsTest {
                     + "cache_populate=read"))
         .isEqualTo(
             new DiskCacheOptions(
-                List.of(Path.of("/a"), Path.of("/c")), 1L << 40, 5_000_000, 0, 50L << 30, false));
+                List.of(Path.of("/a"), Path.of("/c")),
+                1L << 40,
+                5_000_000,
+                0,
+                50L << 30,
+                false,
+                false));
     assertThat(parse("cache_free=2.5%").freeRatioMin()).isEqualTo(0.025);
   }
 

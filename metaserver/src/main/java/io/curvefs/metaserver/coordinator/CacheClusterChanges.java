@@ -32,6 +32,9 @@ final class CacheClusterChanges {
         return outcome(CoordinatorOutcome.Kind.NAME_TAKEN);
       }
     }
+    if (put.getBasedOn() != 0 && (existing == null || existing.getVersion() != put.getBasedOn())) {
+      return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
+    }
     CacheCluster latest = wanted.toBuilder().setVersion(nextEpoch(tables, rows)).build();
     rows.put(Keys.cacheCluster(wanted.getName()), latest.toByteArray());
     return done(0);

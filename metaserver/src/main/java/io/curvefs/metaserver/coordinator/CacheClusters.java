@@ -29,6 +29,9 @@ record CacheClusters(Coordinator coordinator) {
 
   static final int CLUSTERS_MAX = 1000;
 
+  /** Bounds the size of the mounts' hash rings. */
+  private static final int WEIGHT_MAX = 10_000;
+
   /** A name or numeric address, as it stands before a port. */
   private static final Pattern HOST = Pattern.compile("[A-Za-z0-9._:%-]{1,253}");
 
@@ -59,10 +62,16 @@ record CacheClusters(Coordinator coordinator) {
                     + CLUSTERS_MAX
                     + " memcached clusters is reached: remove one first with 'curvefs cachecluster remove'");
           }
+          if (tables.without(ServerFeatures.CACHE_CLUSTER_VERSIONS).isEmpty()) {
+            put.setBasedOn(request.getBasedOn());
+          }
           return coordinator.change(
               reign,
               CoordinatorChange.newBuilder().setPutCacheCluster(put),
-              outcome -> nameTaken(name));
+              outcome ->
+                  outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN
+                      ? nameTaken(name)
+                      : changedConcurrently(Refusal.CHANGED, name));
         });
   }
 
@@ -87,7 +96,8 @@ record CacheClusters(Coordinator coordinator) {
       throw bad(
           "a memcached cluster must have 1 to " + SERVERS_MAX + " servers, not " + servers.size());
     }
-    if (servers.stream().distinct().count() < servers.size()) {
+    if (servers.stream().map(server -> server.getHost() + ":" + server.getPort()).distinct().count()
+        < servers.size()) {
       throw bad("a server is listed twice: list each once");
     }
     for (CacheServer server : servers) {
@@ -97,6 +107,9 @@ record CacheClusters(Coordinator coordinator) {
         throw bad(
             "'%s:%s' is not a valid server address: use HOST:PORT with a port from 1 to 65535"
                 .formatted(server.getHost(), server.getPort()));
+      }
+      if (Integer.compareUnsigned(server.getWeight(), WEIGHT_MAX) > 0) {
+        throw bad("the weight of a memcached server must be at most " + WEIGHT_MAX);
       }
     }
     return CacheCluster.newBuilder()
@@ -124,11 +137,15 @@ record CacheClusters(Coordinator coordinator) {
                     ("memcached cluster '%s' is used by file systems (%s): unbind them"
                             + " first with 'curvefs cachecluster unbind --fs NAME'")
                         .formatted(name, outcome.getDetail()))
-                : new RefusedException(
-                    Refusal.WRONG_STATE,
-                    "memcached cluster '"
-                        + name
-                        + "' was changed concurrently: check it with 'curvefs cachecluster list'"));
+                : changedConcurrently(Refusal.WRONG_STATE, name));
+  }
+
+  private static RefusedException changedConcurrently(Refusal refusal, String name) {
+    return new RefusedException(
+        refusal,
+        "memcached cluster '"
+            + name
+            + "' was changed concurrently: check it with 'curvefs cachecluster list'");
   }
 
   CompletableFuture<CoordinateReply> bind(

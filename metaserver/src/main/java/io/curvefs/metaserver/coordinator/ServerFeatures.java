@@ -32,8 +32,11 @@ public final class ServerFeatures {
   /** Replicas keep the replies and locks of an expired session for its mount to recover. */
   public static final int SESSION_RECOVERY = 8;
 
+  /** Replicas check {@code PutCacheCluster.based_on}. */
+  public static final int CACHE_CLUSTER_VERSIONS = 9;
+
   /** Those of this version. */
-  public static final int OURS = SESSION_RECOVERY;
+  public static final int OURS = CACHE_CLUSTER_VERSIONS;
 
   private ServerFeatures() {}
 }

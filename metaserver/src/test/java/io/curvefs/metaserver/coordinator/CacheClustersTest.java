@@ -7,8 +7,11 @@ import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheClusterStatus;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.ListCacheClustersRequest;
 import io.curvefs.proto.PutCacheClusterRequest;
+import io.curvefs.proto.RegisterServer;
+import io.curvefs.proto.ServerInfo;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -104,5 +107,52 @@ class CacheClustersTest extends CoordinatorFixture {
     String[] many = IntStream.rangeClosed(1, 129).mapToObj(i -> "h" + i).toArray(String[]::new);
     assertThatThrownBy(() -> put("d", false, many)).hasMessageContaining("not 129");
     assertThat(cacheClusters()).hasSize(1);
+  }
+
+  private void putBasedOn(long version, String host, int weight) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setPutCacheCluster(
+                PutCacheClusterRequest.newBuilder()
+                    .setName("c")
+                    .setReplace(true)
+                    .setBasedOn(version)
+                    .addServers(
+                        CacheServer.newBuilder().setHost(host).setPort(11211).setWeight(weight))));
+  }
+
+  @Test
+  void a_change_based_on_an_old_version_is_rejected_unless_it_is_a_retry() throws Exception {
+    put("c", false, "one");
+    long version = cacheClusters().get(0).getCluster().getVersion();
+    putBasedOn(version, "two", 300);
+    putBasedOn(version, "two", 300);
+
+    assertThatThrownBy(() -> putBasedOn(version, "three", 0))
+        .hasMessageContaining("changed concurrently");
+    assertThatThrownBy(() -> putBasedOn(0, "three", 10_001)).hasMessageContaining("at most 10000");
+    assertThat(cacheClusters().get(0).getCluster().getServersList())
+        .extracting(CacheServer::getWeight)
+        .containsExactly(300);
+  }
+
+  @Test
+  void the_version_is_not_checked_while_an_older_replica_would_ignore_it() throws Exception {
+    put("c", false, "one");
+    for (int id = 1; id <= 2; id++) {
+      ServerInfo.Builder older =
+          ServerInfo.newBuilder().setId(id).setFeatures(ServerFeatures.CACHE_CLUSTER_VERSIONS - 1);
+      coordinator
+          .propose(
+              coordinator.reign(),
+              CoordinatorChange.newBuilder()
+                  .setRegisterServer(RegisterServer.newBuilder().setServer(older)))
+          .get();
+    }
+    putBasedOn(Long.MAX_VALUE, "two", 0);
+
+    assertThat(cacheClusters().get(0).getCluster().getServersList())
+        .extracting(CacheServer::getHost)
+        .containsExactly("two");
   }
 }
