@@ -347,7 +347,7 @@ class CacheClusterTest {
         .as("stored again on the others")
         .isEqualTo(stored);
     assertThat(cluster.cacheCluster("list", "--json").ok().out())
-        .containsPattern("\"weight\": ?200");
+        .containsPattern("\"weight\" ?: ?200");
 
     // The others still have the blocks that return to them.
     after(
