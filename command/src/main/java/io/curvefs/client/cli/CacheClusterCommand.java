@@ -203,7 +203,9 @@ final class CacheClusterCommand {
     Add.requireUsable(states.subList(0, required.size()));
     return states.stream()
         .filter(MemcachedProbe.State::answers)
-        .collect(Collectors.toMap(MemcachedProbe.State::server, MemcachedProbe.State::bytesMax));
+        .collect(
+            Collectors.toMap(
+                MemcachedProbe.State::server, state -> state.capacity().usableBytes()));
   }
 
   private static String size(String name, CacheMembers members) {
