@@ -21,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** What programs ask at the edges of Linux's interface, with two hosts of which one may die. */
 @Timeout(300)
 @Tag("volumes")
+@Tag("extended")
 class OneHostTest {
   /** System calls that the shell has no command for. */
   private static final String CALLS =
@@ -229,13 +230,16 @@ class OneHostTest {
   @Test
   void seeking_in_a_directory_asks_for_each_page_once_more_at_most() {
     python(here, "open('f', 'w').close()\nfor i in range(2100): os.link('f', str(i))");
-    String listings = "curvefs.meta.requests{operation=LIST_DIRECTORY}";
-    double before = there.counted(listings);
 
+    // Only the seeks are counted. The requests before them depend on timing: the first page is
+    // fetched twice if readdir follows opendir late, and path lookups may list the parent.
     assertThat(
             python(
                 there,
                 """
+        def listings():
+            stats = dict(line.rsplit(' ', 1) for line in os.getxattr('.', 'curvefs.stats').decode().splitlines())
+            return int(float(stats['curvefs.meta.requests{operation=LIST_DIRECTORY}']))
         libc.opendir.restype = libc.readdir.restype = ctypes.c_void_p
         libc.telldir.restype = ctypes.c_long
         directory, names = ctypes.c_void_p(libc.opendir(b'.')), {}
@@ -244,18 +248,17 @@ class OneHostTest {
             if not entry:
                 break
             names[at] = ctypes.string_at(entry + 19)
-        right = 0
+        right, before = 0, listings()
         for at in random.Random(1).choices(list(names), k=100) + [max(names), 5] * 10:
             libc.seekdir(directory, ctypes.c_long(at))
             right += ctypes.string_at(libc.readdir(directory) + 19) == names[at]
-        print(len(names), right)
+        print(len(names), right, listings() - before)
         """))
-        .isEqualTo("2103 120\n");
-    assertThat(there.counted(listings) - before)
-        .isLessThanOrEqualTo(5); // the first also at opendir(3)
+        .isEqualTo("2103 120 3\n"); // two pages, and one request to find the end of the first
   }
 
   @Test
+  @Tag("smoke")
   void what_was_answered_outlives_the_host_that_asked() {
     bash(
         here,
