@@ -23,7 +23,14 @@
           <execution>
             <goals><goal>test-jar</goal></goals>
             <!-- What other modules test with; our own tests stay here. -->
-            <configuration><includes><include>io/curvefs/rpc/testing/**</include></includes></configuration>
+            <configuration>
+              <includes>
+                <include>io/curvefs/rpc/testing/**</include>
+                <include>io/curvefs/testing/**</include>
+                <include>META-INF/services/**</include>
+              </includes>
+              <excludes><exclude>**/*Test.class</exclude><exclude>**/*Test$*.class</exclude></excludes>
+            </configuration>
           </execution>
         </executions>
       </plugin>

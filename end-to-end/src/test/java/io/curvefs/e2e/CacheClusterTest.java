@@ -10,6 +10,7 @@ import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
 import io.curvefs.e2e.testing.Shell;
 import io.curvefs.rpc.HostPort;
+import io.curvefs.testing.TestSeed;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -18,7 +19,6 @@ import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.time.Duration;
-import java.time.LocalDate;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -29,11 +29,13 @@ import java.util.Random;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** memcached clusters from registration to use: real servers, real mounts. */
 @Timeout(300)
+@Tag("extended")
 class CacheClusterTest {
   private static final String GETS = "curvefs.s3.requests{verb=GET}";
   private static final String HITS = "curvefs.cache.hits{tier=memcached}";
@@ -44,7 +46,7 @@ class CacheClusterTest {
   private static final Duration FOLLOW_MAX = Duration.ofSeconds(60);
 
   /** Another one each day. */
-  private static final long SEED = LocalDate.now().toEpochDay();
+  private static final long SEED = TestSeed.get();
 
   private static final int FILES = 20;
   private static final int LARGE = (5 << 20) + 12_345;
@@ -278,6 +280,7 @@ class CacheClusterTest {
   }
 
   @Test
+  @Tag("smoke")
   void a_second_host_reads_everything_without_a_single_get() throws IOException {
     register(memcached(), memcached());
     write(without);

@@ -22,6 +22,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -29,6 +30,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** {@code curvefs clone} and cp(1) in a bucket. Each test has a directory of its own. */
 @Timeout(300)
+@Tag("extended")
 class CloneTest {
   private static final Duration GONE_MAX = Duration.ofSeconds(90);
 
@@ -92,6 +94,7 @@ class CloneTest {
   }
 
   @Test
+  @Tag("smoke")
   void a_clone_is_like_its_original_in_everything_and_moves_no_byte() {
     Shell.bash(
         one.root(),

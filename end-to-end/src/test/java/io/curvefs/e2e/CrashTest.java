@@ -37,6 +37,7 @@ import org.junit.jupiter.api.Timeout;
 /** Processes that die: what was acknowledged is still there. */
 @Timeout(300)
 @Tag("volumes")
+@Tag("extended")
 class CrashTest {
   private static Cluster cluster;
 
@@ -126,6 +127,7 @@ class CrashTest {
   }
 
   @Test
+  @Tag("smoke")
   void after_kill_9_of_the_client_a_fresh_mount_has_everything_that_was_synced() throws Exception {
     Path link = Files.createSymbolicLink(cluster.directory().resolve("link"), mount.root());
     Writer writer = new Writer("killed");

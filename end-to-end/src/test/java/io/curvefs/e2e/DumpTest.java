@@ -36,6 +36,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** File systems that move from one cluster to another, and whose objects stay where they are. */
 @Timeout(400)
+@Tag("extended")
 class DumpTest {
   private static final Duration SOON = Duration.ofMinutes(2);
 
@@ -88,6 +89,7 @@ class DumpTest {
   }
 
   @Test
+  @Tag("smoke")
   void a_tree_of_every_kind_of_thing_is_the_same_in_the_other_cluster() throws Exception {
     old.createFileSystem(Storage.BUCKET, "all", "--trash", "1d");
     Mount before = old.mount("all");

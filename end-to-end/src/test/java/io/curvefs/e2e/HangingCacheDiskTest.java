@@ -14,12 +14,14 @@ import java.util.Random;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A cache disk whose writes do not return: an image that fsfreeze(8) has frozen. */
 @Timeout(300)
+@Tag("extended")
 class HangingCacheDiskTest {
   @TempDir Path parent;
 

@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Timeout;
 /** Locks of flock(2) and fcntl(2) between the mounts of several hosts. */
 @Timeout(300)
 @Tag("volumes")
+@Tag("extended")
 class LockTest {
   private static final int THREADS = 4;
   private static final Duration SOON = Duration.ofSeconds(60);
@@ -263,6 +264,7 @@ class LockTest {
   }
 
   @Test
+  @Tag("smoke")
   void a_counter_and_a_database_that_two_hosts_change_lose_no_update() {
     changeTogether(here, there, "through");
   }

@@ -19,6 +19,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import tools.jackson.databind.JsonNode;
@@ -26,6 +27,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** {@code curvefs quota}, and mounts that keep to it. Each test has a directory of its own. */
 @Timeout(300)
+@Tag("extended")
 class QuotaTest {
   private static final String EDQUOT = "Disk quota exceeded";
   private static final String ENOSPC = "No space left on device";
@@ -77,6 +79,7 @@ class QuotaTest {
   }
 
   @Test
+  @Tag("smoke")
   void what_would_exceed_the_bytes_is_refused_and_fits_again_after_a_removal() throws IOException {
     run(one, "mkdir bytes");
     set(one, "/bytes", "--bytes", "3M");

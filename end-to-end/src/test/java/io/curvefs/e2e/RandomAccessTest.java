@@ -11,6 +11,7 @@ import io.curvefs.e2e.testing.OnBuckets;
 import io.curvefs.e2e.testing.SharedCluster;
 import io.curvefs.e2e.testing.Shell;
 import io.curvefs.e2e.testing.Storage;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.MappedByteBuffer;
@@ -18,8 +19,6 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.LocalDate;
-import java.time.ZoneOffset;
 import java.util.Arrays;
 import java.util.Random;
 import org.junit.jupiter.api.AfterAll;
@@ -32,12 +31,13 @@ import org.junit.jupiter.api.Test;
  * Linux Test Project does it, here also with dropped caches and a second mount.
  */
 @Tag("volumes")
+@Tag("extended")
 class RandomAccessTest {
   private static final int LENGTH_MAX = 10 << 20;
   private static final int TRANSFER_MAX = 300 << 10;
 
   /** Another one every day; a failure names it. */
-  private static final long SEED = LocalDate.now(ZoneOffset.UTC).toEpochDay();
+  private static final long SEED = TestSeed.get();
 
   private static Mount plain;
   private static Mount writeback;
@@ -86,7 +86,7 @@ class RandomAccessTest {
   @Test
   @Tag("long")
   void a_file_is_what_was_written_to_it_for_long() throws IOException {
-    long first = System.nanoTime();
+    long first = TestSeed.get();
     for (long seed = first; seed < first + 20; seed++) {
       new Exerciser(plain, seed, "long-" + seed).run(5_000);
       if (writeback != null) {

@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -22,6 +23,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /** Close-to-open consistency of paths: an open follows the names as they are when it begins. */
 @Timeout(300)
+@Tag("extended")
 class ReplacedPathTest {
   /** Publishes a new version in several ways; long-lived threads open the path after each. */
   private static final String PUBLISH =

@@ -21,6 +21,7 @@ import java.util.Map;
 import java.util.Random;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -29,6 +30,7 @@ import org.junit.jupiter.api.Timeout;
  * between is forgotten, and nothing that remembers it may answer for what is written now.
  */
 @Timeout(120)
+@Tag("extended")
 class RestoredMetadataTest {
   private static final int FILES = 3;
   private static final int LENGTH = (2 << 20) + 77;

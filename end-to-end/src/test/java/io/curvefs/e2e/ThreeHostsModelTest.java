@@ -20,6 +20,7 @@ import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.Session;
 import io.curvefs.rpc.HostPort;
+import io.curvefs.testing.TestSeed;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -47,8 +48,9 @@ import org.junit.jupiter.api.Timeout;
  * killed. Every answer is compared with a model. Other runs: {@code -Dcurvefs.test.seed=N}.
  */
 @Timeout(600)
+@Tag("extended")
 class ThreeHostsModelTest {
-  private static final long SEED = Long.getLong("curvefs.test.seed", 1);
+  private static final long SEED = TestSeed.get();
   private static final int STEPS_PER_ROUND = 200;
   private static final int HOSTS = 3;
   private static final Duration SOON = Duration.ofSeconds(60);

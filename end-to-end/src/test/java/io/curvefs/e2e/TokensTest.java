@@ -25,6 +25,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -33,6 +34,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Closed clusters as their users and admins see them. */
 @Timeout(600)
+@Tag("extended")
 class TokensTest {
   private static final Duration SOON = Duration.ofSeconds(60);
 
@@ -50,6 +52,7 @@ class TokensTest {
   }
 
   @Test
+  @Tag("smoke")
   void a_mount_works_with_a_token_until_that_is_revoked_and_again_with_another()
       throws IOException {
     Cluster cluster = SharedCluster.get();

@@ -15,6 +15,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -23,6 +24,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** {@code curvefs volume defrag} beside a mount, and when it is killed. */
 @Timeout(300)
+@Tag("extended")
 class VolumeDefragTest {
   private static final Duration CLOSED_MAX = Duration.ofSeconds(90);
 
@@ -85,6 +87,7 @@ class VolumeDefragTest {
   }
 
   @Test
+  @Tag("smoke")
   void files_in_pieces_are_moved_beside_a_mount(@TempDir Path directory) throws IOException {
     Mount mount = fragmented("defrag", directory);
     try (RandomAccessFile open = new RandomAccessFile(mount.path("three").toFile(), "rw")) {

@@ -30,6 +30,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Files on real volumes, to the last block and through what goes wrong. */
 @Timeout(300)
+@Tag("extended")
 class VolumeTest {
   private static final String[] QUARANTINE = {"--quarantine", "8"};
   private static final Duration SETTLED_MAX = Duration.ofSeconds(120);
@@ -360,6 +361,7 @@ class VolumeTest {
   }
 
   @Test
+  @Tag("smoke")
   void a_server_of_a_volume_may_die_and_come_back_there_or_elsewhere() throws IOException {
     Path volume = cluster.newVolume("served", 200 * MIB);
     try (NbdServer server = NbdServer.nbdkitOnPort(cluster.directory(), "file", volume + "");

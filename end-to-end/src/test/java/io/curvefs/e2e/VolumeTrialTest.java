@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Shell;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.LocalDate;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
@@ -19,6 +19,7 @@ import tools.jackson.databind.ObjectMapper;
 
 /** The trial of volumes, a short one. */
 @Timeout(300)
+@Tag("extended")
 class VolumeTrialTest {
   private static final Path TRIAL = Checkout.HOME.resolve("bench/volume");
 
@@ -27,15 +28,7 @@ class VolumeTrialTest {
   @Test
   void nothing_is_lost_given_twice_or_wrong_and_nothing_is_left_behind() throws IOException {
     JsonNode report =
-        trial(
-            "--fill-rounds",
-            0,
-            "--kills",
-            1,
-            "--seconds",
-            1,
-            "--seed",
-            LocalDate.now().toEpochDay());
+        trial("--fill-rounds", 0, "--kills", 1, "--seconds", 1, "--seed", TestSeed.get());
     assertThat(report.at("/kills").asInt()).isEqualTo(1);
     assertThat(report.at("/changes").asInt()).isPositive();
     assertThat(report.at("/defrags").asInt()).isPositive();

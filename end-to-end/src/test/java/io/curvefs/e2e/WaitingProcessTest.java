@@ -10,11 +10,13 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** During an outage a process waits, survives the signals that it handles, and can be killed. */
 @Timeout(300)
+@Tag("extended")
 class WaitingProcessTest {
   private static final String PROGRAM =
       """

@@ -30,6 +30,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Warmups as users see them: what they say, and what reading costs afterwards. */
 @Timeout(300)
+@Tag("extended")
 class WarmupTest {
   private static final String GETS = "curvefs.s3.requests{verb=GET}";
   private static final String CHECKSUMS = "find . -type f -print0 | sort -z | xargs -0 md5sum";
@@ -95,6 +96,7 @@ class WarmupTest {
   }
 
   @Test
+  @Tag("smoke")
   void after_a_warmup_reading_needs_no_object_and_listing_no_request() throws IOException {
     Path tree =
         filled(

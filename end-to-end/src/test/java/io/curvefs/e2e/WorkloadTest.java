@@ -20,6 +20,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Timeout(300)
 @Tag("volumes")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@Tag("extended")
 class WorkloadTest {
   private Mount mount;
 

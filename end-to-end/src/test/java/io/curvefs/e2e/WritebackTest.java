@@ -28,6 +28,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** {@code -o writeback}: what close and fsync have acknowledged, with the object store away. */
 @Timeout(300)
+@Tag("extended")
 class WritebackTest {
   private static final Duration LONG = Duration.ofSeconds(90);
   private static final String FILE_SYSTEM = "writeback";
@@ -109,6 +110,7 @@ class WritebackTest {
   }
 
   @Test
+  @Tag("smoke")
   void close_returns_without_the_object_store_and_umount_waits_until_others_see_it_all()
       throws Exception {
     Mount mount = mount();

@@ -3,6 +3,7 @@ package io.curvefs.objectstore;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.testing.TestSeed;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Random;
@@ -39,7 +40,7 @@ class ObjectKeysTest {
 
   @Test
   void a_key_reads_back_as_the_block_it_was_made_from() {
-    long seed = System.nanoTime();
+    long seed = TestSeed.get();
     Random random = new Random(seed);
     for (int i = 0; i < 10_000; i++) {
       long slice = random.nextLong() >>> (1 + random.nextInt(62));

@@ -14,6 +14,7 @@ import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 import net.jqwik.api.constraints.LongRange;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -77,6 +78,7 @@ class CacheDirectoryTest {
   }
 
   @Test
+  @Tag("root")
   void a_directory_of_another_user_is_refused() throws IOException {
     TierFixture.requireRoot();
     Path foreign = Files.createDirectory(parent.resolve("foreign"), owner());

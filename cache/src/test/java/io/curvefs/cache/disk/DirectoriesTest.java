@@ -20,6 +20,7 @@ import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -156,6 +157,7 @@ class DirectoriesTest {
   }
 
   @Test
+  @Tag("root")
   void what_could_not_be_pinned_is_not_kept_for_ever() throws Exception {
     TierFixture.requireRoot();
     Files.createDirectory(first);
@@ -173,6 +175,7 @@ class DirectoriesTest {
   }
 
   @Test
+  @Tag("root")
   void what_is_warmed_avoids_a_disk_that_became_read_only_whose_blocks_are_still_read()
       throws Exception {
     TierFixture.requireRoot();
@@ -205,6 +208,7 @@ class DirectoriesTest {
   }
 
   @Test
+  @Tag("root")
   void a_disk_that_fails_at_the_start_is_taken_into_service_when_it_works() throws Exception {
     TierFixture.requireRoot();
     Files.createDirectory(first);
@@ -248,6 +252,7 @@ class DirectoriesTest {
   }
 
   @Test
+  @Tag("root")
   void blocks_that_are_not_worth_their_room_do_not_make_a_disk_work() throws Exception {
     TierFixture.requireRoot();
     Files.createDirectory(first);
@@ -289,6 +294,7 @@ class DirectoriesTest {
   }
 
   @Test
+  @Tag("root")
   void a_full_disk_costs_no_error_and_no_block_that_was_there() throws Exception {
     TierFixture.requireRoot();
     Files.createDirectory(first);

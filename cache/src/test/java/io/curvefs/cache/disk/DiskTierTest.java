@@ -27,6 +27,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class DiskTierTest extends OneDirectoryFixture {
@@ -202,6 +203,7 @@ class DiskTierTest extends OneDirectoryFixture {
   }
 
   @Test
+  @Tag("root")
   void without_attributes_checksums_follow_the_content() throws Exception {
     TierFixture.requireRoot();
     Path mounted = Files.createDirectory(root.resolve("mounted"));

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.testing.TestSeed;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -77,7 +78,7 @@ class GetPartsCommandTest {
 
   @Test
   void parts_arrive_in_any_order_and_in_any_pieces() {
-    for (int seed = 0; seed < 20; seed++) {
+    for (long seed : TestSeed.range(20)) {
       Arrays.fill(received, (byte) 0);
       heard = 0;
       GetPartsCommand command = command();

@@ -9,6 +9,7 @@ import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -395,7 +396,7 @@ class MemcachedFailureTest {
   @Test
   void servers_that_come_and_go_under_load_never_cause_an_error_or_wrong_bytes() throws Exception {
     start(3);
-    long seed = System.nanoTime();
+    long seed = TestSeed.get();
     System.out.println("seed " + seed);
     List<MemcachedServer> all = servers.stream().map(MemcachedProcess::server).toList();
     AtomicBoolean done = new AtomicBoolean();

@@ -4,15 +4,18 @@ import static io.curvefs.e2e.consistency.Violation.Kind.BROKEN_LOCK;
 import static io.curvefs.e2e.consistency.Violation.Kind.STALE_READ;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The short run, on loopback. {@link PartitionConsistencyTest} is the full one. */
+@Tag("extended")
 class ConsistencyTest {
-  private static final long SEED = Long.getLong("curvefs.test.seed", 1);
+  private static final long SEED = TestSeed.get();
 
   private static Testbed testbed;
 

@@ -1,5 +1,6 @@
 package io.curvefs.e2e.consistency;
 
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterAll;
@@ -26,7 +27,7 @@ class PartitionConsistencyTest {
   }
 
   static LongStream seeds() {
-    long first = Long.getLong("curvefs.test.seed", 1);
+    long first = TestSeed.get();
     return LongStream.range(first, first + Long.getLong("curvefs.test.seeds", 10));
   }
 

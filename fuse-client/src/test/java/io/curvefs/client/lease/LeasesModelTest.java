@@ -6,6 +6,7 @@ import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.testing.TestSeed;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -19,7 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * Three mounts and the leaders of a raft group, one after the other, on a clock of their own.
@@ -385,8 +386,12 @@ class LeasesModelTest {
     after(1 + random.nextInt(20), this::step);
   }
 
+  static long[] seeds() {
+    return TestSeed.range(10);
+  }
+
   @ParameterizedTest
-  @ValueSource(longs = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10})
+  @MethodSource("seeds")
   void what_is_answered_from_memory_is_as_new_as_what_was_acknowledged(long seed) {
     random = new Random(seed);
     for (int i = 1; i <= MOUNTS; i++) {

@@ -7,6 +7,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.testing.TestSeed;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 
@@ -20,7 +21,7 @@ class EncodedInodeTest {
 
   @Test
   void an_inode_has_the_attributes_that_its_message_has() {
-    for (int seed = 0; seed < 500; seed++) {
+    for (long seed : TestSeed.range(500)) {
       Random random = new Random(seed);
       Inode.Builder inode = Inode.newBuilder().setId(1 + random.nextInt(1000));
       if (random.nextInt(4) != 0) { // fields that are 0 are left out

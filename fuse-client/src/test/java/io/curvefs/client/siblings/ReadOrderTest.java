@@ -6,6 +6,7 @@ import static io.curvefs.client.siblings.ReadOrder.SMALL_BYTES_MAX;
 import static io.curvefs.client.siblings.ReadOrder.STEPS_MIN;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -73,7 +74,7 @@ class ReadOrderTest {
   void shuffled_reads_are_fetched_nothing() {
     long[] files = files(1, 1000);
     list(DIRECTORY, files);
-    for (long seed = 1; seed <= 5; seed++) {
+    for (long seed : TestSeed.range(5)) {
       List<Long> shuffled = new ArrayList<>(Arrays.stream(files).boxed().toList());
       Collections.shuffle(shuffled, new Random(seed));
       long[] epoch = shuffled.stream().mapToLong(Long::longValue).toArray();

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.util.BitSet;
 import java.util.Random;
@@ -16,7 +17,7 @@ class HolesTest extends OnLocalMount {
 
   @Test
   void holes_are_the_whole_blocks_that_nothing_was_written_to() throws IOException {
-    long seed = 490;
+    long seed = TestSeed.get();
     Random random = new Random(seed);
     long handle = vfs.createOpen(CALLER, root, name("sparse"), 0644).handle();
     InodeId inode = vfs.inodeOf(handle);

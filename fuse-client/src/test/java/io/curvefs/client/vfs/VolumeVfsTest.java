@@ -23,6 +23,7 @@ import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.open.BlockDevices;
 import io.curvefs.space.volume.VolumeRefusedException;
 import io.curvefs.space.volume.Volumes;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -413,7 +414,7 @@ class VolumeVfsTest {
 
   @Test
   void random_changes_read_like_the_same_changes_in_memory() throws IOException {
-    long seed = new Random().nextLong();
+    long seed = TestSeed.get();
     Random random = new Random(seed);
     byte[] model = new byte[0];
     InodeId inode = write("f", model);

@@ -9,11 +9,10 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
-import java.time.LocalDate;
-import java.time.ZoneOffset;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -354,7 +353,7 @@ class WritebackVfsTest extends WritebackFixture {
   @RepeatedTest(2)
   void a_file_is_what_was_written_to_it_over_outages_and_crashes(RepetitionInfo repetition)
       throws Exception {
-    long seed = 10 * LocalDate.now(ZoneOffset.UTC).toEpochDay() + repetition.getCurrentRepetition();
+    long seed = 10 * TestSeed.get() + repetition.getCurrentRepetition();
     System.out.println("seed " + seed);
     Random random = new Random(seed);
     byte[] expected = new byte[12 << 20];

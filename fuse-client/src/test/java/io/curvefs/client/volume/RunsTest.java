@@ -2,6 +2,7 @@ package io.curvefs.client.volume;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.testing.TestSeed;
 import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
@@ -11,7 +12,7 @@ class RunsTest {
 
   @Test
   void random_changes_are_those_of_an_array() {
-    long seed = new Random().nextLong();
+    long seed = TestSeed.get();
     Random random = new Random(seed);
     Runs runs = new Runs();
     long[] model = new long[BLOCKS];

@@ -10,6 +10,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -20,6 +21,7 @@ import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -196,8 +198,9 @@ class VolumeFileTest {
   // ---- any writes ----
 
   @RepeatedTest(20)
-  void whatever_is_sent_in_between_the_bytes_are_those_last_written() throws IOException {
-    long seed = new Random().nextLong();
+  void whatever_is_sent_in_between_the_bytes_are_those_last_written(RepetitionInfo repetition)
+      throws IOException {
+    long seed = TestSeed.get() + repetition.getCurrentRepetition();
     Random random = new Random(seed);
     byte[] expected = new byte[60_000];
     int length = 0;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPicture.Load;
 import io.curvefs.metaserver.balance.SimulatedCluster.Policy;
+import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Iterator;
@@ -17,6 +18,9 @@ import org.junit.jupiter.api.Test;
  * harm; here is what becomes of them.
  */
 class BalanceSimulationTest {
+  /** Added to the seed of each case, which also determines the size of its cluster. */
+  private static final long SEED_OFFSET = TestSeed.get() - 1;
+
   private static final int ROUNDS_MAX = 1000;
 
   @Test
@@ -61,7 +65,7 @@ class BalanceSimulationTest {
   @Test
   void load_that_shifts_is_spread_again_and_load_that_trembles_is_left_alone() {
     for (int seed = 0; seed < 4; seed++) {
-      Random random = new Random(seed);
+      Random random = new Random(SEED_OFFSET + seed);
       SimulatedCluster cluster = randomCluster(Balancer::plan, seed, 12);
       cluster.settle(ROUNDS_MAX);
       cluster.change(load -> randomLoad(random));
@@ -94,7 +98,7 @@ class BalanceSimulationTest {
   @Test
   void whatever_servers_do_all_groups_are_whole_in_the_end() {
     for (int seed = 0; seed < 4; seed++) {
-      Random random = new Random(seed);
+      Random random = new Random(SEED_OFFSET + seed);
       SimulatedCluster cluster = randomCluster(Balancer::plan, seed, 12);
       List<ServerId> restarting = new ArrayList<>();
       for (int round = 0; round < 300; round++) {
@@ -155,13 +159,13 @@ class BalanceSimulationTest {
 
   /** Servers in 1, 3 or 4 zones, with 4 to 8 groups each of very different loads. */
   private static SimulatedCluster randomCluster(Policy policy, int seed, int servers) {
-    return randomCluster(policy, seed, servers, 4 + new Random(seed).nextInt(5));
+    return randomCluster(policy, seed, servers, 4 + new Random(SEED_OFFSET + seed).nextInt(5));
   }
 
   private static SimulatedCluster randomCluster(
       Policy policy, int seed, int servers, int groupsEach) {
-    Random random = new Random(seed);
-    SimulatedCluster cluster = new SimulatedCluster(Limits.DEFAULT, policy, seed);
+    Random random = new Random(SEED_OFFSET + seed);
+    SimulatedCluster cluster = new SimulatedCluster(Limits.DEFAULT, policy, SEED_OFFSET + seed);
     int zones = Math.min(servers, List.of(1, 3, 4).get(random.nextInt(3)));
     List<List<ServerId>> byZone = new ArrayList<>();
     for (int i = 0; i < servers; i++) {

@@ -7,6 +7,7 @@ import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPicture.Group;
 import io.curvefs.metaserver.balance.ClusterPicture.Load;
 import io.curvefs.metaserver.balance.ClusterPicture.Server;
+import io.curvefs.testing.TestSeed;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.IntSummaryStatistics;
@@ -98,7 +99,7 @@ class GroupHomesTest {
 
   @Test
   void groups_are_even_on_servers_that_answer_and_in_different_zones() {
-    for (int seed = 0; seed < 100; seed++) {
+    for (long seed : TestSeed.range(100)) {
       Random random = new Random(seed);
       servers.clear();
       groups.clear();

@@ -22,6 +22,7 @@ import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -427,7 +428,7 @@ class VolumeChangesTest {
 
   @Test
   void no_block_group_ever_has_two_owners() {
-    long seed = System.nanoTime();
+    long seed = TestSeed.get();
     Random random = new Random(seed);
     Map<Long, Integer> owners = new HashMap<>();
     long blocks = 3 * GROUP;

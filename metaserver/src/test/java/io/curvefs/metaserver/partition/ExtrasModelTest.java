@@ -38,6 +38,7 @@ import io.curvefs.proto.SetQuota;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.BlockSet;
+import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -97,7 +98,7 @@ class ExtrasModelTest {
   private Mutation.Builder recounting;
 
   static LongStream seeds() {
-    return LongStream.range(0, 25);
+    return LongStream.of(TestSeed.range(25));
   }
 
   @ParameterizedTest

@@ -16,6 +16,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RequestId;
+import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -47,7 +48,7 @@ abstract class SpaceModel {
   /** Of the lender's block group, which grows. */
   int lenderBlocks = BLOCKS / 2;
 
-  final long seed = new Random().nextLong();
+  final long seed = TestSeed.get();
   final Random random = new Random(seed);
   final Machine machine = new Machine(1);
 

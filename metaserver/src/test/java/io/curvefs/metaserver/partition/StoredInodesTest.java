@@ -6,6 +6,7 @@ import io.curvefs.metaserver.store.Keys;
 import io.curvefs.metaserver.store.View;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
+import io.curvefs.testing.TestSeed;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.LongStream;
@@ -57,7 +58,7 @@ class StoredInodesTest {
 
   @Test
   void each_is_what_it_would_be_if_it_were_looked_up() {
-    for (int seed = 0; seed < 200; seed++) {
+    for (long seed : TestSeed.range(200)) {
       Random random = new Random(seed);
       int range = 1 + random.nextInt(400);
       int odds = 1 + random.nextInt(5);

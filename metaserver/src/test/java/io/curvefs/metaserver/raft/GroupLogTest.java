@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.store.StoreResources;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -28,7 +29,7 @@ class GroupLogTest {
   @TempDir Path directory;
 
   private final StoreResources resources = new StoreResources(8 << 20, 8 << 20);
-  private final long seed = new Random().nextLong();
+  private final long seed = TestSeed.get();
   private final Random random = new Random(seed);
 
   @AfterEach

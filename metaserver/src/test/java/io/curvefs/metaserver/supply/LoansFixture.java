@@ -31,6 +31,7 @@ import io.curvefs.proto.RenewLoans;
 import io.curvefs.proto.ReserveBlocks;
 import io.curvefs.proto.ReturnBlocks;
 import io.curvefs.space.BlockRange;
+import io.curvefs.testing.TestSeed;
 import io.curvefs.time.WallClock;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -63,7 +64,7 @@ abstract class LoansFixture {
   @TempDir Path directory;
   final Map<Integer, LocalGroup> groups = new TreeMap<>();
   final Map<Integer, List<BlockRange>> reserved = new TreeMap<>();
-  final long seed = new Random().nextLong();
+  final long seed = TestSeed.get();
   final Random random = new Random(seed);
   final Way way = new Way();
   private long nanos;

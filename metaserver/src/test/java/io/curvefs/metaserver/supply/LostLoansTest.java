@@ -19,6 +19,7 @@ import io.curvefs.time.WallClock;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -105,7 +106,9 @@ class LostLoansTest extends LoansFixture {
   }
 
   @RepeatedTest(3)
-  void no_block_is_two_groups_and_none_is_lost_whatever_gets_lost_on_the_way() throws Exception {
+  void no_block_is_two_groups_and_none_is_lost_whatever_gets_lost_on_the_way(
+      RepetitionInfo repetition) throws Exception {
+    random.setSeed(seed + repetition.getCurrentRepetition());
     way.faulty = true;
     for (int step = 0; step < 400; step++) {
       int id = 1 + random.nextInt(GROUPS);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.testing.TestSeed;
 import java.net.URI;
 import java.time.Clock;
 import java.time.Instant;
@@ -25,7 +26,7 @@ import software.amazon.awssdk.http.auth.aws.signer.AwsV4HttpSigner;
 class SignerTest {
   private static final String LETTERS = "aZ09-_.~/ +%&=?é字";
 
-  private final long seed = System.nanoTime();
+  private final long seed = TestSeed.get();
   private final Random random = new Random(seed);
 
   private String text(int length) {

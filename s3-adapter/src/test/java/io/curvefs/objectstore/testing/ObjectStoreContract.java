@@ -11,6 +11,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics.Snapshot;
+import io.curvefs.testing.TestSeed;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -30,7 +31,7 @@ public abstract class ObjectStoreContract {
   private static final int PAGE = 64 * 1024;
   private static final int BLOCK = 64 * PAGE;
 
-  private final long seed = System.nanoTime();
+  private final long seed = TestSeed.get();
   private final Random random = new Random(seed);
   private int keys;
 

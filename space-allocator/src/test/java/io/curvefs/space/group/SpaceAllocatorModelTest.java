@@ -8,8 +8,7 @@ import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeNumber;
 import io.curvefs.space.VolumeSet;
 import io.curvefs.space.bitmap.Bitmap;
-import java.time.LocalDate;
-import java.time.ZoneOffset;
+import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
@@ -19,14 +18,13 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Random operations, others each day, compared with plain sets of bits. More of them with {@code
+ * Random operations, compared with plain sets of bits. More of them with {@code
  * -Dtest.jvm.args=-Dcurvefs.test.operations=100000000}, other ones with {@code
  * -Dcurvefs.test.seed}.
  */
 class SpaceAllocatorModelTest {
   private static final int OPERATIONS = Integer.getInteger("curvefs.test.operations", 100_000);
-  private static final long SEED =
-      Long.getLong("curvefs.test.seed", LocalDate.now(ZoneOffset.UTC).toEpochDay());
+  private static final long SEED = TestSeed.get();
   private static final int VOLUMES = 3;
   private static final int GROUPS_PER_VOLUME = 4;
 

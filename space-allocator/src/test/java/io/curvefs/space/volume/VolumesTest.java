@@ -15,6 +15,7 @@ import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.MemoryDevice;
 import io.curvefs.space.volume.VolumeRefusedException.Reason;
 import io.curvefs.space.volume.Volumes.Overwrite;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -227,7 +228,7 @@ class VolumesTest {
   @EnumSource(Unflushed.class)
   void a_power_cut_at_any_moment_leaves_the_old_header_or_the_new_one(Unflushed fate)
       throws IOException {
-    for (long seed = 0; seed < 20; seed++) {
+    for (long seed : TestSeed.range(20)) {
       for (int moment = 0; moment <= 4; moment++) {
         cutWhileFormatting(fate, moment, seed);
         cutWhileGrowing(fate, moment, seed);

@@ -15,12 +15,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Reads that their caller waits for itself; {@link MappedExportTest} has a server that hangs. */
 @Timeout(120)
+@Tag("root")
 class AsyncReadsTest {
   private static final int BYTES = 1 << 20;
 

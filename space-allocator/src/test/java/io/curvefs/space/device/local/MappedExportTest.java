@@ -21,6 +21,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A block device with a server behind it, which can fall silent. */
+@Tag("root")
 class MappedExportTest extends BlockDeviceContract {
   @TempDir Path directory;
 

@@ -16,10 +16,12 @@ import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A loop device, of which /sys and /proc tell what they would tell of /dev/nbd0. */
+@Tag("root")
 class NbdMappingTest {
   private static final int BYTES = 16 << 20;
 

@@ -17,6 +17,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -189,6 +190,7 @@ class BlockDevicesTest {
   }
 
   @Test
+  @Tag("root")
   void a_target_is_asked_for_the_right_unit_user_and_permission() throws IOException {
     Path image = SparseFile.withSize(directory.resolve("image"), 64 << 20);
     try (TgtServer target = new TgtServer(directory, image)) {

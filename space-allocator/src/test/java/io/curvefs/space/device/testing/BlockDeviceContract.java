@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -167,7 +168,7 @@ public abstract class BlockDeviceContract {
 
   @Test
   void many_threads_read_write_flush_and_discard_their_own_ranges() throws Exception {
-    long seed = System.nanoTime();
+    long seed = TestSeed.get();
     int threads = 16;
     long share = BYTES / threads;
     CountDownLatch begin = new CountDownLatch(threads);
