@@ -6,6 +6,7 @@ package io.curvefs.cache;
  * @param memory the memory tier
  * @param disk the disk tier; {@link TierStatistics#NONE} without one
  * @param memcached the memcached tier; {@link TierStatistics#NONE} without one
+ * @param leases the download leases in memcached
  * @param sourceLoads loads from the source that succeeded, of whole blocks and of ranges
  * @param sourceBytes bytes of these loads
  * @param prefetchesIssued prefetches that were started
@@ -15,6 +16,7 @@ public record CacheStatistics(
     TierStatistics memory,
     TierStatistics disk,
     TierStatistics memcached,
+    LeaseStatistics leases,
     long sourceLoads,
     long sourceBytes,
     long prefetchesIssued,

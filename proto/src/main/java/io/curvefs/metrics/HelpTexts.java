@@ -48,6 +48,10 @@ final class HelpTexts {
       curvefs.cache.loads Blocks and ranges loaded from the object store.
       curvefs.cache.prefetches Blocks whose read-ahead began.
       curvefs.cache.prefetches.dropped Blocks not read ahead for lack of threads or memory.
+      curvefs.cache.leases.acquired Download leases that this mount took in memcached.
+      curvefs.cache.leases.waits Waits for a block that another host was downloading.
+      curvefs.cache.leases.wait.seconds Total duration of the waits for other hosts' downloads.
+      curvefs.cache.leases.timeouts Waits for another host's download that timed out.
       curvefs.warmup.files Files of warmup jobs that are finished, by outcome.
       curvefs.warmup.bytes Bytes that warmup jobs transferred into a tier.
       curvefs.warmup.jobs Warmup jobs that are running or queued.

@@ -58,6 +58,12 @@ final class LineCommand extends Command {
     return new LineCommand(key, CommandType.DELETE, request, answered, onBytes);
   }
 
+  /** Any other request about one key, without its last line end. */
+  static LineCommand of(String key, String request, CountDownLatch answered, Runnable onBytes) {
+    ByteBuffer bytes = ByteBuffer.wrap(ascii(request + "\r\n"));
+    return new LineCommand(key, CommandType.TOUCH, bytes, answered, onBytes);
+  }
+
   private static byte[] ascii(String text) {
     return text.getBytes(StandardCharsets.US_ASCII);
   }

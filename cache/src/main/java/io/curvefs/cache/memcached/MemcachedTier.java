@@ -1,5 +1,6 @@
 package io.curvefs.cache.memcached;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.TierCounters;
@@ -48,11 +49,17 @@ public final class MemcachedTier implements AutoCloseable {
   /** While one block's answers are waited for, another one is sent. */
   private static final int FILL_THREADS = 2;
 
+  /**
+   * Read-ahead completes blocks in bursts, so the queue may hold an eighth of the pool, to this.
+   */
+  private static final long FILL_BURST_BYTES_MAX = 256L << 20;
+
   private final MemcachedOptions options;
   private final UUID namespace;
   private final PagePool pool;
   private final Servers servers;
   private final WorkQueue fill;
+  private final DownloadLeases leases;
 
   /** Blocks that are in {@link #fill}: each is stored once at a time. */
   private final Set<BlockId> offered = ConcurrentHashMap.newKeySet();
@@ -72,15 +79,27 @@ public final class MemcachedTier implements AutoCloseable {
    * @param pool where the pages of what is read come from
    */
   public MemcachedTier(MemcachedOptions options, PagePool pool) {
+    this(options, pool, DownloadLeases.Timeouts.DEFAULTS);
+  }
+
+  public MemcachedTier(
+      MemcachedOptions options, PagePool pool, DownloadLeases.Timeouts leaseTimeouts) {
     this.options = options;
     this.namespace = options.namespace();
     this.format = PartFormat.unsigned(namespace);
     this.pool = pool;
     this.storeBytes = new Semaphore(options.storeBytesMax(), true);
+    long burstBytes =
+        Math.min(FILL_BURST_BYTES_MAX, (long) pool.capacity() * PagePool.PAGE_BYTES / 8);
     this.fill =
-        new WorkQueue("memcached", "curvefs-memcached-fill", FILL_THREADS, options.fillBytesMax());
+        new WorkQueue(
+            "memcached",
+            "curvefs-memcached-fill",
+            FILL_THREADS,
+            Math.max(options.fillBytesMax(), burstBytes));
     this.writeThrough = new WriteThrough(options.storeWaitMax(), counters);
     this.servers = new Servers(options);
+    this.leases = new DownloadLeases(this, this::nodeOf, id -> format.leaseKey(id), leaseTimeouts);
   }
 
   /**
@@ -105,6 +124,10 @@ public final class MemcachedTier implements AutoCloseable {
     if (!signed.namesAs(format)) {
       format = signed;
     }
+  }
+
+  public DownloadLeases leases() {
+    return leases;
   }
 
   /** Whether there are servers, be they in service or not. */
@@ -264,11 +287,31 @@ public final class MemcachedTier implements AutoCloseable {
         });
   }
 
-  private void storeOffered(BlockId id, PagedBytes content) {
+  /**
+   * Stores a block that was downloaded under a lease, and releases the lease. If the queue is full
+   * and other hosts wait for the block, the calling thread stores it instead of dropping it.
+   */
+  public void offer(BlockId id, PagedBytes content, DownloadLeases.Lease lease) {
+    Runnable store = () -> lease.finish(storeOffered(id, content));
+    if (fill.offer(content, store)) {
+      return;
+    }
+    if (lease.isAwaited()) {
+      store.run();
+    } else {
+      counters.drops.increment();
+      lease.release();
+    }
+  }
+
+  @CanIgnoreReturnValue
+  private boolean storeOffered(BlockId id, PagedBytes content) {
     try {
       store(serverOf(id), id, content);
+      return true;
     } catch (IOException e) {
       counters.errors.increment();
+      return false;
     } finally {
       offered.remove(id);
     }
@@ -457,6 +500,7 @@ public final class MemcachedTier implements AutoCloseable {
   public void close() {
     writeThrough.close();
     fill.close();
+    leases.close();
     servers.close();
   }
 }

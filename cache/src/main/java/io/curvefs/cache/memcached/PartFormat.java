@@ -71,6 +71,11 @@ final class PartFormat {
     return IntStream.range(0, PartLayout.count(id)).mapToObj(part -> key(id, part)).toList();
   }
 
+  /** The name of the block's {@linkplain DownloadLeases download lease}. */
+  String leaseKey(BlockId id) {
+    return keyPrefix + id + ":lease";
+  }
+
   /** Whether both give parts the same names. */
   boolean namesAs(PartFormat other) {
     return keyPrefix.equals(other.keyPrefix);

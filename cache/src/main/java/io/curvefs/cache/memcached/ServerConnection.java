@@ -253,6 +253,20 @@ final class ServerConnection extends XMemcachedClient {
     return askEach(keys, LineCommand::delete, "DELETED");
   }
 
+  /** Sets the values' time to live; returns whether the server has each. */
+  List<Boolean> expireIn(List<String> keys, int seconds) throws IOException {
+    Request touch =
+        (key, answered, onBytes) ->
+            LineCommand.of(key, "touch " + key + " " + seconds, answered, onBytes);
+    return askEach(keys, touch, "TOUCHED");
+  }
+
+  /** Sends a request about one key and returns the line that the server responds with. */
+  String request(String key, String request) throws IOException {
+    CountDownLatch answered = new CountDownLatch(1);
+    return ask(List.of(LineCommand.of(key, request, answered, this::heard)), answered).get(0);
+  }
+
   private interface Request {
     LineCommand of(String key, CountDownLatch answered, Runnable onBytes);
   }

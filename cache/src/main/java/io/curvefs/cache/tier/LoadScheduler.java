@@ -6,8 +6,11 @@ import io.curvefs.flow.ConcurrencyLimit;
 import java.io.InterruptedIOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -33,6 +36,13 @@ final class LoadScheduler {
 
   @GuardedBy("this")
   private int count;
+
+  /** How many admitted loads each block has; a prefetch and a warmup may want the same one. */
+  @GuardedBy("this")
+  private final Map<BlockId, Integer> running = new HashMap<>();
+
+  /** The part of {@link #bytesInFlight} that other hosts are downloading. */
+  private final AtomicLong suspendedBytes = new AtomicLong();
 
   private volatile long windowBytes;
 
@@ -84,6 +94,30 @@ final class LoadScheduler {
     dispatch();
   }
 
+  /**
+   * The block's load waits for another host, so other loads may use its share of the link.
+   *
+   * @return the bytes to pass to {@link #resume}; 0 for a load that was not admitted here
+   */
+  int suspend(BlockId id) {
+    int bytes;
+    synchronized (this) {
+      bytes = running.containsKey(id) ? weight(id) : 0;
+    }
+    suspendedBytes.addAndGet(bytes);
+    dispatch();
+    return bytes;
+  }
+
+  /** Does not wait for admission, because a reader may have joined the load. */
+  void resume(int bytes) {
+    suspendedBytes.addAndGet(-bytes);
+  }
+
+  long suspendedBytes() {
+    return suspendedBytes.get();
+  }
+
   /** Records how long the object store took for a block. Only large ones are comparable. */
   void measured(BlockId id, long beganNanos, long endedNanos) {
     if (id.length() > BlockId.BYTES_MAX / 2) {
@@ -104,16 +138,19 @@ final class LoadScheduler {
 
   private synchronized @Nullable Waiting admit() {
     Waiting first = waiting.peekFirst();
-    if (first == null || count >= countMax || bytesInFlight + weight(first.id) > windowBytes) {
+    long downloading = bytesInFlight - suspendedBytes.get();
+    if (first == null || count >= countMax || downloading + weight(first.id) > windowBytes) {
       return null;
     }
     count++;
+    running.merge(first.id, 1, Integer::sum);
     bytesInFlight += weight(first.id);
     return waiting.removeFirst();
   }
 
   private synchronized void leave(BlockId id) {
     count--;
+    running.computeIfPresent(id, (same, loads) -> loads == 1 ? null : loads - 1);
     bytesInFlight -= weight(id);
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.cache.tier;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.BlockSource;
+import io.curvefs.cache.memcached.DownloadLeases.NoLease;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -49,7 +50,8 @@ final class RemoteLoader {
 
   /** From memcached, else from the source. */
   void loadRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
-    if (readRangeFromMemcached(id, offset, dst)) {
+    if (readRangeFromMemcached(id, offset, dst)
+        || (awaitOtherHost(id) && readRangeFromMemcached(id, offset, dst))) {
       return;
     }
     int length = dst.remaining();
@@ -62,16 +64,32 @@ final class RemoteLoader {
     countLoad(length);
   }
 
+  /** Returns whether another host was downloading the block and has finished. */
+  private boolean awaitOtherHost(BlockId id) throws IOException {
+    return memcached != null
+        && memcached.leases().observe(id) == NoLease.HELD_ELSEWHERE
+        && memcached.leases().awaitRelease(id, System.nanoTime());
+  }
+
   /** From memcached, else from the source. */
   PagedBytes loadFromAfar(BlockId id) throws IOException {
-    PagedBytes content = memcached == null ? null : memcached.read(id);
-    if (content == null) {
-      content = loadFromSource(id);
-      if (memcached != null && options.loadedToMemcached()) {
-        memcached.offer(id, content);
-      }
+    if (memcached == null) {
+      return loadFromSource(id);
     }
-    return content;
+    PagedBytes content = memcached.read(id);
+    if (content != null) {
+      return content;
+    }
+    try (SharedDownload download = new SharedDownload(id, memcached, scheduler)) {
+      content = download.awaitOtherHosts(options.loadedToMemcached());
+      if (content == null) {
+        content = loadFromSource(id);
+        if (options.loadedToMemcached()) {
+          download.offer(content);
+        }
+      }
+      return content;
+    }
   }
 
   PagedBytes loadFromSource(BlockId id) throws IOException {

@@ -7,6 +7,7 @@ import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.CacheStatistics;
 import io.curvefs.cache.CacheUnit;
 import io.curvefs.cache.LastingTiers;
+import io.curvefs.cache.LeaseStatistics;
 import io.curvefs.cache.LocalCopy;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.WholeFile;
@@ -277,10 +278,10 @@ public final class TieredBlockCache implements BlockCache {
     return memory.aheadBytesMax();
   }
 
-  /** As much can wait for its reader as is in flight. */
+  /** As much can wait for its reader as is in flight, here and for this host on others. */
   @Override
   public long usefulAheadBytes() {
-    return 2 * scheduler.windowBytes();
+    return 2 * (scheduler.windowBytes() + scheduler.suspendedBytes());
   }
 
   @Override
@@ -342,6 +343,7 @@ public final class TieredBlockCache implements BlockCache {
         memory.statistics(),
         disk == null ? TierStatistics.NONE : disk.statistics(),
         memcached == null ? TierStatistics.NONE : memcached.statistics(),
+        memcached == null ? LeaseStatistics.NONE : memcached.leases().statistics(),
         remote.sourceLoads(),
         remote.sourceBytes(),
         prefetchesIssued.sum(),

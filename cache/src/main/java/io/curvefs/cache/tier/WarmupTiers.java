@@ -124,7 +124,18 @@ final class WarmupTiers implements LastingTiers {
   /** Memcached servers cannot hold a block: they evict what was used longest ago. */
   private int bringToMemcached(MemcachedTier to, BlockId id, int job) throws IOException {
     to.requireRoom(id, job); // else the object store would be asked in vain
-    loadAndStore(id, () -> loadForMemcached(id), content -> to.store(id, content, job));
+    try (SharedDownload download = new SharedDownload(id, to, scheduler)) {
+      loadAndStore(
+          id,
+          () -> loadForMemcached(id, download),
+          content -> {
+            if (download.wasDelivered()) {
+              to.found(id, job);
+            } else {
+              to.store(id, content, job);
+            }
+          });
+    }
     return id.length();
   }
 
@@ -173,8 +184,11 @@ final class WarmupTiers implements LastingTiers {
     return content != null ? content : findBeingStored(id);
   }
 
-  private PagedBytes loadForMemcached(BlockId id) throws IOException {
+  private PagedBytes loadForMemcached(BlockId id, SharedDownload download) throws IOException {
     PagedBytes content = disk == null ? null : disk.read(id);
+    if (content == null) {
+      content = download.awaitOtherHosts(true);
+    }
     return content != null ? content : remote.loadFromSource(id);
   }
 

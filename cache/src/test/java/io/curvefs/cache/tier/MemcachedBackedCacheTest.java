@@ -266,7 +266,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   void what_is_there_is_asked_of_each_server_in_batches_and_not_again() throws Exception {
     List<BlockId> blocks = new ArrayList<>();
     for (int i = 0; i < 300; i++) {
-      blocks.add(new BlockId(7, i, 1000));
+      blocks.add(new BlockId(100 + i, 0, 1000)); // small files, which take no lease
     }
     for (BlockId id : blocks.subList(0, 200)) {
       assertThat(tiers().bring(id, CacheTier.MEMCACHED, HOLD)).isEqualTo(1000);

@@ -98,14 +98,18 @@ public final class Cluster implements AutoCloseable {
     return directory;
   }
 
-  public void startS3() {
+  /**
+   * @param more options of the command
+   */
+  public void startS3(String... more) {
     s3 =
         Daemon.start(
             directory.resolve("s3.log"),
             "serving S3",
             Commands.line(
                 Commands.s3(directory.resolve("s3"), BUCKET, s3Port),
-                Commands.keys(ACCESS_KEY, SECRET_KEY)));
+                Commands.keys(ACCESS_KEY, SECRET_KEY),
+                List.of(more)));
   }
 
   public Daemon s3() {

@@ -110,6 +110,11 @@ final class MountStatistics {
     counter("curvefs.cache.loads", () -> cache.statistics().sourceLoads());
     counter("curvefs.cache.prefetches", () -> cache.statistics().prefetchesIssued());
     counter("curvefs.cache.prefetches.dropped", () -> cache.statistics().prefetchesDropped());
+    counter("curvefs.cache.leases.acquired", () -> cache.statistics().leases().acquired());
+    counter("curvefs.cache.leases.waits", () -> cache.statistics().leases().waits());
+    counter(
+        "curvefs.cache.leases.wait.seconds", () -> cache.statistics().leases().waitNanos() / 1e9);
+    counter("curvefs.cache.leases.timeouts", () -> cache.statistics().leases().timeouts());
   }
 
   /** The capacity of the memcached servers in service. */
