@@ -8,9 +8,7 @@ import java.security.SecureRandom;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
-import javax.crypto.Cipher;
 import javax.crypto.Mac;
-import javax.crypto.spec.GCMParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
@@ -33,25 +31,26 @@ final class KeyedSeal implements PartSeal {
   static final int KEY_BYTES = 32;
 
   private static final int SALT_BYTES = 16;
-  private static final int TAG_BYTES = 16;
   private static final int FINGERPRINT_BYTES = 8;
   private static final String HMAC = "HmacSHA256";
-  private static final GCMParameterSpec NONCE = new GCMParameterSpec(TAG_BYTES * 8, new byte[12]);
 
-  /** Bytes for one call of the cipher. Few, so that it is called often and compiled soon. */
-  private static final int STEP_BYTES = 4 << 10;
-
+  private final GcmTag tag;
   private final SecretKeySpec key;
   private final SecureRandom random = new SecureRandom();
+
+  KeyedSeal(byte[] key) {
+    this(key, new JdkGcmTag());
+  }
 
   /**
    * @param key of {@link #KEY_BYTES}
    */
-  KeyedSeal(byte[] key) {
+  KeyedSeal(byte[] key, GcmTag tag) {
     if (key.length != KEY_BYTES) {
       throw new IllegalArgumentException(
           "a key for memcached has %d bytes, not %d".formatted(KEY_BYTES, key.length));
     }
+    this.tag = tag;
     this.key = new SecretKeySpec(key, HMAC);
   }
 
@@ -63,7 +62,7 @@ final class KeyedSeal implements PartSeal {
 
   @Override
   public int bytes() {
-    return SALT_BYTES + TAG_BYTES;
+    return SALT_BYTES + GcmTag.BYTES;
   }
 
   @Override
@@ -79,24 +78,10 @@ final class KeyedSeal implements PartSeal {
   }
 
   private byte[] salted(byte[] salt, ByteBuffer identity, List<ByteBuffer> content) {
-    byte[] plain = new byte[STEP_BYTES];
-    byte[] unused = new byte[STEP_BYTES + 2 * TAG_BYTES];
-    try {
-      // A new one each time: one that is used again refuses the key and nonce that it had last.
-      Cipher cipher = Cipher.getInstance("AES/GCM/NoPadding");
-      cipher.init(Cipher.ENCRYPT_MODE, new SecretKeySpec(derived(identity, salt), "AES"), NONCE);
-      for (ByteBuffer piece : content) {
-        for (int at = piece.position(); at < piece.limit(); at += STEP_BYTES) {
-          int count = Math.min(STEP_BYTES, piece.limit() - at);
-          piece.get(at, plain, 0, count);
-          cipher.update(plain, 0, count, unused);
-        }
-      }
-      int end = cipher.doFinal(unused, 0);
-      return ByteBuffer.allocate(bytes()).put(salt).put(unused, end - TAG_BYTES, TAG_BYTES).array();
-    } catch (GeneralSecurityException e) {
-      throw new AssertionError("every Java has AES-GCM", e);
-    }
+    return ByteBuffer.allocate(bytes())
+        .put(salt)
+        .put(tag.of(derived(identity, salt), content))
+        .array();
   }
 
   private byte[] derived(ByteBuffer purpose, byte[] salt) {

@@ -119,8 +119,8 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @param key 32 bytes that all hosts of the file system have, and no stranger
    */
-  public void signWith(byte[] key) {
-    PartFormat signed = PartFormat.signed(namespace, new KeyedSeal(key));
+  public void signWith(byte[] key, GcmTag tag) {
+    PartFormat signed = PartFormat.signed(namespace, new KeyedSeal(key, tag));
     if (!signed.namesAs(format)) {
       format = signed;
     }

@@ -69,7 +69,7 @@ public class MemcachedTierBenchmark {
                 patient),
             pool);
     if (signed) {
-      tier.signWith(new byte[KeyedSeal.KEY_BYTES]);
+      tier.signWith(new byte[KeyedSeal.KEY_BYTES], new JdkGcmTag());
     }
     tier.use(List.of(server.server()));
     content = TestBlocks.content(pool, block(0));

@@ -72,7 +72,7 @@ class SignedValuesTest {
 
   private MemcachedTier host(byte[] key) {
     MemcachedTier tier = host();
-    tier.signWith(key);
+    tier.signWith(key, new JdkGcmTag());
     return tier;
   }
 
@@ -182,14 +182,14 @@ class SignedValuesTest {
     store(tier, LARGE);
     long before = tier.generation();
 
-    tier.signWith(KEY);
+    tier.signWith(KEY, new JdkGcmTag());
     long after = tier.generation();
     assertThat(after).as("warmups look anew").isNotEqualTo(before);
     assertThat(tier.read(LARGE)).isNull();
     assertThat(tier.contains(LARGE)).isFalse();
     store(tier, LARGE);
     assertThat(tier.contains(LARGE)).isTrue();
-    tier.signWith(KEY);
+    tier.signWith(KEY, new JdkGcmTag());
     assertThat(tier.generation()).isEqualTo(after);
     assertThat(tier.evict(LARGE)).isTrue();
     assertThat(server.get(signed.key(LARGE, 0))).isNull();

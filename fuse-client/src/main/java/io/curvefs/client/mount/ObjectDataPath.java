@@ -110,7 +110,7 @@ final class ObjectDataPath implements DataPath {
         opened(journal); // closed before the cache, whose threads read it, and after what writes it
       }
       if (options.memcached()) {
-        namespace.meta().onCacheKey(memcached::signWith);
+        namespace.meta().onCacheKey(key -> memcached.signWith(key, OpenSslGcmTag.fastest()));
         namespace.meta().onCacheServers(servers -> memcached.use(members(servers)));
       }
       BlockPlaces.Opener places =
