@@ -37,7 +37,7 @@ class SsdCacheTest {
   private static final String GETS = "curvefs.s3.requests{verb=GET}";
   private static final long SEED = 41;
   private static final int SERVERS = 3;
-  private static final int MEMORY_MIB = 24;
+  private static final int MEMORY_MIB = 16;
   private static final int SSD_MIB = 512;
 
   /** One block of four parts each. */
@@ -130,7 +130,7 @@ class SsdCacheTest {
   void a_dataset_of_eight_times_the_memory_is_warmed_in_shares_and_survives_a_dead_server()
       throws IOException {
     assertThat(cluster.cacheCluster("list").ok().out())
-        .contains("of 536.0 MiB (24.0 MiB memory, 512.0 MiB SSD)");
+        .contains("of 528.0 MiB (16.0 MiB memory, 512.0 MiB SSD)");
     Path set = Files.createDirectory(warmers.get(0).path("set"));
     for (int file = 0; file < FILES; file++) {
       Files.write(set.resolve(Integer.toString(file)), content(file));

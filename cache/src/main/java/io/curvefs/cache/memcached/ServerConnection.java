@@ -1,5 +1,7 @@
 package io.curvefs.cache.memcached;
 
+import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
+import com.google.code.yanf4j.buffer.IoBuffer;
 import com.google.code.yanf4j.config.Configuration;
 import com.google.code.yanf4j.core.Session;
 import com.google.code.yanf4j.core.SocketOption;
@@ -140,6 +142,10 @@ final class ServerConnection extends XMemcachedClient {
     if (connection.getAvailableServers().isEmpty()) {
       connection.close();
       throw new ServerLostException(server, "no connection");
+    }
+    // xmemcached reads into the heap, which costs the JDK another copy of every byte.
+    for (Session session : connection.connector.getSessionSet()) {
+      ((MemcachedTCPSession) session).setReadBuffer(IoBuffer.wrap(ByteBuffer.allocateDirect(READ_BUFFER_BYTES)));
     }
     return connection;
   }
