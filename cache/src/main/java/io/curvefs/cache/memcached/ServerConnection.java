@@ -1,6 +1,5 @@
 package io.curvefs.cache.memcached;
 
-import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
 import com.google.code.yanf4j.buffer.IoBuffer;
 import com.google.code.yanf4j.config.Configuration;
 import com.google.code.yanf4j.core.Session;
@@ -35,6 +34,7 @@ import net.rubyeye.xmemcached.command.TextCommandFactory;
 import net.rubyeye.xmemcached.exception.MemcachedException;
 import net.rubyeye.xmemcached.impl.ArrayMemcachedSessionLocator;
 import net.rubyeye.xmemcached.impl.IndexMemcachedSessionComparator;
+import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
 import net.rubyeye.xmemcached.networking.MemcachedSession;
 import net.rubyeye.xmemcached.transcoders.SerializingTranscoder;
 import org.jspecify.annotations.Nullable;
@@ -145,7 +145,8 @@ final class ServerConnection extends XMemcachedClient {
     }
     // xmemcached reads into the heap, which costs the JDK another copy of every byte.
     for (Session session : connection.connector.getSessionSet()) {
-      ((MemcachedTCPSession) session).setReadBuffer(IoBuffer.wrap(ByteBuffer.allocateDirect(READ_BUFFER_BYTES)));
+      ((MemcachedTCPSession) session)
+          .setReadBuffer(IoBuffer.wrap(ByteBuffer.allocateDirect(READ_BUFFER_BYTES)));
     }
     return connection;
   }
