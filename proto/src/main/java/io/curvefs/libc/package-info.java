@@ -1,4 +1,7 @@
-/** Bindings for libc, raw system calls and native memory. Depends on no other CurveFS package. */
+/**
+ * Bindings for libc, libcrypto, raw system calls and native memory. Depends on no other CurveFS
+ * package.
+ */
 @NullMarked
 package io.curvefs.libc;
 

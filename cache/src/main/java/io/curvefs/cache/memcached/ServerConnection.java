@@ -187,7 +187,7 @@ final class ServerConnection extends XMemcachedClient {
   }
 
   private Map<String, String> stats(String request) throws IOException {
-    StatsCommand command = new StatsCommand(request, this::heard);
+    ServerStatsCommand command = new ServerStatsCommand(request, this::heard);
     exchange(List.of(command), command.getLatch());
     return command.values();
   }

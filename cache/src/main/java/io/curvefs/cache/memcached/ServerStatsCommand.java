@@ -15,7 +15,7 @@ import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
  * A {@code stats} request. Unlike xmemcached's own it has no fixed timeout, so it can wait behind
  * large transfers on the same connection.
  */
-final class StatsCommand extends Command {
+final class ServerStatsCommand extends Command {
   private static final int VALUES_MAX = 4096;
 
   private final Runnable onBytes;
@@ -25,7 +25,7 @@ final class StatsCommand extends Command {
    * @param request such as {@code stats slabs}
    * @param onBytes called whenever data has arrived
    */
-  StatsCommand(String request, Runnable onBytes) {
+  ServerStatsCommand(String request, Runnable onBytes) {
     super(request, CommandType.STATS, new CountDownLatch(1));
     this.onBytes = onBytes;
     setIoBuffer(IoBuffer.wrap((request + "\r\n").getBytes(StandardCharsets.US_ASCII)));
