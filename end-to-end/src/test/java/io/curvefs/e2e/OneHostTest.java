@@ -238,7 +238,7 @@ class OneHostTest {
                 there,
                 """
         def listings():
-            stats = dict(line.rsplit(' ', 1) for line in os.getxattr('.', 'curvefs.stats').decode().splitlines())
+            stats = dict(line.rsplit(' ', 1) for line in os.getxattr('..', 'curvefs.stats').decode().splitlines())
             return int(float(stats['curvefs.meta.requests{operation=LIST_DIRECTORY}']))
         libc.opendir.restype = libc.readdir.restype = ctypes.c_void_p
         libc.telldir.restype = ctypes.c_long
