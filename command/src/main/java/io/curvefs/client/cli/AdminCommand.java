@@ -130,7 +130,7 @@ abstract class AdminCommand implements Callable<Integer> {
               .setPid(ProcessHandle.current().pid())
               .build(),
           MetaOptions.DEFAULTS.with(tokens),
-          FsCommand.SHORT,
+          CommandTimeouts.SHORT,
           WallClock.SYSTEM,
           new SimpleMeterRegistry());
     } catch (RefusedException e) {

@@ -79,7 +79,7 @@ final class BackupCommand extends AdminCommand {
       described.put("bytes", saved.bytes);
       described.put("rows", saved.rows);
       described.put("cluster", cluster);
-      described.put("time", BalanceCommand.instant(saved.header.getTime()).toString());
+      described.put("time", TimeFormat.instant(saved.header.getTime()).toString());
       described.put("held_millis", saved.heldMillis);
       Json.print(described);
     } else if (Terminal.isOutput()) {

@@ -9,11 +9,7 @@ import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.ServerBalance;
-import io.curvefs.proto.Timestamp;
 import java.io.IOException;
-import java.time.Instant;
-import java.time.ZoneId;
-import java.time.format.DateTimeFormatter;
 import java.util.Comparator;
 import java.util.DoubleSummaryStatistics;
 import java.util.List;
@@ -46,8 +42,6 @@ import picocli.CommandLine.Parameters;
       BalanceConfigCommand.class
     })
 final class BalanceCommand {
-  static final DateTimeFormatter TIME =
-      DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss").withZone(ZoneId.systemDefault());
 
   /** A ratio to the mean load up to this needs no explanation. */
   private static final double EVEN_MAX = 1.2;
@@ -72,10 +66,6 @@ final class BalanceCommand {
     try (AdminClient client = command.connect()) {
       return ask(client, kind);
     }
-  }
-
-  static Instant instant(Timestamp time) {
-    return Instant.ofEpochSecond(time.getSeconds(), time.getNanos());
   }
 
   private static String number(double value) {
@@ -104,7 +94,7 @@ final class BalanceCommand {
         .with("from", step.getFrom())
         .with("to", step.getTo())
         .with("reason", step.getReason())
-        .withIf(step.hasBegun(), "begun", instant(step.getBegun()).toString());
+        .withIf(step.hasBegun(), "begun", TimeFormat.instant(step.getBegun()).toString());
   }
 
   private static List<JsonObject> described(List<BalanceStep> steps) {
@@ -217,7 +207,7 @@ final class BalanceCommand {
       if (reply.hasPaused()) {
         System.out.println(
             "paused since "
-                + TIME.format(instant(reply.getPaused()))
+                + TimeFormat.LOCAL.format(TimeFormat.instant(reply.getPaused()))
                 + ": 'curvefs balance resume' restarts automatic balancing");
       }
     }
@@ -232,7 +222,8 @@ final class BalanceCommand {
           .with("balanced", left(reply) == 0)
           .with("spread", reply.getSpread())
           .with("running", reply.getRunning())
-          .withIf(reply.hasPaused(), "paused_since", instant(reply.getPaused()).toString())
+          .withIf(
+              reply.hasPaused(), "paused_since", TimeFormat.instant(reply.getPaused()).toString())
           .with("under_way", BalanceCommand.described(reply.getUnderWayList()))
           .with("steps_planned", reply.getPlannedCount())
           .with("servers", reply.getServersList().stream().map(Status::described).toList())
@@ -384,7 +375,7 @@ final class BalanceCommand {
           new TextTable("BEGUN", "STEP", "GROUP", "FROM", "TO", "MS", "OUTCOME", "REASON");
       for (BalanceStep step : reply.getHistoryList()) {
         table.row(
-            TIME.format(instant(step.getBegun())),
+            TimeFormat.LOCAL.format(TimeFormat.instant(step.getBegun())),
             what(step),
             step.getGroup(),
             server(step.getFrom()),

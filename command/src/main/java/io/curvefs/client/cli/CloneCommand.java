@@ -131,7 +131,7 @@ final class CloneCommand implements Callable<Integer> {
                             + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them"));
     MountSpec spec = MountSpec.parse(entry.source());
     try (AdminClient client = new AdminClient(spec.servers())) {
-      Routing routing = client.route(spec.fileSystem(), FsCommand.SHORT);
+      Routing routing = client.route(spec.fileSystem(), CommandTimeouts.SHORT);
       if (routing.getFileSystem().hasVolumeStorage()) {
         throw new IOException(
             "'"

@@ -333,7 +333,7 @@ final class ClusterVerdict {
 
   private void notePause(Instant now) {
     if (view.balance().hasPaused()) {
-      Duration paused = Duration.between(BalanceCommand.instant(view.balance().getPaused()), now);
+      Duration paused = Duration.between(TimeFormat.instant(view.balance().getPaused()), now);
       notes.add(
           "balancing was paused "
               + TimeSpan.about(paused.isNegative() ? Duration.ZERO : paused)

@@ -1,5 +1,6 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.installation.Home;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -37,7 +38,8 @@ final class CommandList {
     ManPage.subcommands(command).forEach(below -> left.put(below.getCommandName(), below));
     int width = left.keySet().stream().mapToInt(String::length).max().orElse(0);
     StringBuilder text = new StringBuilder();
-    if (help.commandSpec().userObject() instanceof Curvefs) {
+    Object program = help.commandSpec().userObject();
+    if (program != null && program.getClass().getName().equals(Home.MAIN_CLASS)) {
       TASKS.forEach(task -> append(text, task.getKey(), task.getValue(), left, width));
     }
     append(

@@ -94,7 +94,7 @@ final class DumpCommand extends FileSystemCommand {
     try (Cleanup cleanup = new Cleanup();
         AdminClient client = connect()) {
       cleanup.add(() -> Trees.remove(scratch));
-      FileSystem fileSystem = client.route(name, FsCommand.SHORT).getFileSystem();
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT).getFileSystem();
       requireWhole(fileSystem);
       try (CutFileSystem rows = new CutFileSystem(fileSystem.getId(), scratch)) {
         if (release && ParkedBucket.of(fileSystem) == null) {
@@ -203,7 +203,7 @@ final class DumpCommand extends FileSystemCommand {
         .with("file", file.toString())
         .with("file_system", name)
         .with("uuid", header.uuid())
-        .with("time", BalanceCommand.instant(header.time()).toString())
+        .with("time", TimeFormat.instant(header.time()).toString())
         .with("inodes", totals.inodes())
         .with("directories", totals.directories())
         .with("files", totals.files())

@@ -57,12 +57,12 @@ final class FreshIds {
             .setSession(Session.newBuilder().setMountPoint(LoadCommand.SESSION));
     int id =
         client
-            .ask(CoordinateRequest.newBuilder().setOpenSession(open), FsCommand.BOUND)
+            .ask(CoordinateRequest.newBuilder().setOpenSession(open), CommandTimeouts.LONG)
             .getSession();
     client.ask(
         CoordinateRequest.newBuilder()
             .setCloseSession(CloseSessionRequest.newBuilder().setSession(id)),
-        FsCommand.BOUND);
+        CommandTimeouts.LONG);
     return id;
   }
 

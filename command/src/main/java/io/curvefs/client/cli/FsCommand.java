@@ -1,6 +1,5 @@
 package io.curvefs.client.cli;
 
-import java.time.Duration;
 import picocli.CommandLine.Command;
 
 /** File systems of a cluster. */
@@ -15,9 +14,4 @@ import picocli.CommandLine.Command;
       FsSetCommand.class,
       FsDeleteCommand.class
     })
-final class FsCommand {
-  /** Long enough for an election and for a bucket that does not answer. */
-  static final Duration BOUND = Duration.ofSeconds(90);
-
-  static final Duration SHORT = Duration.ofSeconds(15);
-}
+final class FsCommand {}

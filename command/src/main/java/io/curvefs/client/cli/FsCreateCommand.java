@@ -6,7 +6,6 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
-import java.util.List;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
@@ -66,42 +65,7 @@ final class FsCreateCommand extends FileSystemCommand {
   private String trash;
 
   @ArgGroup(exclusive = false)
-  private @Nullable OnVolumes onVolumes;
-
-  /** What is said of volumes. */
-  static final class OnVolumes {
-    @Option(
-        names = "--volume",
-        required = true,
-        split = ",",
-        paramLabel = "URI",
-        description = VolumeCommand.URIS)
-    List<String> uris;
-
-    @Option(
-        names = "--poolset",
-        paramLabel = "NAME",
-        defaultValue = VolumeFileSystems.POOL_SET,
-        description = "Pool set (storage class) of these volumes. Default: ${DEFAULT-VALUE}")
-    String poolSet;
-
-    @Option(
-        names = "--quarantine",
-        paramLabel = "SECONDS",
-        description = {
-          "How long freed space is quarantined before reuse. Use at least 1.5 times the"
-              + " longest time a volume can delay a write. I/O fails if a volume is unresponsive"
-              + " for a quarter of this period.",
-          "Default: 180; 60 if all volumes are plain files; longer if a volume is mapped"
-              + " by curve-nbd with a --timeout above 120"
-        })
-    @Nullable Integer quarantineSeconds;
-
-    @Option(
-        names = "--force",
-        description = "Format devices even if they appear to contain data; that data is lost.")
-    boolean force;
-  }
+  private @Nullable VolumeCreateOptions onVolumes;
 
   @Override
   public Integer call() throws IOException {
@@ -147,7 +111,7 @@ final class FsCreateCommand extends FileSystemCommand {
     client.ask(
         CoordinateRequest.newBuilder()
             .setCreateFs(request.setUuid(UUID.randomUUID().toString()).setObjectStore(store)),
-        FsCommand.BOUND);
+        CommandTimeouts.LONG);
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
   }
 }

@@ -40,7 +40,7 @@ final class FsDeleteCommand extends FileSystemCommand {
       throw new IOException("not deleted: the name was not confirmed; in scripts, use --yes");
     }
     try (AdminClient client = connect()) {
-      FileSystem fileSystem = client.route(name, FsCommand.SHORT).getFileSystem();
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT).getFileSystem();
       ParkedBucket parked = ParkedBucket.of(fileSystem);
       if (parked != null || keepObjects) {
         deleteWithoutObjects(client, fileSystem, parked);
@@ -48,7 +48,8 @@ final class FsDeleteCommand extends FileSystemCommand {
       }
       CoordinateRequest.Builder request =
           CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name));
-      Duration writes = Duration.ofMillis(client.ask(request, FsCommand.BOUND).getWritesMillis());
+      Duration writes =
+          Duration.ofMillis(client.ask(request, CommandTimeouts.LONG).getWritesMillis());
       System.out.println(
           "'"
               + name

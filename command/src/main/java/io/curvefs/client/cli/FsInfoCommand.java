@@ -22,7 +22,7 @@ final class FsInfoCommand extends FileSystemCommand {
 
   @Override
   public Integer call() throws IOException {
-    FileSystemStatus status = FileSystemStatuses.ask(this, name, FsCommand.SHORT).get(0);
+    FileSystemStatus status = FileSystemStatuses.ask(this, name, CommandTimeouts.SHORT).get(0);
     JsonObject described = FileSystemStatuses.describe(status);
     addTrash(described, status.getFileSystem());
     if (json) {
@@ -55,10 +55,10 @@ final class FsInfoCommand extends FileSystemCommand {
     long inodes = 0;
     long bytes = 0;
     try (AdminClient client = connect()) {
-      Routing routing = client.route(name, FsCommand.SHORT);
+      Routing routing = client.route(name, CommandTimeouts.SHORT);
       ReadRequest.Builder usage =
           ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
-      for (ReadReply reply : client.readAll(routing, usage, FsCommand.SHORT).values()) {
+      for (ReadReply reply : client.readAll(routing, usage, CommandTimeouts.SHORT).values()) {
         inodes += reply.getTrashedInodes();
         bytes += reply.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum();
       }

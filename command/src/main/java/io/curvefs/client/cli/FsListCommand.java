@@ -16,7 +16,7 @@ final class FsListCommand extends AdminCommand {
 
   @Override
   public Integer call() throws IOException {
-    List<FileSystemStatus> all = FileSystemStatuses.ask(this, "", FsCommand.SHORT);
+    List<FileSystemStatus> all = FileSystemStatuses.ask(this, "", CommandTimeouts.SHORT);
     if (json) {
       Json.print(all.stream().map(FileSystemStatuses::describe).toList());
       return 0;

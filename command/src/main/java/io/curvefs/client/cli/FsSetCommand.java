@@ -62,12 +62,12 @@ final class FsSetCommand extends FileSystemCommand {
     try (AdminClient client = connect()) {
       client.ask(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
-          FsCommand.BOUND);
+          CommandTimeouts.LONG);
       System.out.println(
           "the objects of '"
               + name
               + "' are now at "
-              + FileSystemStatuses.bucket(client.route(name, FsCommand.SHORT).getFileSystem())
+              + FileSystemStatuses.bucket(client.route(name, CommandTimeouts.SHORT).getFileSystem())
               + "; mounts and metaservers switch within seconds");
     }
   }
@@ -79,7 +79,7 @@ final class FsSetCommand extends FileSystemCommand {
             .setFileSystem(name)
             .setAccessKey(keys.access())
             .setSecretKey(keys.secret());
-    askOnce(CoordinateRequest.newBuilder().setSetBucketKeys(request), FsCommand.BOUND);
+    askOnce(CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
     System.out.println(
         "'" + name + "' has new keys for its bucket; mounts use them within seconds");
   }
@@ -90,7 +90,7 @@ final class FsSetCommand extends FileSystemCommand {
     }
     PutVolumesRequest.Builder request =
         PutVolumesRequest.newBuilder().setFileSystem(name).setQuarantineSeconds(seconds);
-    askOnce(CoordinateRequest.newBuilder().setPutVolumes(request), FsCommand.BOUND);
+    askOnce(CoordinateRequest.newBuilder().setPutVolumes(request), CommandTimeouts.LONG);
     System.out.printf(
         "the quarantine of '%s' is now %d s; existing mounts keep their old I/O timeout%n",
         name, seconds);
@@ -100,7 +100,7 @@ final class FsSetCommand extends FileSystemCommand {
     int seconds = TimeSpan.secondsOrOff("--trash", trash);
     SetTrashRequest.Builder request =
         SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
-    askOnce(CoordinateRequest.newBuilder().setSetTrash(request), FsCommand.SHORT);
+    askOnce(CoordinateRequest.newBuilder().setSetTrash(request), CommandTimeouts.SHORT);
     System.out.println(
         seconds == 0
             ? "the trash of '"

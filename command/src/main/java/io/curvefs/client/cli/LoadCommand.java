@@ -119,7 +119,7 @@ final class LoadCommand extends FileSystemCommand {
                     + " 'curvefs backup' and 'curvefs restore'")
                 .formatted(header.name()));
       }
-      Routing cluster = client.route("", FsCommand.SHORT);
+      Routing cluster = client.route("", CommandTimeouts.SHORT);
       if (!cluster.getOneHost()) {
         throw Ownership.tooOld(null);
       }
@@ -181,7 +181,7 @@ final class LoadCommand extends FileSystemCommand {
    */
   private @Nullable Parked left(AdminClient client, DumpHeader header) throws IOException {
     Parked left = null;
-    for (FileSystemStatus status : client.fileSystems("", FsCommand.SHORT)) {
+    for (FileSystemStatus status : client.fileSystems("", CommandTimeouts.SHORT)) {
       FileSystem other = status.getFileSystem();
       ParkedBucket parked = ParkedBucket.of(other);
       boolean hasName = other.getName().equals(name);
@@ -201,7 +201,8 @@ final class LoadCommand extends FileSystemCommand {
       } else if (parked.reason() == ParkedBucket.Reason.LOADING || isBeingDeleted(other)) {
         left = new Parked(other, parked);
       } else if (hasName && parked.token().equals(header.release())) {
-        left = new Parked(client.route(name, FsCommand.SHORT).getFileSystem(), parked); // its keys
+        // its keys
+        left = new Parked(client.route(name, CommandTimeouts.SHORT).getFileSystem(), parked);
       } else {
         throw new IOException(
             ("file system '%s' in this cluster has released these objects: load its last dump"
@@ -334,7 +335,7 @@ final class LoadCommand extends FileSystemCommand {
     ReadRequest.Builder usage = ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
     long found =
         client
-            .readAll(client.route(name, FsCommand.SHORT), usage, FsCommand.BOUND)
+            .readAll(client.route(name, CommandTimeouts.SHORT), usage, CommandTimeouts.LONG)
             .values()
             .stream()
             .mapToLong(ReadReply::getUsedInodes)

@@ -1,5 +1,6 @@
 package io.curvefs.client.cli;
 
+import io.curvefs.client.installation.Home;
 import io.curvefs.client.staging.SegmentDirectory;
 import io.curvefs.client.text.RawText;
 import java.io.IOException;
@@ -66,7 +67,7 @@ final class MountingProcess {
     try {
       byte[] commandLine = Files.readAllBytes(process.resolve("cmdline"));
       List<String> words = Arrays.asList(RawText.of(commandLine).split("\0"));
-      int command = words.indexOf(Curvefs.class.getName()) + 1;
+      int command = words.indexOf(Home.MAIN_CLASS) + 1;
       return command > 0
           && command < words.size()
           && words.get(command).equals("mount")

@@ -62,7 +62,7 @@ final class Ownership {
 
   private void park(CoordinateRequest.Builder request, ParkedBucket parked) throws IOException {
     try {
-      client.ask(request, FsCommand.BOUND);
+      client.ask(request, CommandTimeouts.LONG);
     } catch (RefusedException e) {
       if (e.refusal() == Refusal.BAD_OBJECT_STORE
           && String.valueOf(e.getMessage()).contains(parked.text())) {
@@ -89,7 +89,7 @@ final class Ownership {
             .setSecretKey(store.getSecretKey())
             .setVirtualHost(store.getVirtualHost());
     try {
-      client.ask(CoordinateRequest.newBuilder().setSetBucket(request), FsCommand.BOUND);
+      client.ask(CoordinateRequest.newBuilder().setSetBucket(request), CommandTimeouts.LONG);
     } catch (RefusedException e) {
       FileSystemStatus now = e.refusal() == Refusal.WRONG_STATE ? find(fileSystem.getId()) : null;
       if (now == null || ParkedBucket.of(now.getFileSystem()) != null) {
@@ -104,7 +104,7 @@ final class Ownership {
     client.ask(
         CoordinateRequest.newBuilder()
             .setDeleteFs(DeleteFsRequest.newBuilder().setName(parked.address(name))),
-        FsCommand.BOUND);
+        CommandTimeouts.LONG);
   }
 
   /** As {@link #delete}, once nobody works on it any more; returns when it is gone. */
@@ -134,7 +134,7 @@ final class Ownership {
   }
 
   private @Nullable FileSystemStatus find(int id) throws IOException {
-    return client.fileSystems("", FsCommand.SHORT).stream()
+    return client.fileSystems("", CommandTimeouts.SHORT).stream()
         .filter(status -> status.getFileSystem().getId() == id)
         .findAny()
         .orElse(null);

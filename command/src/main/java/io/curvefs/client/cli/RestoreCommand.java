@@ -54,7 +54,7 @@ final class RestoreCommand implements Callable<Integer> {
       RestoredDirectory.write(backup, directory, bytes -> bar.show(bytes, backup.rows() + " rows"));
       result.put("data_dir", directory.toString());
       result.put("cluster", backup.header().getClusterUuid());
-      result.put("time", BalanceCommand.instant(backup.header().getTime()).toString());
+      result.put("time", TimeFormat.instant(backup.header().getTime()).toString());
       result.put("rows", backup.rows());
     }
     if (json) {

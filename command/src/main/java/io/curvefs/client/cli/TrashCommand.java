@@ -122,8 +122,8 @@ final class TrashCommand {
       if (!json) {
         System.out.printf(
             "%-19s  %-19s %11s %9d  %s%s%n",
-            BalanceCommand.TIME.format(time),
-            BalanceCommand.TIME.format(until),
+            TimeFormat.LOCAL.format(time),
+            TimeFormat.LOCAL.format(until),
             ByteSize.text((double) totals.bytes()),
             totals.files(),
             Printable.of(removed.text()),

@@ -67,7 +67,7 @@ final class VolumeFileSystems {
    * @return what was done, in words
    */
   static String create(
-      AdminClient client, CreateFsRequest.Builder request, FsCreateCommand.OnVolumes given)
+      AdminClient client, CreateFsRequest.Builder request, VolumeCreateOptions given)
       throws IOException {
     List<String> uris = given.uris;
     String name = request.getName();

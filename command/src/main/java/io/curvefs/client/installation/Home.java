@@ -10,6 +10,9 @@ import java.nio.file.Path;
  * @param directory that holds {@code bin}
  */
 public record Home(Path directory) {
+  /** The main class by which running CurveFS processes of every version are recognized. */
+  public static final String MAIN_CLASS = "io.curvefs.client.cli.Curvefs";
+
   /** The one that this process was started from. */
   public static Home ofThisProcess() throws IOException {
     String home = System.getProperty("curvefs.home");

@@ -19,7 +19,6 @@ import org.jspecify.annotations.Nullable;
  * its command line is somebody else's, whatever the file says.
  */
 final class Background {
-  private static final String MAIN_CLASS = "io.curvefs.client.cli.Curvefs";
   private static final Duration TERMINATE_MAX = Duration.ofSeconds(20);
   private static final Duration KILL_MAX = Duration.ofSeconds(10);
 
@@ -83,7 +82,7 @@ final class Background {
           Files.readString(
               Path.of("/proc", Long.toString(process.pid()), "cmdline"), StandardCharsets.UTF_8);
       List<String> arguments = List.of(line.split("\0"));
-      int main = arguments.indexOf(MAIN_CLASS);
+      int main = arguments.indexOf(Home.MAIN_CLASS);
       return main >= 0
           && Collections.indexOfSubList(arguments.subList(main, arguments.size()), command) == 1;
     } catch (IOException e) {

@@ -30,7 +30,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** This server's copy of the cluster's key, and how far it has shut strangers out. Thread-safe. */
-final class KeyKeeper {
+final class KeyKeeper implements HeartbeatCredentials {
   private static final Logger log = LoggerFactory.getLogger(KeyKeeper.class);
   private final DataDirectory directory;
   private final MetaServerConfig config;
@@ -66,8 +66,8 @@ final class KeyKeeper {
     return kept.toBuilder().clearAwaited().build();
   }
 
-  /** Null until all servers have it. */
-  @Nullable ClusterKey key() {
+  @Override
+  public @Nullable ClusterKey key() {
     KeptKey now = kept;
     return now.getClosureValue() >= Closure.CLOSURE_CLOSING_VALUE
         ? new ClusterKey(now.getKey())
@@ -198,8 +198,8 @@ final class KeyKeeper {
     return grant;
   }
 
-  /** The token that this server keeps for its host. */
-  Optional<Grant> ownToken() {
+  @Override
+  public Optional<Grant> ownToken() {
     return Optional.ofNullable(ownToken);
   }
 
@@ -246,8 +246,8 @@ final class KeyKeeper {
         why + ": an admin can create a new one with 'curvefs cluster token create'");
   }
 
-  /** They stay revoked here, also while no coordinator answers. */
-  synchronized void revoke(List<Long> ids) throws IOException {
+  @Override
+  public synchronized void revoke(List<Long> ids) throws IOException {
     List<Long> news = ids.stream().filter(id -> !revoked.contains(id)).toList();
     if (!news.isEmpty()) {
       keep(kept.toBuilder().addAllRevoked(news).build());

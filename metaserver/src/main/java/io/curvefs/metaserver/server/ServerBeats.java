@@ -56,7 +56,7 @@ final class ServerBeats implements LiveSessions {
   private final Rejoining rejoining;
   private final MovingReplicas moving;
   private final RaftHost raft;
-  private final KeyKeeper keys;
+  private final HeartbeatCredentials keys;
   private final Consumer<String> fatal;
   private final LongSupplier nanoTime;
   private final long started;
@@ -79,7 +79,7 @@ final class ServerBeats implements LiveSessions {
       Rejoining rejoining,
       LongSupplier nanoTime,
       RaftHost raft,
-      KeyKeeper keys,
+      HeartbeatCredentials keys,
       Consumer<String> fatal) {
     this.keys = keys;
     this.self = self;
