@@ -3,7 +3,9 @@ package io.curvefs.bench;
 import io.curvefs.client.cli.Subcommands;
 import picocli.CommandLine.Command;
 
-/** What {@code bench/epochs} and {@code bench/volume} run, by way of {@code bin/curvefs}. */
+/**
+ * Entry point that {@code bench/epochs} and {@code bench/volume} start through {@code bin/curvefs}.
+ */
 @Command(
     name = "curvefs",
     mixinStandardHelpOptions = true,

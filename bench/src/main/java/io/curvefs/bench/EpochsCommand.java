@@ -14,7 +14,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** What {@code bench/epochs} runs once it has installed and built. */
+/** The command that {@code bench/epochs} runs after installing and building. */
 @Command(
     name = "epochs",
     hidden = true,

@@ -9,7 +9,7 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** Options of commands that bring up an installation of their own: where its files are. */
+/** Working directory options for commands that start a temporary cluster. */
 final class MeasuringPlace {
   private static final Path TEMPORARY = Path.of("/var/tmp");
 
@@ -23,9 +23,9 @@ final class MeasuringPlace {
   private boolean keep;
 
   /**
-   * An installation in which nothing runs yet.
+   * Creates an installation with no processes started yet.
    *
-   * @param name of the command, for a directory of its own
+   * @param name the command's name, used in the default directory name
    */
   Installation open(String name, Duration commandMax) throws IOException {
     Path directory = directory(name);
@@ -38,7 +38,10 @@ final class MeasuringPlace {
     return new Installation(Home.ofThisProcess(), directory, keep, commandMax);
   }
 
-  /** By default one on a disk: a file system in memory would measure something else. */
+  /**
+   * Returns the working directory. The default is on a disk, because tmpfs would distort the
+   * results.
+   */
   private Path directory(String name) {
     Path chosen = data;
     if (chosen == null) {

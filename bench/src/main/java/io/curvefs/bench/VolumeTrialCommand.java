@@ -12,7 +12,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** What {@code bench/volume} runs once it has installed and built. */
+/** The command that {@code bench/volume} runs after installing and building. */
 @Command(
     name = "volume-trial",
     hidden = true,

@@ -1,4 +1,4 @@
-/** The programs of {@code bench/} that bring up an installation of their own. */
+/** The programs in {@code bench/} that start their own temporary cluster. */
 @NullMarked
 package io.curvefs.bench;
 

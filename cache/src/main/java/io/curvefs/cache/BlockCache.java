@@ -10,99 +10,105 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Blocks, from the nearest place that has them. All methods may be called concurrently. A cache
- * that fails costs speed, never an error: only the source and the lack of memory make a read fail.
+ * A tiered cache that serves each block from the fastest tier that has it. Thread-safe. A failing
+ * tier slows reads but causes no errors: a read fails only if the source fails or memory is
+ * exhausted.
  */
 public interface BlockCache extends AutoCloseable {
   /**
-   * The whole block, from the nearest tier, else from the source; the tiers above are filled.
-   * However many threads ask for a block at once, it is loaded once; if that load fails all of them
-   * get its exception, and the next to ask tries again. When it fails because its thread was
-   * interrupted, only that thread does; another one loads for the rest.
+   * Reads a whole block from the fastest tier that has it, or else from the source, and populates
+   * the faster tiers. Concurrent reads of a block share one load. If that load fails, all of them
+   * get its exception and the next read retries. If it fails because the loading thread was
+   * interrupted, only that thread fails, and another one loads for the rest.
    *
-   * @param bytesWanted how much of it the caller is about to use, for the statistics
-   * @return the content with one reference, which the caller releases
+   * @param bytesWanted how many bytes the caller will use, for the statistics
+   * @return the content with one reference, which the caller must release
    * @throws IOException if the source fails or no memory becomes free in time
    */
   PagedBytes read(BlockId id, int bytesWanted) throws IOException;
 
-  /** {@link #read(BlockId, int)} of all of it. */
+  /** Same as {@link #read(BlockId, int)} when the caller uses the whole block. */
   default PagedBytes read(BlockId id) throws IOException {
     return read(id, id.length());
   }
 
   /**
-   * Fills {@code dst} from its position to its limit with the bytes at {@code offset} of the block,
-   * for random access: from the nearest tier that has them, else exactly these bytes from the
-   * source, without caching them. A block that is missed repeatedly is loaded whole.
+   * Random-access read: fills {@code dst} from its position to its limit with the block's data at
+   * {@code offset}. Uses the fastest tier that has the data; otherwise fetches exactly this range
+   * from the source without caching it. A block that is missed repeatedly is loaded whole.
    *
    * @param offset 0 or more; {@code offset + dst.remaining()} is at most {@code id.length()}
-   * @throws IOException as for {@link #read}; the position of {@code dst} is then unchanged, the
-   *     bytes behind it undefined
+   * @throws IOException as for {@link #read}; the position of {@code dst} is then unchanged, and
+   *     its contents past the position are undefined
    */
   void readRange(BlockId id, int offset, ByteBuffer dst) throws IOException;
 
   /**
-   * Whether a disk of this host has the block, so that a part of it costs no more than that. Asks
-   * the disk for the file's attributes, bounded as its reads are.
+   * Returns whether the disk cache has the block, so that a range can be read without loading all
+   * of it. Stats the file, with the same timeout as disk reads.
    */
   boolean isOnDisk(BlockId id);
 
-  /** Whether a read of the block would not wait for a slower tier. */
+  /** Returns whether the block can be read without waiting for a slower tier. */
   boolean isInMemory(BlockId id);
 
-  /** A range of a block without a copy, if the block is in memory; otherwise null. */
+  /** Returns a zero-copy view of a range of the block, or null if the block is not in memory. */
   @Nullable PagedRange borrow(BlockId id, int offset, int length);
 
   /**
-   * Like {@link #readRange}, for a reader that will go on through the block. The block is loaded
-   * once and stays until it has been read. If the read-ahead buffer is full, only the range is
-   * fetched, so that no stream fetches a block twice.
+   * Like {@link #readRange}, for a sequential reader. The block is loaded once and retained until
+   * it has been read. If the read-ahead buffer is full, only the range is fetched, so that no
+   * stream fetches a block twice.
    */
   void readSequential(BlockId id, int offset, ByteBuffer dst) throws IOException;
 
   /**
-   * Loads a block in the background and keeps it until it has been read or {@linkplain #release
-   * released}. A hint: dropped when memory is short, and a failure shows only in a later read.
+   * Loads a block in the background and retains it until it has been read or {@linkplain #release
+   * released}. Best effort: the request is dropped when memory is short, and a failure surfaces
+   * only in a later read.
    */
   void prefetch(BlockId id);
 
-  /** The stream for which a block was loaded no longer needs it. */
+  /** Releases a read-ahead block that its stream no longer needs. */
   void release(BlockId id);
 
-  /** A stream still needs these blocks. Without this they are released after some seconds. */
+  /**
+   * Extends the retention of read-ahead blocks that a stream still needs. Otherwise they are
+   * released after a few seconds.
+   */
   void renew(Collection<BlockId> ids);
 
-  /** Releases blocks that streams have abandoned. To be called every few seconds. */
+  /** Releases read-ahead blocks that streams have abandoned. Must be called every few seconds. */
   void expire();
 
   /** Size of the read-ahead buffer, which all streams share. */
   long aheadBytesMax();
 
-  /** How far ahead of one stream it pays to fetch, given the link's bandwidth and latency. */
+  /**
+   * Returns the useful read-ahead distance for one stream, given the link's bandwidth and latency.
+   */
   long usefulAheadBytes();
 
   /**
-   * Keeps a file whole on disk from now on, if there is room: its blocks go into one plain file, as
-   * they are read or warmed. Those that are on disk already are moved, which takes as long as to
-   * write them.
+   * Starts caching a file on disk as one plain file, if there is space. Its blocks are added as
+   * they are read or warmed. Blocks already on disk are moved, which takes as long as writing them.
    *
-   * @param blocks that follow each other in the file from an offset on
-   * @return whether it is kept
+   * @param blocks consecutive blocks of the file, starting at {@code offset}
+   * @return whether the file is cached whole
    */
   boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks);
 
   /**
-   * The local copy of a file that is kept whole, or of a block shorter than such files; null: there
-   * is none, or something is missing or not checked yet.
+   * Returns the local copy of a file cached whole, or of a block below the minimum size for such
+   * files. Null if there is none, or if it is incomplete or not yet verified.
    */
   @Nullable LocalCopy localCopy(CacheUnit unit);
 
   /**
-   * Takes a block that was just written, as far as policy and room allow. Never waits for a disk.
-   * The caller keeps its own reference.
+   * Caches a newly written block if policy and capacity allow. Never blocks on disk I/O. The caller
+   * keeps its own reference.
    *
-   * @throws IllegalArgumentException if {@code content} is not as long as the block
+   * @throws IllegalArgumentException if the length of {@code content} differs from the block's
    */
   void offer(BlockId id, PagedBytes content);
 
@@ -115,24 +121,22 @@ public interface BlockCache extends AutoCloseable {
   CompletableFuture<@Nullable Void> share(BlockId id, List<ByteBuffer> content);
 
   /**
-   * Forgets every block in memory and on disk. What memcached servers have stays there, for other
-   * hosts share it: reads are cold only without such servers.
+   * Drops all blocks from memory and disk. Memcached is not cleared, because other hosts share it,
+   * so reads are cold only without memcached.
    *
    * @throws IOException if the disk tier could not be emptied
    */
   void dropAll() throws IOException;
 
-  /**
-   * Forgets every block in memory; what lies below stays, so that the next reads come from there.
-   */
+  /** Drops all blocks from memory, so that subsequent reads are served by the lower tiers. */
   void dropMemory();
 
-  /** A snapshot; its figures may stem from slightly different moments. */
+  /** Returns a snapshot of the statistics, which is not taken atomically. */
   CacheStatistics statistics();
 
   /**
-   * Stops the background work and gives the cache's pages back. Content that callers hold stays
-   * valid until they release it.
+   * Stops background work and releases the cache's pages. Content held by callers stays valid until
+   * they release it.
    */
   @Override
   void close();

@@ -1,14 +1,14 @@
 package io.curvefs.cache;
 
 /**
- * Names one block: up to 4 MiB of file data that are written once and never changed.
+ * Identifies a block: up to 4 MiB of immutable file data.
  *
  * @param slice id of the slice that the block belongs to, 0 or more
  * @param index position of the block within its slice, 0 or more
- * @param length bytes of the whole block, 1 to {@link #BYTES_MAX}
+ * @param length size of the whole block in bytes, 1 to {@link #BYTES_MAX}
  */
 public record BlockId(long slice, int index, int length) implements CacheUnit {
-  /** The longest block: 4 MiB. */
+  /** Maximum block size: 4 MiB. */
   public static final int BYTES_MAX = 4 << 20;
 
   public BlockId {

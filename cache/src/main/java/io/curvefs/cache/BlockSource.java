@@ -4,7 +4,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/** Where blocks come from when no tier has them: the object store, joined by a lambda. */
+/** Loads blocks that miss all cache tiers. Implemented by a lambda over the object store. */
 @FunctionalInterface
 public interface BlockSource {
   /**
@@ -12,13 +12,14 @@ public interface BlockSource {
    * buffers together have exactly {@code length} bytes remaining. Each buffer is filled from its
    * position to its limit, and its position advances to the limit.
    *
-   * <p>Concurrent: yes. Repeatable: yes, a block never changes. Partial: never; when it returns,
-   * all is filled, when it throws, the buffers hold anything. Blocking: yes, but bounded, because
-   * every reader of the block waits for this call. The buffers belong to the caller and must not be
-   * kept.
+   * <p>Thread-safe. Idempotent, because blocks are immutable. There are no short reads: on return
+   * all buffers are full, and after an exception their contents are undefined. May block, but must
+   * time out, because every reader of the block waits for this call. The buffers belong to the
+   * caller and must not be retained.
    *
-   * @throws IOException if the bytes cannot be had; every waiting reader gets this exception,
-   *     unless this thread was interrupted, and still is: then one of the others loads
+   * @throws IOException if the data cannot be read; every waiting reader gets this exception,
+   *     unless this thread's interrupt flag is set, in which case another reader takes over the
+   *     load
    */
   void load(BlockId id, int offset, int length, List<ByteBuffer> into) throws IOException;
 }

@@ -2,7 +2,10 @@ package io.curvefs.cache;
 
 import java.io.IOException;
 
-/** A tier has no room for a block that may be made by giving up others. The message says why. */
+/**
+ * Thrown when a tier cannot make space for a block, even by evicting others. The message gives the
+ * reason.
+ */
 public final class CacheFullException extends IOException {
   private static final long serialVersionUID = 1;
 

@@ -1,7 +1,7 @@
 package io.curvefs.cache;
 
-/** What a disk keeps, or gives up, as one. */
+/** The unit of caching and eviction on disk: a block or a whole file. */
 public sealed interface CacheUnit permits BlockId, WholeFile {
-  /** Bytes of its content. */
+  /** Returns the content size in bytes. */
   long bytes();
 }

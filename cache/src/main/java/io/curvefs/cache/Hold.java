@@ -1,12 +1,12 @@
 package io.curvefs.cache;
 
 /**
- * What keeps a warmed block in its tier.
+ * Protects a warmed block from eviction.
  *
- * @param job the warmup job that asked for it: until {@link LastingTiers#release} of that job the
- *     block makes room for nothing else; 1 or more, unique within the process
- * @param pinned whether the block stays beyond the job's end, and a restart, until it is evicted by
- *     name
+ * @param job id of the warmup job, 1 or more and unique within the process; the block is not
+ *     evicted until {@link LastingTiers#release} is called for this job
+ * @param pinned whether the block also outlives the job and restarts, until it is evicted
+ *     explicitly
  */
 public record Hold(int job, boolean pinned) {
   public Hold {

@@ -6,65 +6,67 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * The tiers below memory, block by block, for a warmup: here failures are told, where a {@link
- * BlockCache} hides them. All methods may be called concurrently, and block until they are done,
- * within the bounds of the tiers and the source.
+ * Block-level access to the disk and memcached tiers for warmups. Unlike {@link BlockCache}, it
+ * reports failures. Thread-safe. All methods are blocking, subject to the timeouts of the tiers and
+ * the source.
  */
 public interface LastingTiers {
-  /** Whether the tier exists in this mount now. */
+  /** Returns whether this mount currently has the tier. */
   boolean exists(CacheTier tier);
 
   /**
-   * Tells of blocks that will soon be warmed. Who reads a large piece of one before that has all of
-   * it fetched, so that its bytes travel once.
+   * Announces blocks that will be warmed soon. A large range read of such a block fetches all of
+   * it, so that its data is transferred only once.
    */
   default void expect(Collection<BlockId> ids) {}
 
   /**
-   * Makes sure that the tier holds the whole block, taking it from the nearest tier that has it,
-   * else from the source. When it returns, the block has been written where it belongs. Memory
-   * keeps no copy. Repeatable: a block that is there already only gets the hold.
+   * Ensures that the tier has the whole block, copying it from the fastest tier that has it, or
+   * else from the source. The block has been written on return. No copy is kept in memory.
+   * Idempotent: a block that is already present only gets the hold.
    *
-   * @return bytes that had to be moved: 0 when the tier had the block
-   * @throws CacheFullException if there is no room that others may give up, which is found out
-   *     before the block is loaded, as a rule
-   * @throws IOException if the block cannot be had or cannot be written; the message says which
+   * @return bytes transferred; 0 if the tier already had the block
+   * @throws CacheFullException if eviction cannot free enough space, which is usually detected
+   *     before the block is loaded
+   * @throws IOException if the block cannot be read or cannot be written; the message says which
    */
   int warm(BlockId id, CacheTier tier, Hold hold) throws IOException;
 
   /**
-   * {@link #warm} for a block that {@link #present} has just not named: servers that many share are
-   * not asked for it once more.
+   * Like {@link #warm}, for a block that {@link #present} has just reported missing. Skips a second
+   * lookup on the shared servers.
    */
   int bring(BlockId id, CacheTier tier, Hold hold) throws IOException;
 
   /**
-   * Tells of a block that {@link #present} has just named: where nothing can be held, a job must
-   * know what it counts on, or it pushes that out by what comes later.
+   * Accounts for a block that {@link #present} has just reported. In a tier without holds, a job
+   * must count the blocks it relies on, or its later writes would evict them.
    */
   default void found(BlockId id, CacheTier tier, Hold hold) {}
 
   /**
-   * Says that the disk is to keep a file whole: what is warmed of it from now on goes into one
-   * plain file. Without room for all of it, or if this mount has no use for plain files, its blocks
-   * are kept one by one.
+   * Requests that the disk cache store a file's subsequently warmed blocks in one plain file. They
+   * are stored individually if the whole file does not fit or this mount does not use plain files.
    *
-   * @param blocks that follow each other in the file from an offset on
+   * @param blocks consecutive blocks of the file, starting at {@code offset}
    */
   default void warmWhole(WholeFile file, long offset, List<BlockId> blocks) {}
 
-  /** Those of the blocks that the tier has, without reading them from beginning to end. */
+  /** Returns the given blocks that the tier has, without reading them in full. */
   Set<BlockId> present(CacheTier tier, Collection<BlockId> ids) throws IOException;
 
-  /** Those of the blocks that are held or pinned there, so that {@link #room} counts them out. */
+  /**
+   * Returns the given blocks that are held or pinned in the tier, which {@link #room} already
+   * counts as unavailable space.
+   */
   Set<BlockId> held(CacheTier tier, Collection<BlockId> ids);
 
   /**
-   * Takes the block out of the tier and out of memory, pinned or not.
+   * Removes the block from the tier and from memory, even if it is pinned.
    *
    * @return whether it was in the tier
-   * @throws IOException if it may still be there: a place that may have it fails, or is out of
-   *     service
+   * @throws IOException if it may still be cached, because a disk or server that may have it failed
+   *     or is out of service
    */
   boolean evict(BlockId id, CacheTier tier) throws IOException;
 
@@ -72,62 +74,69 @@ public interface LastingTiers {
   default void evictFromMemory(BlockId id) {}
 
   /**
-   * Ends what a job holds of a block, and takes the block out if nobody else holds it or has it
-   * pinned.
+   * Releases a job's hold on a block, and evicts the block unless it is pinned or held by another
+   * job.
    *
-   * @throws IOException as {@link #evict}
+   * @throws IOException as for {@link #evict}
    */
   void giveUp(BlockId id, CacheTier tier, int job) throws IOException;
 
-  /** Ends the holds of a job; what it pinned stays pinned. */
+  /** Releases all holds of a job. Blocks that it pinned stay pinned. */
   void release(int job);
 
   /**
-   * Ends all pins, also those of blocks that no file has any more. What was pinned is the next to
-   * make room.
+   * Removes all pins, including those of blocks that no file references any more. The unpinned
+   * blocks are next in line for eviction.
    *
    * @return bytes that were pinned
-   * @throws IOException if some may still be pinned
+   * @throws IOException if some blocks may still be pinned
    */
   long unpinAll() throws IOException;
 
   /**
-   * Another number once a tier may have lost blocks that were there, or looks for them elsewhere.
+   * Returns a number that changes whenever the tier may have lost blocks or has changed their
+   * placement.
    */
   default long generation(CacheTier tier) {
     return 0;
   }
 
-  /** Where nothing can be held, what a job has stored is counted anew. */
+  /** Restarts the count of data that a job has stored in a tier without holds. */
   default void recount(int job) {}
 
-  /** What the tier can take now. */
+  /** Returns the tier's current capacity and usage. */
   TierRoom room(CacheTier tier);
 
-  /** Most blocks that the tier holds, however small; {@link Long#MAX_VALUE}: nobody counts them. */
+  /**
+   * Returns the maximum number of blocks in the tier regardless of size, or {@link Long#MAX_VALUE}
+   * if unlimited.
+   */
   long blocksMax(CacheTier tier);
 
-  /** Whether the tier knows by now what it has, so that its room can be judged. */
+  /**
+   * Returns whether the tier has finished indexing its contents, so that its reported usage is
+   * reliable.
+   */
   default boolean isKnown(CacheTier tier) {
     return true;
   }
 
   /**
-   * Whether a disk keeps the file whole and its room is held or pinned, also that of blocks to
-   * come.
+   * Returns whether the disk caches the file whole and its space, including that of missing blocks,
+   * is held or pinned.
    */
   default boolean holdsWhole(WholeFile file) {
     return false;
   }
 
-  /** Of these, blocks that are held or pinned, and so make room for nothing. */
+  /** Returns the number of blocks in the tier that are held or pinned and cannot be evicted. */
   long blocksHeld(CacheTier tier);
 
   /**
-   * As how many blocks a file counts in the tier, about.
+   * Estimates how many blocks a file counts as against the tier's block limit.
    *
-   * @param length of the file in bytes
-   * @param bytes of it that are warmed
+   * @param length the file's length in bytes
+   * @param bytes how many of its bytes are warmed
    */
   default long blocksOf(CacheTier tier, long length, long bytes) {
     return (bytes + BlockId.BYTES_MAX - 1) / BlockId.BYTES_MAX;

@@ -3,10 +3,10 @@ package io.curvefs.cache;
 import java.nio.file.Path;
 
 /**
- * A plain file on a disk of this host that has the content of a file, all of it and nothing else.
- * It may be deleted at any moment; who has opened it reads on.
+ * A plain file on a local disk with exactly the contents of a cached file. It may be deleted at any
+ * time; open descriptors remain readable.
  *
- * @param path where it is
- * @param length of the content: another process may have put a file in its place that has more
+ * @param path location of the copy
+ * @param length expected length; another process may have replaced the file with a longer one
  */
 public record LocalCopy(Path path, long length) {}

@@ -2,7 +2,7 @@ package io.curvefs.cache;
 
 import java.util.concurrent.atomic.LongAdder;
 
-/** What the parts of one tier count, as {@link TierStatistics} names it. Thread-safe. */
+/** Live counters of one tier; see {@link TierStatistics} for their meaning. Thread-safe. */
 public final class TierCounters {
   public final LongAdder bytesStored = new LongAdder();
   public final LongAdder evictions = new LongAdder();
@@ -12,7 +12,7 @@ public final class TierCounters {
   private final LongAdder misses = new LongAdder();
   private final LongAdder bytesServed = new LongAdder();
 
-  /** Counts a read of so many bytes, which the tier has answered or not. */
+  /** Records a hit or a miss for a read of the given size. */
   public void read(boolean hit, int bytes) {
     if (hit) {
       hits.increment();
@@ -22,7 +22,7 @@ public final class TierCounters {
     }
   }
 
-  /** The counts, with what the tier holds now. */
+  /** Returns the counter values together with the tier's current contents. */
   public TierStatistics snapshot(long entries, long bytes) {
     return new TierStatistics(
         hits.sum(),

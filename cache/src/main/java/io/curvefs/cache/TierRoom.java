@@ -1,15 +1,14 @@
 package io.curvefs.cache;
 
 /**
- * What a tier can take, at this moment.
+ * A snapshot of a tier's capacity and usage.
  *
- * @param bytesMax most bytes it may hold; 0 when the tier does not exist, {@link Long#MAX_VALUE}
- *     when nobody knows
- * @param bytesUsed bytes it holds now, as far as is known
- * @param bytesHeld of these, bytes that are held or pinned, and so make room for nothing
+ * @param bytesMax capacity; 0 if the tier does not exist, {@link Long#MAX_VALUE} if unknown
+ * @param bytesUsed bytes known to be stored
+ * @param bytesHeld stored bytes that are held or pinned and cannot be evicted
  */
 public record TierRoom(long bytesMax, long bytesUsed, long bytesHeld) {
-  /** The room of a tier that does not exist. */
+  /** The capacity of a tier that does not exist. */
   public static final TierRoom NONE = new TierRoom(0, 0, 0);
 
   public TierRoom {
@@ -18,7 +17,7 @@ public record TierRoom(long bytesMax, long bytesUsed, long bytesHeld) {
     }
   }
 
-  /** Bytes that can come in, giving up everything that is not held. */
+  /** Returns the space available if everything that is not held is evicted. */
   public long bytesObtainable() {
     return Math.max(0, bytesMax - bytesHeld);
   }

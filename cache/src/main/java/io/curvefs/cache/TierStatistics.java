@@ -1,16 +1,16 @@
 package io.curvefs.cache;
 
 /**
- * What one tier has done since it was opened, and what it holds now.
+ * Statistics of one tier since it was opened, and its current contents.
  *
- * @param hits reads that the tier answered
- * @param misses reads that it could not answer
- * @param bytesServed bytes of the answered reads
- * @param bytesStored bytes of blocks that were written to it; not counted of memory
- * @param entries blocks held now
- * @param bytes room taken by these blocks now
- * @param evictions blocks given up to make room
- * @param drops blocks offered but not taken (queue full, no room, out of service)
+ * @param hits reads that the tier served
+ * @param misses reads that it could not serve
+ * @param bytesServed bytes returned by hits
+ * @param bytesStored bytes of blocks written to the tier; not counted for the memory tier
+ * @param entries blocks currently stored
+ * @param bytes space used by these blocks
+ * @param evictions blocks evicted to make space
+ * @param drops blocks offered but not stored (queue full, no space, out of service)
  * @param errors failed reads and writes, and corrupt blocks
  */
 public record TierStatistics(

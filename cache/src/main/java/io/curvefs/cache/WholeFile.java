@@ -1,17 +1,21 @@
 package io.curvefs.cache;
 
 /**
- * Names the content of a file, all of it, which a disk can keep as one plain file.
+ * Identifies one version of a file's entire contents, which the disk cache can store as one plain
+ * file.
  *
- * @param id of the file, 0 or more; never used for another one
- * @param version of its content, 0 or more: the same id and version have the same bytes
- * @param length in bytes, 1 or more
+ * @param id the file's id, 0 or more; never reused
+ * @param version content version, 0 or more; the same id and version imply the same data
+ * @param length length in bytes, 1 or more
  */
 public record WholeFile(long id, long version, long length) implements CacheUnit {
-  /** Shorter files are kept as blocks: the file of such a block is a plain one already. */
+  /**
+   * Shorter files are cached as blocks, because the cache file of such a short block is already a
+   * plain file.
+   */
   public static final long BYTES_MIN = 1 << 20;
 
-  /** It takes as much heap as so many blocks, however short it is. */
+  /** Even a short file uses as much heap as this many blocks. */
   private static final long BLOCKS_MIN = 4;
 
   public WholeFile {
@@ -25,12 +29,15 @@ public record WholeFile(long id, long version, long length) implements CacheUnit
     return length;
   }
 
-  /** As how many blocks a file of this length counts where their number is limited. */
+  /**
+   * Returns how many blocks a file of this length counts as against a limit on the number of
+   * blocks.
+   */
   public static long blocksOf(long length) {
     return Math.max(BLOCKS_MIN, (length + BlockId.BYTES_MAX - 1) / BlockId.BYTES_MAX);
   }
 
-  /** The beginning of its name in cache directories, and its name in logs. */
+  /** Returns the prefix of its name in cache directories, which is also its name in logs. */
   @Override
   public String toString() {
     return id + "_" + version + "_" + length;

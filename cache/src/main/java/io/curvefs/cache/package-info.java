@@ -1,7 +1,7 @@
 /**
- * The ports of the block cache: what a reader may ask ({@link io.curvefs.cache.BlockCache}) and
- * what the cache asks of the object store ({@link io.curvefs.cache.BlockSource}). Knows nothing of
- * tiers, files, inodes or S3.
+ * The interfaces of the block cache: the one offered to readers ({@link
+ * io.curvefs.cache.BlockCache}) and the one required from the object store ({@link
+ * io.curvefs.cache.BlockSource}). Independent of tier implementations, files, inodes and S3.
  */
 @NullMarked
 package io.curvefs.cache;

@@ -18,14 +18,15 @@ import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * What all metaservers of a closed cluster have, and nobody else: the key of their certificate, and
- * the secret that signs tokens. Any of them judges a token without asking another.
+ * The secret shared only by the metaservers of a cluster with authentication enabled: the private
+ * key of their certificate and the secret that signs tokens. Each metaserver can therefore verify a
+ * token locally.
  */
 public record ClusterKey(KeyMaterial material) {
   private static final String HMAC = "HmacSHA256";
   private static final int SECRET_BYTES = 32;
 
-  /** Of a proof and of a fingerprint. */
+  /** Length of a token's proof (a truncated HMAC) and of a fingerprint. */
   private static final int SHORT_BYTES = 16;
 
   private static final byte FOR_GRANT = 1;
@@ -49,7 +50,7 @@ public record ClusterKey(KeyMaterial material) {
     }
   }
 
-  /** By which tokens name the cluster. */
+  /** Returns the certificate fingerprint, by which tokens identify the cluster. */
   public ByteString fingerprint() {
     return fingerprint(material.getCertificate().toByteArray());
   }
@@ -64,7 +65,9 @@ public record ClusterKey(KeyMaterial material) {
   }
 
   /**
-   * @param servers where the cluster is, each {@code HOST:PORT}
+   * Issues a signed token.
+   *
+   * @param servers the cluster's addresses, each {@code HOST:PORT}
    */
   public Token issue(Grant grant, List<String> servers) {
     ByteString encoded = grant.toByteString();
@@ -76,7 +79,7 @@ public record ClusterKey(KeyMaterial material) {
             .build());
   }
 
-  /** Whether this key has signed it. */
+  /** Whether the grant was signed with this key. */
   public boolean hasSigned(SignedGrant signed) {
     return MessageDigest.isEqual(
         proof(signed.getGrant()).toByteArray(), signed.getProof().toByteArray());
@@ -102,7 +105,7 @@ public record ClusterKey(KeyMaterial material) {
     }
   }
 
-  /** No secret gets into a log. */
+  /** Omits the secrets, so that they never reach a log. */
   @Override
   public String toString() {
     return HexFormat.of().formatHex(fingerprint().toByteArray(), 0, 6);

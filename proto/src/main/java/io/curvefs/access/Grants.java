@@ -5,8 +5,8 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.proto.Grant;
 
 /**
- * What a grant says, asked the same way everywhere. An absent one is an admin's: the cluster is
- * open.
+ * Permission checks on a grant, shared by all callers. An absent grant has admin rights, because it
+ * means that authentication is disabled.
  */
 public final class Grants {
   private Grants() {}
@@ -19,24 +19,26 @@ public final class Grants {
     return grant.getFileSystem() == 0 || grant.getFileSystem() == fileSystem;
   }
 
-  /** Whether its holder may speak for a session. */
+  /** Whether the grant's holder may act for a session with this file system and access mode. */
   public static boolean mayUse(Grant grant, int fileSystem, boolean isReadOnly) {
     return covers(grant, fileSystem) && (isReadOnly || !grant.getReadOnly());
   }
 
   /**
-   * @param seconds since 1970
+   * Whether the grant has expired.
+   *
+   * @param seconds the current time, in seconds since 1970
    */
   public static boolean hasExpired(Grant grant, long seconds) {
     return grant.getExpires() != 0 && grant.getExpires() <= seconds;
   }
 
-  /** For messages. */
+  /** Returns the token's name for use in messages. */
   public static String name(Grant grant) {
     return "token " + Token.idText(grant.getId());
   }
 
-  /** Of a request that goes beyond it. */
+  /** Returns the error for a request that the grant does not permit. */
   public static RefusedException refusal(Grant grant) {
     String what =
         grant.getFileSystem() == 0

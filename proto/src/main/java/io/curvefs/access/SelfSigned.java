@@ -9,8 +9,8 @@ import java.util.Arrays;
 import java.util.HexFormat;
 
 /**
- * The least X.509 certificate (RFC 5280, version 1) that TLS takes. It is an envelope for a public
- * key, which peers know by its fingerprint: its name and its dates are never looked at.
+ * Builds the minimal X.509 certificate (RFC 5280, version 1) that TLS accepts. It only wraps a
+ * public key that peers identify by fingerprint; its name and dates are never checked.
  */
 final class SelfSigned {
   private static final int SEQUENCE = 0x30;
@@ -27,7 +27,7 @@ final class SelfSigned {
 
   private SelfSigned() {}
 
-  /** In DER, of an Ed25519 key. */
+  /** Returns the DER-encoded certificate for an Ed25519 key pair. */
   static byte[] certificate(KeyPair keys) throws GeneralSecurityException {
     byte[] body =
         element(SEQUENCE, SERIAL_ONE, ED25519, NAME, FOR_EVER, NAME, keys.getPublic().getEncoded());
@@ -37,7 +37,7 @@ final class SelfSigned {
     return element(SEQUENCE, body, ED25519, element(BIT_STRING, new byte[1], signer.sign()));
   }
 
-  /** Of less than 256 bytes. */
+  /** Encodes a DER element whose content is shorter than 256 bytes. */
   private static byte[] element(int tag, byte[]... parts) {
     int length = Arrays.stream(parts).mapToInt(part -> part.length).sum();
     ByteArrayOutputStream out = new ByteArrayOutputStream();

@@ -23,8 +23,8 @@ import javax.net.ssl.X509TrustManager;
 import org.jspecify.annotations.Nullable;
 
 /**
- * TLS 1.3 between our processes. A peer is known by the fingerprint of its certificate: no
- * authority, name or date counts. Thread-safe.
+ * TLS 1.3 between CurveFS processes. A peer is identified by its certificate's fingerprint;
+ * certificate authorities, names and dates are ignored. Thread-safe.
  */
 public final class Tls {
   private static final String VERSION = "TLSv1.3";
@@ -39,12 +39,17 @@ public final class Tls {
     }
   }
 
-  /** Of a metaserver: it shows the cluster's certificate, and takes no other. */
+  /**
+   * Creates a metaserver's context, which presents the cluster's certificate and accepts no other.
+   */
   public static Tls of(ClusterKey key) {
     return new Tls(new KeyManager[] {new OneKey(key.material())}, key.fingerprint()::equals);
   }
 
-  /** Of a client, which sends nothing before it has judged the {@link #peer}. */
+  /**
+   * Creates a client's context, which accepts any certificate. The client must verify the {@link
+   * #peer} before it sends anything.
+   */
   public static Tls withoutKey() {
     return new Tls(new KeyManager[0], any -> true);
   }
@@ -54,7 +59,9 @@ public final class Tls {
   }
 
   /**
-   * @param isMutual the client must have the same key
+   * Creates a server-side engine.
+   *
+   * @param isMutual whether the client must have the same key
    */
   public SSLEngine server(boolean isMutual) {
     SSLEngine engine = engine(false);
@@ -69,7 +76,7 @@ public final class Tls {
     return engine;
   }
 
-  /** The fingerprint of the certificate whose key the other side has proved to have. */
+  /** Returns the fingerprint of the certificate that the peer authenticated with. */
   public static ByteString peer(SSLEngine shaken)
       throws SSLPeerUnverifiedException, CertificateException {
     return ClusterKey.fingerprint(shaken.getSession().getPeerCertificates()[0].getEncoded());

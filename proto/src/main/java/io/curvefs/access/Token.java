@@ -11,15 +11,18 @@ import java.util.random.RandomGenerator;
 import java.util.zip.CRC32C;
 
 /**
- * One string that names a cluster, and proves to it what its holder may do: {@code curvefs1_}, then
- * the content and its CRC32C in base64url.
+ * A credential string that identifies a cluster and proves the holder's permissions to it. The
+ * format is {@code curvefs1_} followed by the content and its CRC32C in base64url.
  */
 public record Token(TokenContent content) {
   private static final String PREFIX = "curvefs1_";
   private static final int ID_BITS = 48;
 
   /**
-   * @throws IllegalArgumentException saying what is wrong with it, without repeating it
+   * Parses a token.
+   *
+   * @throws IllegalArgumentException if it is malformed; the message gives the reason but not the
+   *     token
    */
   public static Token parse(String text) {
     if (!text.startsWith(PREFIX)) {
@@ -32,7 +35,7 @@ public record Token(TokenContent content) {
         return new Token(TokenContent.parser().parseFrom(bytes, 0, length));
       }
     } catch (IllegalArgumentException | InvalidProtocolBufferException e) {
-      // as any other damage
+      // reported below, like any other corruption
     }
     throw new IllegalArgumentException("it is truncated or mistyped");
   }
@@ -43,7 +46,7 @@ public record Token(TokenContent content) {
     return (int) sum.getValue();
   }
 
-  /** The secret itself. */
+  /** Returns the token string, which is secret. */
   public String text() {
     byte[] bytes = content.toByteArray();
     ByteBuffer framed =
@@ -58,13 +61,15 @@ public record Token(TokenContent content) {
     return content.getCluster();
   }
 
-  /** As it claims. */
+  /** Returns the grant that the token claims, without verifying its signature. */
   public Grant grant() {
     return grant(content.getSigned());
   }
 
   /**
-   * @throws IllegalArgumentException when it holds none
+   * Decodes a grant without verifying its signature.
+   *
+   * @throws IllegalArgumentException if the bytes are not a valid grant
    */
   public static Grant grant(SignedGrant signed) {
     try {
@@ -74,17 +79,17 @@ public record Token(TokenContent content) {
     }
   }
 
-  /** For a new one; never 0. */
+  /** Returns a random id for a new token; never 0. */
   public static long drawId(RandomGenerator random) {
     return random.nextLong(1, 1L << ID_BITS);
   }
 
-  /** As people see and type it. */
+  /** Formats an id as users see and enter it. */
   public static String idText(long id) {
     return "%012x".formatted(id);
   }
 
-  /** No secret gets into a log. */
+  /** Omits the secret, so that it never reaches a log. */
   @Override
   public String toString() {
     return "token " + idText(grant().getId());

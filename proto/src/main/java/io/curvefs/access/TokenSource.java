@@ -19,29 +19,34 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where a process gets its tokens from. A file has one a line; empty lines and comments, from
- * {@code #} on, are passed over.
+ * The source of a process's tokens. A file has one token per line; empty lines and {@code #}
+ * comments are ignored.
  */
 public sealed interface TokenSource {
   String VARIABLE = "CURVEFS_TOKEN";
 
   /**
-   * All as they are now, the newest first.
+   * Reads the current tokens, newest first.
    *
-   * @throws IOException one line that names the place and the remedy
+   * @throws IOException with a one-line message that names the source and the fix
    */
   List<Token> read() throws IOException;
 
-  /** For people. */
+  /** Describes the source for messages. */
   String place();
 
-  /** Whether they were named for this use: a server that they do not fit is not talked to. */
+  /**
+   * Whether the tokens were specified explicitly. If so, the client rejects a server that none of
+   * them matches.
+   */
   default boolean isGiven() {
     return true;
   }
 
   /**
-   * @param file as an option names it; null: none does
+   * Selects the given file, else the environment variable, else the user's keyring.
+   *
+   * @param file the file named by an option; null if none
    */
   static TokenSource of(@Nullable Path file) {
     if (file != null) {
@@ -51,9 +56,9 @@ public sealed interface TokenSource {
     return text == null || text.isBlank() ? Keyring.ofThisUser() : new InText(text, "$" + VARIABLE);
   }
 
-  /** Those of a file. */
+  /** Tokens read from a file. */
   record InFile(Path file) implements TokenSource {
-    /** Some thousand tokens. */
+    /** Enough for several thousand tokens. */
     private static final int BYTES_MAX = 1 << 20;
 
     @Override
@@ -61,7 +66,10 @@ public sealed interface TokenSource {
       return new InText(text(), place()).read();
     }
 
-    /** Editors put a byte order mark before it, and PowerShell writes UTF-16. */
+    /**
+     * Reads the file, tolerating the byte order mark that editors add and the UTF-16 that
+     * PowerShell writes.
+     */
     String text() throws IOException {
       try (InputStream in = Files.newInputStream(file)) {
         return new String(in.readNBytes(BYTES_MAX), StandardCharsets.ISO_8859_1)
@@ -79,7 +87,7 @@ public sealed interface TokenSource {
     }
   }
 
-  /** Those of a text. */
+  /** Tokens parsed from a string. */
   record InText(String text, String place) implements TokenSource {
     @Override
     public List<Token> read() throws IOException {
@@ -105,7 +113,7 @@ public sealed interface TokenSource {
           .filter(word -> !word.isEmpty());
     }
 
-    /** No secret gets into a log. */
+    /** Omits the tokens, so that they never reach a log. */
     @Override
     public String toString() {
       return place;
@@ -113,10 +121,12 @@ public sealed interface TokenSource {
   }
 
   /**
-   * The tokens that a host keeps for any number of clusters: in each directory the file {@code
-   * tokens} and all in {@code tokens.d}. What cannot be read is passed over: it may be another's.
+   * The tokens that a host stores for any number of clusters: in each directory, the file {@code
+   * tokens} and all files in {@code tokens.d}. Unreadable files are skipped, because they may
+   * belong to another user.
    *
-   * @param directories the user's own first; none: there are no tokens
+   * @param directories the directories to search, the user's own first; if empty, there are no
+   *     tokens
    */
   record Keyring(List<Path> directories) implements TokenSource {
     private static final String FILE = "tokens";
@@ -136,7 +146,7 @@ public sealed interface TokenSource {
               .toList());
     }
 
-    /** Where a token is found that is kept under a name. */
+    /** Returns the path at which a token with the given name is stored. */
     public Path fileFor(String name) {
       return directories.get(0).resolve(MORE).resolve(name);
     }
@@ -149,13 +159,13 @@ public sealed interface TokenSource {
         try (Stream<Path> files = Files.list(directory.resolve(MORE))) {
           files.sorted().forEach(file -> tokens.addAll(readable(file)));
         } catch (IOException | UncheckedIOException e) {
-          // there is none
+          // the directory does not exist
         }
       }
       return tokens;
     }
 
-    /** Those of a file that are whole. */
+    /** Returns the well-formed tokens of a file. */
     public static List<Token> readable(Path file) {
       List<Token> tokens = new ArrayList<>();
       try {
@@ -163,16 +173,16 @@ public sealed interface TokenSource {
           try {
             tokens.add(0, Token.parse(word));
           } catch (IllegalArgumentException e) {
-            // the other lines may be whole
+            // the other lines may be valid
           }
         }
       } catch (IOException e) {
-        // there is none, or it is another user's
+        // the file does not exist or belongs to another user
       }
       return tokens;
     }
 
-    /** Appends a token to a file; a new one is for its owner's eyes alone. */
+    /** Appends a token to a file. A new file is accessible only to its owner. */
     public static void keep(Path file, Token token, String comment) throws IOException {
       Files.createDirectories(file.toAbsolutePath().getParent());
       try (FileChannel out =

@@ -1,6 +1,6 @@
 /**
- * A cluster's key, the tokens that it signs, and where a host keeps them. Knows neither connections
- * nor requests.
+ * A cluster's key, the tokens that it signs, and their storage on a host. Does not depend on
+ * connections or requests.
  */
 @NullMarked
 package io.curvefs.access;

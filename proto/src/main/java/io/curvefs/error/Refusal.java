@@ -6,8 +6,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Every reason for which a request is refused. Codes below 1000 are the errno values of Linux
- * (errno(3)) and reach the application as they are; the others are between our own processes.
+ * The error codes with which a request can fail. Codes below 1000 are Linux errno values (errno(3))
+ * and are passed to the application unchanged; the others are internal to CurveFS processes.
  */
 public enum Refusal {
   EPERM(1, "operation not permitted"),
@@ -43,50 +43,53 @@ public enum Refusal {
   ESTALE(116, "stale file handle"),
   EDQUOT(122, "disk quota exceeded"),
 
-  /** The group's leader is another server, named in the reply where it is known. */
+  /** Another server leads the group. The reply names it if it is known. */
   NOT_LEADER(1000, "not the leader"),
-  /** The group, or the partition, is not here: the caller's routing table is old. */
+  /** This server does not host the group or partition: the caller's routing table is stale. */
   WRONG_GROUP(1001, "not served here"),
-  /** The session's lease has ended; a new session is needed. */
+  /** The session has expired; a new session is needed. */
   SESSION_EXPIRED(1002, "session expired"),
-  /** Worth another try after a moment. */
+  /** A transient condition; retry after a short delay. */
   BUSY(1003, "busy"),
-  /** No answer within the bound. Whether the request was carried out is unknown. */
+  /** No response arrived before the timeout. Whether the request was executed is unknown. */
   TIMED_OUT(1004, "timed out"),
-  /** Nobody listens there. The request was not carried out. */
+  /** No server is listening at the address. The request was not executed. */
   UNREACHABLE(1005, "unreachable"),
   NO_SUCH_FILE_SYSTEM(1006, "no such file system"),
   NAME_TAKEN(1007, "the name is already in use"),
   MOUNTED(1008, "it is mounted"),
-  /** Being created or deleted just now. */
+  /** The target is currently being created or deleted. */
   WRONG_STATE(1009, "not possible in the current state"),
-  /** The request is not well formed: a defect of the caller. */
+  /** The request is malformed, which is a bug in the caller. */
   BAD_REQUEST(1010, "malformed request"),
   OTHER_CLUSTER(1011, "belongs to another cluster"),
   /** The file system's bucket cannot be used; the detail says why. */
   BAD_OBJECT_STORE(1012, "object store not usable"),
-  /** A defect of the server; its log has the cause. */
+  /** A bug in the server; its log has the cause. */
   INTERNAL(1013, "internal error"),
   NO_SUCH_CACHE_CLUSTER(1014, "no such memcached cluster"),
-  /** Something else refers to it; the detail says what. */
+  /** The target is still referenced; the detail says by what. */
   IN_USE(1015, "in use"),
-  /** No space on the volumes now, but freed or reserved blocks may come free soon. */
+  /**
+   * The volumes have no free space now, but quarantined or reserved blocks may be released soon.
+   */
   SPACE_RESTS(1016, "freed or reserved blocks may come free soon"),
   /** A volume cannot be used; the detail says why. */
   BAD_VOLUME(1017, "volume not usable"),
   /** The blocks are not, or no longer, reserved by the session: they must not be written to. */
   NOT_RESERVED(1018, "the blocks are not reserved by this session"),
-  /** The file is not the version that the change was made for. */
+  /** The file's version differs from the one that the change was based on. */
   CHANGED(1019, "the file was changed concurrently"),
-  /**
-   * As ENOSPC, but files that were removed while they were open have blocks until all close them.
-   */
+  /** Like ENOSPC, but deleted files that are still open hold blocks until their last close. */
   SPACE_HELD_OPEN(1020, "no space left, except in deleted files that are still open"),
-  /** A metaserver that is not, or no longer, of the cluster. */
+  /** The metaserver is not, or is no longer, a member of the cluster. */
   NO_MEMBER(1040, "not a metaserver of the cluster"),
-  /** The cluster is closed, and the asker has shown no token of it. */
+  /** Authentication is enabled, and the client presented no token for this cluster. */
   NO_TOKEN(1050, "authentication required"),
-  /** Forged, expired or revoked; or the server cannot prove that it is the token's cluster. */
+  /**
+   * The token is forged, expired or revoked, or the server cannot prove that it belongs to the
+   * token's cluster.
+   */
   BAD_TOKEN(1051, "the token is not valid"),
   NOT_GRANTED(1052, "the token does not permit this operation");
 
@@ -101,12 +104,12 @@ public enum Refusal {
     this.text = text;
   }
 
-  /** The number on the wire; below 1000 an errno of Linux. */
+  /** Returns the wire code. Codes below 1000 are Linux errno values. */
   public int code() {
     return code;
   }
 
-  /** In words, for messages. */
+  /** Returns a description for messages. */
   public String text() {
     return text;
   }
@@ -116,7 +119,7 @@ public enum Refusal {
     return code < 1000;
   }
 
-  /** The refusal of a code on the wire; an unknown one of a newer peer is {@link #INTERNAL}. */
+  /** Decodes a wire code. An unknown code from a newer peer maps to {@link #INTERNAL}. */
   public static Refusal ofCode(int code) {
     return BY_CODE.getOrDefault(code, INTERNAL);
   }

@@ -3,7 +3,10 @@ package io.curvefs.error;
 import java.io.IOException;
 import java.io.Serial;
 
-/** A refusal on its way to whoever asked. Carries no stack trace: it is an answer, not a defect. */
+/**
+ * Carries a {@link Refusal} to the caller. Has no stack trace, because it is an expected response
+ * and not a bug.
+ */
 public final class RefusedException extends IOException {
   @Serial private static final long serialVersionUID = 1;
 
@@ -14,7 +17,9 @@ public final class RefusedException extends IOException {
   }
 
   /**
-   * @param detail one line for a person: what was refused and, where there is one, the remedy
+   * Creates an exception with a custom message.
+   *
+   * @param detail one line for the user that says what failed and, if possible, how to fix it
    */
   public RefusedException(Refusal refusal, String detail) {
     super(detail);

@@ -1,4 +1,4 @@
-/** Why a request is refused, as values. Knows nothing of who refuses or who asks. */
+/** The error codes with which requests fail. Does not depend on clients or servers. */
 @NullMarked
 package io.curvefs.error;
 

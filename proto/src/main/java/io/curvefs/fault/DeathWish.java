@@ -8,9 +8,9 @@ import java.util.Collection;
 import java.util.Optional;
 
 /**
- * A file by which a running process is told where to die: at the first that it reaches of the
- * points that are in it. The process renames the file before it dies, so that it has either died or
- * was told in time that it is not to. Thread-safe.
+ * A file that arms crash points in a running process. The process halts at the first listed point
+ * that it reaches. It renames the file before halting, so a concurrent disarm either takes effect
+ * in time or detects the crash. Thread-safe.
  */
 public final class DeathWish implements FaultPoint.Setting {
   private final Path file;
@@ -27,7 +27,7 @@ public final class DeathWish implements FaultPoint.Setting {
     return file.resolveSibling(file.getFileName() + "." + ending);
   }
 
-  /** From now on the process dies when it reaches one of these. */
+  /** Arms the points: from now on the process halts when it reaches one of them. */
   public void begin(Collection<FaultPoint> points) throws IOException {
     Path whole = named("new");
     Files.write(whole, points.stream().map(Enum::name).toList());
@@ -35,9 +35,9 @@ public final class DeathWish implements FaultPoint.Setting {
   }
 
   /**
-   * The process dies nowhere any more.
+   * Disarms all points.
    *
-   * @return where it has died, or does this very moment
+   * @return the point at which the process has halted or is about to halt, if any
    */
   public Optional<FaultPoint> end() throws IOException {
     if (!Files.deleteIfExists(file)) {
@@ -50,7 +50,7 @@ public final class DeathWish implements FaultPoint.Setting {
     return Optional.empty();
   }
 
-  /** Of the process itself. */
+  /** Called by the target process itself. */
   @Override
   public boolean isMet(FaultPoint at) {
     try {
@@ -60,7 +60,7 @@ public final class DeathWish implements FaultPoint.Setting {
       Files.move(file, named(at.name()), StandardCopyOption.ATOMIC_MOVE);
       return true;
     } catch (IOException e) {
-      return false; // withdrawn just now, or another thread was faster
+      return false; // just disarmed, or another thread renamed the file first
     }
   }
 

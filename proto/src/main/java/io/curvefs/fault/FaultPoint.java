@@ -10,82 +10,83 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Steps on the way of blocks of volumes at which a process can be made to die as SIGKILL ends it,
- * so that what it leaves behind can be tried: {@code CURVEFS_DIE_AT=BLOCKS_RESERVED:3} in its
- * environment has it die when it gets there for the third time; with the path of a file there, it
- * can be told while it runs, by a {@link DeathWish}. Without that variable {@link #reached} costs a
- * comparison. Thread-safe.
+ * Crash points in the life cycle of volume blocks, at which a process can be halted as if by
+ * SIGKILL to test recovery. With {@code CURVEFS_DIE_AT=BLOCKS_RESERVED:3} in its environment, a
+ * process halts the third time it reaches that point. If the variable holds a file path, points can
+ * be armed at run time through a {@link DeathWish}. Without the variable, {@link #reached} costs
+ * one comparison. Thread-safe.
  */
 public enum FaultPoint {
-  /** Blocks are chosen for a client; no entry says so yet. */
+  /** Blocks have been chosen for a client, but the reservation is not logged yet. */
   RESERVE_PLANNED(Role.METASERVER),
-  /** The entry is applied, the client not answered. */
+  /** The entry is applied, but the response has not been sent to the client. */
   RESERVE_APPLIED(Role.METASERVER),
-  /** A file is to get blocks; no entry says so yet. */
+  /** Blocks are about to be added to a file, but the commit is not logged yet. */
   COMMIT_PLANNED(Role.METASERVER),
   COMMIT_APPLIED(Role.METASERVER),
-  /** A client gives reserved blocks back. */
+  /** A client's reserved blocks are about to be returned. */
   RETURN_PLANNED(Role.METASERVER),
   RETURN_APPLIED(Role.METASERVER),
-  /** Blocks are to leave a file by a truncation, a hole or an unlink. */
+  /** Blocks are about to be removed from a file by a truncate, a hole punch or an unlink. */
   FREE_PLANNED(Role.METASERVER),
   FREE_APPLIED(Role.METASERVER),
-  /** A step of the blocks of a deleted or truncated file goes into quarantine. */
+  /** A batch of the blocks of a deleted or truncated file is about to be quarantined. */
   RECLAIM_PLANNED(Role.METASERVER),
   RECLAIM_APPLIED(Role.METASERVER),
-  /** Blocks have rested and are to be free. */
+  /** Blocks whose quarantine has expired are about to be freed. */
   RELEASE_PLANNED(Role.METASERVER),
   RELEASE_APPLIED(Role.METASERVER),
-  /** What a dead session has reserved goes into quarantine. */
+  /** The reserved blocks of an expired session are about to be quarantined. */
   EXPIRE_PLANNED(Role.METASERVER),
   EXPIRE_APPLIED(Role.METASERVER),
-  /** The coordinator has given a block group; the raft group does not hold it yet. */
+  /** The coordinator has assigned a block group, but the Raft group does not hold it yet. */
   HOLD_PLANNED(Role.METASERVER),
   HOLD_APPLIED(Role.METASERVER),
-  /** An empty block group is to go back to the coordinator. */
+  /** An empty block group is about to be returned to the coordinator. */
   DROP_PLANNED(Role.METASERVER),
-  /** The raft group has dropped it, the coordinator does not know. */
+  /** The Raft group has dropped the block group, but has not notified the coordinator. */
   DROP_APPLIED(Role.METASERVER),
-  /** A raft group is to lend free blocks to another. */
+  /** A Raft group is about to lend free blocks to another group. */
   LEND_PLANNED(Role.METASERVER),
-  /** They are lent; the borrower has not heard. */
+  /** The blocks are lent, but the borrower has not received the response. */
   LEND_APPLIED(Role.METASERVER),
-  /** They have been lent, and are to be the borrower's own. */
+  /** The borrower is about to record the blocks that were lent to it. */
   BORROW_PLANNED(Role.METASERVER),
   BORROW_APPLIED(Role.METASERVER),
-  /** The borrower gives some back. */
+  /** The borrower is about to return borrowed blocks. */
   HAND_BACK_PLANNED(Role.METASERVER),
-  /** They are not its own any more, and the lender does not know. */
+  /** The borrower has dropped the blocks, but has not notified the lender. */
   HAND_BACK_APPLIED(Role.METASERVER),
   END_LOAN_PLANNED(Role.METASERVER),
   END_LOAN_APPLIED(Role.METASERVER),
 
   /** A mount has been granted blocks and written to none of them. */
   BLOCKS_RESERVED(Role.CLIENT),
-  /** Bytes are at a device, and not flushed. */
+  /** Data has been written to a device but not flushed. */
   BLOCKS_WRITTEN(Role.CLIENT),
   /** Devices are flushed, nothing is committed. */
   DEVICES_FLUSHED(Role.CLIENT),
-  /** The metaserver has committed; who waits for it does not know. */
+  /** The metaserver has committed, but the waiting caller has not been notified. */
   BLOCKS_COMMITTED(Role.CLIENT),
-  /** Spare blocks were given back. */
+  /** Spare blocks have been returned. */
   BLOCKS_RETURNED(Role.CLIENT),
-  /** A hole was made. */
+  /** A hole has been punched. */
   HOLE_PUNCHED(Role.CLIENT),
-  /** Freed blocks are handed out to be discarded. */
+  /** The mount has received freed blocks to discard. */
   DISCARDS_HANDED(Role.CLIENT),
-  /** Some are discarded, and the metaserver does not know. */
+  /** Some blocks have been discarded, but the metaserver has not been notified. */
   BLOCKS_DISCARDED(Role.CLIENT);
 
   /**
-   * Of the environment: NAME, or NAME:COUNT to die when the point is reached so often, or a path.
+   * The environment variable that arms a crash point. Its value is NAME, NAME:COUNT to halt when
+   * the point is reached for the COUNT-th time, or a file path.
    */
   public static final String VARIABLE = "CURVEFS_DIE_AT";
 
-  /** What a shell says of a process that SIGKILL has ended. */
+  /** The exit status that a shell reports for a process killed by SIGKILL. */
   public static final int EXIT_STATUS = 137;
 
-  /** Of the process that passes a point. */
+  /** The kind of process in which a point occurs. */
   public enum Role {
     METASERVER,
     CLIENT
@@ -106,7 +107,7 @@ public enum FaultPoint {
     return Arrays.stream(values()).filter(point -> point.role == role).toList();
   }
 
-  /** The process is here, and ends if that is what it was told. */
+  /** Marks that the process has reached this point, and halts it if the point is armed. */
   public void reached() {
     if (Armed.SETTING != null && Armed.SETTING.isMet(this)) {
       Runtime.getRuntime().halt(EXIT_STATUS);
@@ -114,26 +115,26 @@ public enum FaultPoint {
   }
 
   /**
-   * Where this process is to die, for its log.
+   * Describes this process's armed crash point, for logging.
    *
-   * @throws IllegalArgumentException when the variable means nothing
+   * @throws IllegalArgumentException if the environment variable is invalid
    */
   public static Optional<String> armed() {
     return Optional.ofNullable(parse(System.getenv(VARIABLE))).map(Setting::toString);
   }
 
-  /** The setting of this process. */
+  /** Lazily holds this process's crash trigger. */
   private static final class Armed {
     static final @Nullable Setting SETTING = parse(System.getenv(VARIABLE));
   }
 
-  /** When a process dies. Thread-safe. */
+  /** Decides when a process halts. Thread-safe. */
   interface Setting {
-    /** Whether it is now. */
+    /** Whether the process must halt now, at the given point. */
     boolean isMet(FaultPoint at);
   }
 
-  /** When one point is reached for the n-th time. */
+  /** Triggers when one point is reached for the n-th time. */
   private static final class Count implements Setting {
     private final FaultPoint point;
     private final int count;
@@ -169,7 +170,7 @@ public enum FaultPoint {
         return new Count(valueOf(parts[0].toUpperCase(Locale.ROOT)), count);
       }
     } catch (IllegalArgumentException e) {
-      // told below
+      // reported below
     }
     throw new IllegalArgumentException(
         "%s=%s: use NAME, NAME:COUNT, or the path of a file, where NAME is one of %s"

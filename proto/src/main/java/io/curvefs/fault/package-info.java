@@ -1,4 +1,4 @@
-/** Where processes can be made to die, for trials of what they leave behind. */
+/** Crash points at which processes can be halted to test recovery. */
 @NullMarked
 package io.curvefs.fault;
 

@@ -51,9 +51,9 @@ public final class ConcurrencyLimit {
   }
 
   /**
-   * Takes note of a transfer that has succeeded.
+   * Records a successful transfer.
    *
-   * @param beganNanos when it began, on the monotonic clock
+   * @param beganNanos its start time on the monotonic clock
    * @param limited whether other transfers were waiting for this limit
    */
   public void completed(long beganNanos, long endedNanos, boolean limited) {

@@ -3,13 +3,13 @@ package io.curvefs.id;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An inode number, as stat(2) shows it. The upper bits name the partition of the file system that
- * the inode lives in, so that a request finds its server without asking.
+ * An inode number, as reported by stat(2). The upper bits identify the inode's partition, so that a
+ * request can be routed without a lookup.
  *
  * @param value 1 or more; unsigned values beyond {@link Long#MAX_VALUE} do not occur
  */
 public record InodeId(long value) implements Comparable<InodeId> {
-  /** Inode ids of one partition: 2^36 of them. */
+  /** Each partition has 2^36 inode ids. */
   public static final int PARTITION_SHIFT = 36;
 
   /** The root directory of every file system. */
@@ -22,15 +22,18 @@ public record InodeId(long value) implements Comparable<InodeId> {
   }
 
   /**
-   * Spreads all bits. Ids of several partitions count up side by side, and the usual hash of a long
-   * would put the same few buckets of a map under all of them.
+   * Mixes all bits. The ids of different partitions increase in parallel, so the default hash of a
+   * long would map them to the same few buckets.
    */
   @Override
   public int hashCode() {
     return (int) ((value * 0x9E37_79B9_7F4A_7C15L) >>> 32); // Fibonacci hashing, Knuth 6.4
   }
 
-  /** What a record does by itself is several times as slow before it is optimized. */
+  /**
+   * Written out because a record's generated method is several times slower until the JIT compiler
+   * optimizes it.
+   */
   @Override
   public boolean equals(@Nullable Object other) {
     return other instanceof InodeId inode && inode.value == value;

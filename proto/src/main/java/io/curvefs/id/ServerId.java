@@ -1,7 +1,7 @@
 package io.curvefs.id;
 
 /**
- * A metaserver.
+ * Identifies a metaserver.
  *
  * @param value 1 or more
  */

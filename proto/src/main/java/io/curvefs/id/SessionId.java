@@ -1,7 +1,7 @@
 package io.curvefs.id;
 
 /**
- * A client's registration with the coordinator. Never used twice.
+ * Identifies a client's registration with the coordinator. Never reused.
  *
  * @param value 1 or more
  */

@@ -1,12 +1,13 @@
 package io.curvefs.id;
 
 /**
- * A run of bytes that was written once. Ids are unique in the cluster without asking anybody: those
- * of clients are made of the session and its counter, those of a group's leader, which have bit 62
- * set, of the group, the time, and the log index of the entry that reserved them. Sessions and log
- * indexes begin again when metadata is put back from a copy: time, which is in both, does not.
+ * Identifies a slice, a run of bytes that is written once. Ids are unique in the cluster without
+ * coordination. A client's ids consist of its session and a counter. A group leader's ids have bit
+ * 62 set and consist of the group, the time, and the log index of the entry that reserved them.
+ * Both kinds include the time, which keeps them unique when a restore from backup resets sessions
+ * and log indexes.
  *
- * @param value not 0; 0 stands for a hole wherever extents are stored
+ * @param value not 0, which denotes a hole wherever extents are stored
  */
 public record SliceId(long value) {
   private static final int SESSIONS_MAX = 1 << 30;
@@ -22,7 +23,7 @@ public record SliceId(long value) {
   }
 
   /**
-   * The slice that a session names with the n-th number of its counter.
+   * Returns the slice id for a value of a session's counter.
    *
    * @param counter 1 or more, unsigned 32 bits
    */
@@ -37,9 +38,10 @@ public record SliceId(long value) {
   }
 
   /**
-   * The slice that a group's leader reserved with the entry at this log index.
+   * Returns the slice id that a group's leader reserved with the entry at this log index.
    *
-   * @param idSeconds when, see {@code WallClock.idSeconds}; fewer entries than 2^18 are made in one
+   * @param idSeconds the time of the reservation, see {@code WallClock.idSeconds}; a group logs
+   *     fewer than 2^18 entries per second
    */
   public static SliceId of(GroupId group, long logIndex, int idSeconds) {
     if (group.value() >= GROUPS_MAX

@@ -1,4 +1,4 @@
-/** Typed identifiers. Knows nothing of storage, wire or policy. */
+/** Typed identifiers. Independent of storage, wire formats and policy. */
 @NullMarked
 package io.curvefs.id;
 

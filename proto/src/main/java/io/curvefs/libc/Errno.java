@@ -3,7 +3,7 @@ package io.curvefs.libc;
 import jnr.ffi.LastError;
 import jnr.ffi.Runtime;
 
-/** Why a call of libc failed. */
+/** The errno values of failed libc calls. */
 public final class Errno {
   public static final int EPERM = 1;
   public static final int ENOENT = 2;
@@ -24,12 +24,12 @@ public final class Errno {
 
   private Errno() {}
 
-  /** That of this thread's last native call. */
+  /** Returns the errno of this thread's last native call. */
   public static int last() {
     return LastError.getLastError(RUNTIME);
   }
 
-  /** The words for it. */
+  /** Returns the description of an errno. */
   public static String text(int errno) {
     return LibC.INSTANCE.strerror(errno);
   }

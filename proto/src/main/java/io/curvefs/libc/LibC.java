@@ -4,7 +4,10 @@ import jnr.ffi.LibraryLoader;
 import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
 
-/** The functions of libc that we call; see section 2 of the manual. Addresses are plain numbers. */
+/**
+ * The libc functions that we call; see section 2 of the manual. Pointers are passed as raw
+ * addresses.
+ */
 @SuppressWarnings("MethodName") // named by POSIX
 public interface LibC {
   /** Loaded once. */
@@ -13,23 +16,26 @@ public interface LibC {
   int O_RDWR = 2;
   int O_CREAT = 0x40;
 
-  /** Without O_CREAT: a block device that nobody has mounted or claimed. */
+  /** Without O_CREAT: opens a block device only if it is not mounted or claimed. */
   int O_EXCL = 0x80;
 
   int O_CLOEXEC = 0x80000;
 
   int SEEK_END = 2;
 
-  /** Of {@link #preadv2}: only what is in memory, and no waiting. */
+  /** Flag for {@link #preadv2}: reads only cached data and never blocks. */
   int RWF_NOWAIT = 8;
 
-  /** Of {@link #sync_file_range}: begins to write, and does not wait until that is done. */
+  /** Flag for {@link #sync_file_range}: starts writeback without waiting for it. */
   int SYNC_FILE_RANGE_WRITE = 2;
 
   int FALLOC_FL_KEEP_SIZE = 1;
   int FALLOC_FL_PUNCH_HOLE = 2;
 
-  /** ioctl(2) of block devices: discards a range of two 64-bit numbers, offset and length. */
+  /**
+   * The block device ioctl(2) that discards a range, given as two 64-bit numbers: offset and
+   * length.
+   */
   int BLKDISCARD = 0x1277;
 
   int POLLIN = 1;
@@ -95,7 +101,10 @@ public interface LibC {
 
   int madvise(long address, long length, int advice);
 
-  /** With six plain numbers, as for null offsets, the call through jnr-ffi ends in EINVAL. */
+  /**
+   * Offsets are passed as arrays: with six plain numbers, as for null offsets, the call fails with
+   * EINVAL through jnr-ffi.
+   */
   long copy_file_range(
       int from, @In long[] fromOffset, int to, @In long[] toOffset, long bytes, int flags);
 

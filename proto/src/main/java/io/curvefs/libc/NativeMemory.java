@@ -4,13 +4,13 @@ import com.kenai.jffi.MemoryIO;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 
-/** Memory by address, for what native functions read and write. */
+/** Accesses native memory by address, for the arguments and results of native functions. */
 public final class NativeMemory {
   private static final MemoryIO IO = MemoryIO.getInstance();
 
   private NativeMemory() {}
 
-  /** Zeroed memory; whoever allocates it frees it. */
+  /** Allocates zeroed memory. The caller must free it. */
   public static long allocate(long bytes) {
     return IO.allocateMemory(bytes, true);
   }
@@ -20,19 +20,20 @@ public final class NativeMemory {
     return IO.allocateMemory(bytes, false);
   }
 
-  /** Ends what {@link #allocate} began. */
+  /** Frees memory from {@link #allocate}. */
   public static void free(long address) {
     IO.freeMemory(address);
   }
 
   /**
-   * Where a direct buffer's position is. The caller keeps the buffer reachable while it is used.
+   * Returns the address of a direct buffer's position. The caller must keep the buffer reachable
+   * while the address is in use.
    */
   public static long address(ByteBuffer buffer) {
     return IO.getDirectBufferAddress(buffer) + buffer.position();
   }
 
-  /** Copies, for transfers that need memory of another alignment. */
+  /** Copies memory, for transfers that need a different alignment. */
   public static void copy(long from, long to, long bytes) {
     IO.copyMemory(from, to, bytes);
   }

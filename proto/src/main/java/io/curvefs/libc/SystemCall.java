@@ -6,8 +6,8 @@ import com.kenai.jffi.Library;
 import com.kenai.jffi.Type;
 
 /**
- * System calls for which libc has no function; see syscall(2). They go through jffi: jnr-ffi above
- * it passes something else for a sixth argument.
+ * Invokes system calls that have no libc wrapper; see syscall(2). Uses jffi directly, because
+ * jnr-ffi passes a wrong value as the sixth argument.
  */
 public final class SystemCall {
   private static final long FUNCTION =
@@ -25,7 +25,10 @@ public final class SystemCall {
 
   private SystemCall() {}
 
-  /** Does one. What it does not take is ignored; {@link Errno#last} says why it failed. */
+  /**
+   * Invokes a system call. Surplus arguments are ignored. After a failure, {@link Errno#last} has
+   * the cause.
+   */
   public static long of(long number, long first, long second, long third, long fourth, long fifth) {
     return Invoker.getInstance()
         .invokeN6(LONGS, FUNCTION, number, first, second, third, fourth, fifth);

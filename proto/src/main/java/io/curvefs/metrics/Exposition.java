@@ -4,7 +4,7 @@ import io.micrometer.core.instrument.Tag;
 import java.util.List;
 import java.util.stream.Collectors;
 
-/** Completes a page in Prometheus' text format 0.0.4 with help texts and labels. Pure. */
+/** Adds help texts and labels to a page in the Prometheus text format 0.0.4. Pure. */
 final class Exposition {
   private static final String HELP = "# HELP ";
   private static final String LABELLED = ProcessLabels.METER.replace('.', '_') + "{";
@@ -12,12 +12,14 @@ final class Exposition {
   private Exposition() {}
 
   /**
-   * @param labels for each series, behind its own
+   * Returns the page with help texts and labels added.
+   *
+   * @param labels appended to the labels of each series
    */
   static String completed(String page, List<Tag> labels) {
     String common = labels.stream().map(Exposition::label).collect(Collectors.joining(","));
     StringBuilder completed = new StringBuilder();
-    // Not lines(): a carriage return may stand in a label as it is.
+    // Not lines(): a label may contain an unescaped carriage return.
     for (String line : page.split("\n", 0)) {
       if (line.startsWith(HELP)) {
         completed.append(explained(line));

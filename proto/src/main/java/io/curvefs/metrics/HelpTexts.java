@@ -4,10 +4,13 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * One line on each meter, for who sees it in Prometheus; docs/reference/metrics.md says more. Pure.
+ * The one-line Prometheus help text of each meter; docs/reference/metrics.md has the details. Pure.
  */
 final class HelpTexts {
-  /** The name of a meter, and its text. That of a timer tells what takes the time. */
+  /**
+   * One meter per line: its name, then its help text. A timer's text names the operation that is
+   * timed.
+   */
   private static final String TEXTS =
       """
       curvefs.info Always 1; its labels say which process this is.
@@ -121,9 +124,9 @@ final class HelpTexts {
   private HelpTexts() {}
 
   /**
-   * The text of a metric; empty if it has none.
+   * Returns a metric's help text, or an empty string if it has none.
    *
-   * @param family its name in Prometheus
+   * @param family the metric's name in Prometheus
    */
   static String of(String family) {
     String own = BY_NAME.get(family);

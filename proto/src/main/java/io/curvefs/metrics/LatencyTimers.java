@@ -4,9 +4,12 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.time.Duration;
 
-/** Timers of requests. All have the same buckets, so that they can be added up and compared. */
+/**
+ * Creates request latency timers. All have the same histogram buckets, so that they can be
+ * aggregated and compared.
+ */
 public final class LatencyTimers {
-  /** Upper ends. They are few, since each is a time series for every operation. */
+  /** Upper bounds of the buckets. Kept few, because each adds a time series per operation. */
   private static final Duration[] BUCKETS = {
     Duration.ofNanos(100_000),
     Duration.ofNanos(500_000),
@@ -24,9 +27,9 @@ public final class LatencyTimers {
   private LatencyTimers() {}
 
   /**
-   * The timer of that name and tags; made when it is asked for first.
+   * Returns the timer with this name and tags, creating it on first use.
    *
-   * @param tags keys and values in turn
+   * @param tags alternating keys and values
    */
   public static Timer timer(MeterRegistry registry, String name, String... tags) {
     return Timer.builder(name).tags(tags).serviceLevelObjectives(BUCKETS).register(registry);

@@ -8,20 +8,21 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
-/** What the meters of a registry say now; docs/reference/metrics.md explains each. */
+/** Reads the current values of a registry's meters; docs/reference/metrics.md explains each. */
 public final class MeterValues {
   private MeterValues() {}
 
   /**
-   * Values as {@code name{tag=value,...}}, in the order of their names. A timer has three: the
-   * number of events under its own name, their time behind {@code .seconds}, and the longest lately
-   * behind {@code .max.seconds}.
+   * Returns the values keyed by {@code name{tag=value,...}}, sorted by name. A timer has three: the
+   * event count under its own name, the total time with the suffix {@code .seconds}, and the recent
+   * maximum with the suffix {@code .max.seconds}.
    */
   public static Map<String, Double> of(MeterRegistry registry) {
     Map<String, Double> values = new TreeMap<>();
     for (Meter meter : registry.getMeters()) {
       if (meter.getId().getName().equals(ProcessLabels.METER)) {
-        continue; // no value, and its tags may have blanks, at which readers split a line
+        // it has no useful value, and its tags may contain spaces, on which parsers split lines
+        continue;
       }
       for (Measurement measured : meter.measure()) {
         String suffix =

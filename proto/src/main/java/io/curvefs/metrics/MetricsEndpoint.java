@@ -13,9 +13,9 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 
 /**
- * Serves the meters of a process at {@code http://HOST:PORT/metrics}, in Prometheus' text format
+ * Serves a process's meters at {@code http://HOST:PORT/metrics} in the Prometheus text format
  * 0.0.4, each with its {@linkplain HelpTexts help} and the {@linkplain ProcessLabels labels of the
- * process}. The answers are made by one thread; a client that is slow is given up after a while.
+ * process}. One thread serves all requests; slow clients time out.
  */
 public final class MetricsEndpoint implements AutoCloseable {
   private static final String PATH = "/metrics";
@@ -24,7 +24,7 @@ public final class MetricsEndpoint implements AutoCloseable {
   private static final String SECONDS_MAX = "5";
 
   static {
-    // Without these a client that sends or takes nothing would hold the one thread for ever.
+    // Without these timeouts, a stalled client would block the only thread forever.
     System.setProperty("sun.net.httpserver.maxReqTime", SECONDS_MAX);
     System.setProperty("sun.net.httpserver.maxRspTime", SECONDS_MAX);
   }
@@ -40,11 +40,11 @@ public final class MetricsEndpoint implements AutoCloseable {
   }
 
   /**
-   * Begins to serve.
+   * Starts the endpoint.
    *
-   * @param listen port 0: any free one, which {@link #address} tells
-   * @param option that the address was given with, for the message
-   * @throws IOException one line that names the option and the remedy
+   * @param listen the listen address; port 0 selects a free port, which {@link #address} returns
+   * @param option the option that specified the address, for error messages
+   * @throws IOException with a one-line message that names the option and the fix
    */
   public static MetricsEndpoint start(
       HostPort listen, PrometheusMeterRegistry registry, String option) throws IOException {
@@ -96,12 +96,12 @@ public final class MetricsEndpoint implements AutoCloseable {
     exchange.getResponseBody().write(body);
   }
 
-  /** Where it listens. */
+  /** Returns the address that the endpoint listens on. */
   public HostPort address() {
     return address;
   }
 
-  /** For people and for Prometheus. */
+  /** Returns the URL, for display and for scraping. */
   public String url() {
     return "http://" + address + PATH;
   }

@@ -9,11 +9,12 @@ import java.util.List;
 import java.util.Properties;
 
 /**
- * Whose metrics these are. The labels are tags of one meter, from which {@link MetricsEndpoint}
- * copies them to all series; as tags of all meters they would change the names in statistics.
+ * Labels that identify the process that metrics belong to. They are tags of a single meter, from
+ * which {@link MetricsEndpoint} copies them to all series. Tagging every meter would change the
+ * names in the statistics output.
  */
 public final class ProcessLabels {
-  /** Always 1. */
+  /** The gauge that carries the labels. Its value is always 1. */
   static final String METER = "curvefs.info";
 
   private static final String BUILT = "/META-INF/maven/io.curvefs/curvefs-proto/pom.properties";
@@ -21,12 +22,12 @@ public final class ProcessLabels {
 
   private ProcessLabels() {}
 
-  /** The registry is that of a mount. */
+  /** Labels a registry as belonging to a mount. */
   public static void ofMount(MeterRegistry registry, String fileSystem, String mountPoint) {
     register(registry, "file_system", fileSystem, "mount_point", mountPoint);
   }
 
-  /** The registry is that of a metaserver. */
+  /** Labels a registry as belonging to a metaserver. */
   public static void ofServer(MeterRegistry registry, int id) {
     register(registry, "server_id", Integer.toString(id));
   }
@@ -35,13 +36,13 @@ public final class ProcessLabels {
     Gauge.builder(METER, () -> 1).tags(tags).tag("version", version()).register(registry);
   }
 
-  /** None before it is known whose the registry is. */
+  /** Returns a registry's labels; empty until they are registered. */
   static List<Tag> of(MeterRegistry registry) {
     Gauge info = registry.find(METER).gauge();
     return info == null ? List.of() : info.getId().getTags();
   }
 
-  /** As the jar tells it, in its manifest or in what Maven has put beside that. */
+  /** Returns the version from the jar's manifest or, failing that, from Maven's pom.properties. */
   public static String version() {
     String inManifest = ProcessLabels.class.getPackage().getImplementationVersion();
     if (inManifest != null) {

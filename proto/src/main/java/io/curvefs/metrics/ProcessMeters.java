@@ -11,7 +11,7 @@ import java.lang.management.MemoryMXBean;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** What this process costs the machine it runs on; see proc(5). */
+/** Meters for this process's resource usage; see proc(5). */
 public final class ProcessMeters {
   private static final Path STATM = Path.of("/proc/self/statm");
   private static final long PAGE_BYTES = 4096;
@@ -34,7 +34,7 @@ public final class ProcessMeters {
     Gauge.builder("process.open.fds", system, ProcessMeters::openFiles).register(registry);
   }
 
-  /** Not a number where there is no /proc. */
+  /** Returns NaN if /proc is unavailable. */
   private static double residentBytes() {
     try {
       return Long.parseLong(Files.readString(STATM).split(" ")[1]) * PAGE_BYTES;

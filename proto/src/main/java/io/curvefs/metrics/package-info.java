@@ -1,6 +1,6 @@
 /**
- * The meters of a process: their values by name, and the endpoint that Prometheus reads. Knows
- * nothing of what is metered, but for the process itself.
+ * A process's meters: their values by name, and the Prometheus endpoint. Independent of the metered
+ * components, except for the process itself.
  */
 @NullMarked
 package io.curvefs.metrics;

@@ -5,11 +5,11 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 
 /**
- * An access control list, acl(5), in the bytes of Linux's extended attributes: a version, then for
- * each entry its tag, permissions and id, little-endian.
+ * An access control list, acl(5), in Linux's extended attribute format: a version, then each
+ * entry's tag, permissions and id, little-endian.
  */
 public record Acl(ByteString bytes) {
-  /** As many as ext4 has room for. */
+  /** The maximum that ext4 supports. */
   public static final int ENTRIES_MAX = 507;
 
   private static final int VERSION = 2;
@@ -23,7 +23,10 @@ public record Acl(ByteString bytes) {
   private static final int OTHERS = 0x20;
 
   /**
-   * @throws RefusedException EINVAL when the bytes are no list; ENOSPC when it is too long
+   * Validates and wraps an encoded ACL.
+   *
+   * @throws RefusedException EINVAL if the bytes are not a valid ACL; ENOSPC if it has too many
+   *     entries
    */
   public static Acl checked(ByteString bytes) throws RefusedException {
     Acl acl = new Acl(bytes);
@@ -40,12 +43,12 @@ public record Acl(ByteString bytes) {
     return acl;
   }
 
-  /** Whether the permission bits of a mode say all that it does. */
+  /** Whether the ACL is minimal, that is, fully expressible by the permission bits of a mode. */
   public boolean isPlain() {
     return bytes.size() / ENTRY_BYTES == PLAIN_ENTRIES;
   }
 
-  /** The permission bits of a file that has it, 0 to 0777. */
+  /** Returns the permission bits of a file with this ACL, 0 to 0777. */
   public int permissions() {
     int permissions = 0;
     for (int at : placesOfMode()) {
@@ -54,7 +57,7 @@ public record Acl(ByteString bytes) {
     return permissions;
   }
 
-  /** The list of a file after chmod(2). */
+  /** Returns the ACL that results from chmod(2) with the given mode. */
   public Acl withMode(int mode) {
     byte[] changed = bytes.toByteArray();
     int shift = 9;
@@ -69,7 +72,10 @@ public record Acl(ByteString bytes) {
     return new int[] {find(OWNER), find(MASK) < 0 ? find(GROUP) : find(MASK), find(OTHERS)};
   }
 
-  /** Where the permissions of the entry with a tag are; negative: there is none. */
+  /**
+   * Returns the offset of the permissions of the entry with a tag; negative if there is no such
+   * entry.
+   */
   private int find(int tag) {
     for (int at = HEAD_BYTES; at < bytes.size(); at += ENTRY_BYTES) {
       if (bytes.byteAt(at) == tag) {

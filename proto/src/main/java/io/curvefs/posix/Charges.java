@@ -3,11 +3,14 @@ package io.curvefs.posix;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtrasOrBuilder;
 
-/** What a file counts for {@code df} and for quotas. */
+/** Computes the bytes that a file is charged for in {@code df} and quotas. */
 public final class Charges {
   private Charges() {}
 
-  /** Its length, holes included, and what fallocate(2) has promised behind that. */
+  /**
+   * Returns the file's length including holes, extended to the end of any range that fallocate(2)
+   * has preallocated past it.
+   */
   public static long bytes(FileType type, long length, InodeExtrasOrBuilder extras) {
     int spans = extras.getPromisedCount();
     return type == FileType.REGULAR

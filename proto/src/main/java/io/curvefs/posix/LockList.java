@@ -5,14 +5,17 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** The locks of one file, as fcntl(2) and flock(2) have them. No two of one owner overlap. */
+/**
+ * Operations on the locks of one file, with fcntl(2) and flock(2) semantics. Locks of the same
+ * owner never overlap.
+ */
 public final class LockList {
-  /** The last byte of a lock that reaches to the end of the file, wherever that will be. */
+  /** The last byte of a lock that extends to the end of the file, however the file grows. */
   public static final long END = Long.MAX_VALUE;
 
   private LockList() {}
 
-  /** A lock of another owner that is in the way; null: there is none. */
+  /** Returns a conflicting lock of another owner, or null if there is none. */
   public static @Nullable FileLock conflict(List<FileLock> held, FileLock wanted) {
     return held.stream().filter(other -> excludes(other, wanted)).findFirst().orElse(null);
   }
@@ -34,7 +37,8 @@ public final class LockList {
   }
 
   /**
-   * The locks after a change: it replaces what its owner has there, and joins like ones beside it.
+   * Returns the locks after a change, which replaces its owner's locks in that range and merges
+   * with adjacent locks of the same owner and type.
    */
   public static List<FileLock> with(List<FileLock> held, FileLock change) {
     List<FileLock> after = new ArrayList<>();

@@ -1,6 +1,6 @@
 /**
- * What POSIX says of locks and ACLs: the pure rules that client and metaserver share. Knows no
- * wire, no store, no clock.
+ * The POSIX rules for locks and ACLs, as pure functions shared by client and metaserver.
+ * Independent of the network, storage and clocks.
  */
 @NullMarked
 package io.curvefs.posix;

@@ -3,17 +3,19 @@ package io.curvefs.rpc;
 import java.util.UUID;
 
 /**
- * The cluster that a request is meant for, as requests carry it: half of its uuid. Metaservers that
- * were started on another disk, or an empty one, must not answer for it.
+ * The tag by which a request identifies its target cluster: half of the cluster's UUID. It prevents
+ * a metaserver that was started on a wrong or empty disk from serving the request.
  */
 public final class ClusterMark {
-  /** Whoever answers is meant. */
+  /** Matches any cluster. */
   public static final long ANY = 0;
 
   private ClusterMark() {}
 
   /**
-   * @param clusterUuid empty: not known
+   * Returns the tag of a cluster.
+   *
+   * @param clusterUuid empty if unknown
    */
   public static long of(String clusterUuid) {
     return clusterUuid.isEmpty() ? ANY : UUID.fromString(clusterUuid).getMostSignificantBits();

@@ -3,17 +3,16 @@ package io.curvefs.rpc;
 import java.time.Duration;
 
 /**
- * A moment on the monotonic clock of this process ({@link System#nanoTime}) up to which somebody
- * waits.
+ * A deadline on this process's monotonic clock ({@link System#nanoTime}).
  *
- * @param nanoTime that moment
+ * @param nanoTime the time at which it expires
  */
 public record Deadline(long nanoTime) {
   public static Deadline in(Duration duration) {
     return new Deadline(System.nanoTime() + duration.toNanos());
   }
 
-  /** Zero or negative once it has passed. */
+  /** Returns the remaining time; zero or negative once the deadline has passed. */
   public Duration left() {
     return Duration.ofNanos(nanoTime - System.nanoTime());
   }
@@ -22,7 +21,7 @@ public record Deadline(long nanoTime) {
     return nanoTime - System.nanoTime() <= 0;
   }
 
-  /** The earlier of this and a moment that far away. */
+  /** Returns the remaining time, capped at the given duration. */
   public Duration leftAtMost(Duration bound) {
     Duration left = left();
     return left.compareTo(bound) < 0 ? left : bound;

@@ -7,26 +7,29 @@ import java.net.InetAddress;
 import java.util.concurrent.CompletableFuture;
 import javax.net.ssl.SSLEngine;
 
-/** Who comes in at a server's port, and how. Concurrent: yes. Called on I/O threads. */
+/**
+ * Accepts connections on a server's port and authorizes their requests. Thread-safe. Called on I/O
+ * threads.
+ */
 public interface Door {
-  /** For a connection that begins with TLS. */
+  /** Creates the engine for a connection that starts with a TLS handshake. */
   SSLEngine tls();
 
-  /** A connection has begun. */
+  /** Creates the handler for a new connection. */
   Visit visit(InetAddress from, boolean hasTls);
 
-  /** The requests of one connection; they come one after the other. */
+  /** Handles the requests of one connection, which are delivered sequentially. */
   interface Visit extends RpcHandler {
-    /** Refuses a request before it is parsed. */
+    /** Authorizes a request before its body is parsed. */
     void require(RpcMethod method) throws RefusedException;
   }
 
-  /** Lets everybody in, without TLS. */
+  /** Returns an acceptor that admits all clients, without TLS. */
   static Door openTo(RpcHandler handler) {
     return new Door() {
       @Override
       public SSLEngine tls() {
-        return Tls.withoutKey().server(false); // its handshake fails
+        return Tls.withoutKey().server(false); // has no key, so the handshake fails
       }
 
       @Override

@@ -10,20 +10,23 @@ import java.util.function.Supplier;
 import javax.net.ssl.SSLEngine;
 
 /**
- * Lets one port take connections with and without TLS: it looks at the first byte, puts TLS in its
- * own place where that is due, and leaves. No frame of ours or of raft begins as TLS does.
+ * Lets one port accept both TLS and plaintext connections. Inspects the first byte, adds a TLS
+ * handler if needed, and removes itself from the pipeline. No CurveFS or Raft frame starts with the
+ * byte of a TLS handshake.
  */
 final class FirstByte extends ChannelInboundHandlerAdapter {
   private static final byte TLS_HANDSHAKE = 0x16;
 
-  /** A busy process that has never shaken hands needs some seconds. */
+  /** A busy process needs several seconds for its first handshake. */
   static final Duration HANDSHAKE_MAX = Duration.ofSeconds(20);
 
   private final Supplier<SSLEngine> tls;
   private final Consumer<Boolean> seen;
 
   /**
-   * @param seen hears whether it is TLS, before anything is passed on
+   * Creates the handler for one connection.
+   *
+   * @param seen receives whether the connection uses TLS, before any data is forwarded
    */
   FirstByte(Supplier<SSLEngine> tls, Consumer<Boolean> seen) {
     this.tls = tls;

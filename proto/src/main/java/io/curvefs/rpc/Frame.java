@@ -13,10 +13,10 @@ import java.io.UncheckedIOException;
 
 /**
  * One message on the wire: {@code length u32 | id u64 | kind u8 | method u8 | timeout millis u32 |
- * protobuf}. The length counts what follows it.
+ * protobuf}. The length excludes its own field.
  *
- * @param id pairs a reply with its request within one connection
- * @param timeoutMillis how long the asker waits; requests only
+ * @param id matches a reply to its request within one connection
+ * @param timeoutMillis the caller's timeout; requests only
  */
 record Frame(long id, Kind kind, RpcMethod method, int timeoutMillis, MessageLite body) {
   enum Kind {
@@ -40,7 +40,7 @@ record Frame(long id, Kind kind, RpcMethod method, int timeoutMillis, MessageLit
     }
   }
 
-  /** Longer frames are refused: nothing that is asked for comes near. */
+  /** Longer frames are rejected. No legitimate message comes close to this size. */
   static final int BYTES_MAX = 32 << 20;
 
   private static final int HEADER_BYTES = 8 + 1 + 1 + 4;
@@ -60,20 +60,22 @@ record Frame(long id, Kind kind, RpcMethod method, int timeoutMillis, MessageLit
       coded.flush();
     } catch (IOException e) {
       out.release();
-      throw new UncheckedIOException(e); // the size was computed by the same message
+      // cannot happen: the buffer was sized from the same message
+      throw new UncheckedIOException(e);
     }
     out.writerIndex(out.writerIndex() + bodyBytes);
     return out;
   }
 
-  /** Says which bodies are parsed. */
+  /** Authorizes a method before the frame's body is parsed. */
   @FunctionalInterface
   interface Bodies {
     void require(RpcMethod method) throws RefusedException;
   }
 
   /**
-   * Reads a frame whose length field is already cut off; of one that is refused, the body is why.
+   * Decodes a frame whose length field has been stripped. If its method is not authorized, returns
+   * an error frame whose body is the reason.
    */
   static Frame decode(ByteBuf in, Parser<? extends MessageLite> refusals, Bodies bodies)
       throws InvalidProtocolBufferException {

@@ -12,7 +12,10 @@ import io.netty.handler.flush.FlushConsolidationHandler;
 
 /** Turns bytes into {@link Frame}s and back. One per connection. */
 final class FrameCodec extends ChannelDuplexHandler {
-  /** Flushes that are put off while a connection is being read: many replies, one system call. */
+  /**
+   * Maximum number of flushes deferred while a connection is being read, so that many replies share
+   * one system call.
+   */
   private static final int FLUSHES_CONSOLIDATED = 256;
 
   private final Frame.Bodies bodies;

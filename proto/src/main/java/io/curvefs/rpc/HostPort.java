@@ -3,9 +3,9 @@ package io.curvefs.rpc;
 import java.net.InetSocketAddress;
 
 /**
- * A TCP address as people write it.
+ * An unresolved TCP address in {@code host:port} form.
  *
- * @param host name or numeric address
+ * @param host a host name or numeric address
  * @param port 1..65535, or 0 to let the system choose when listening
  */
 public record HostPort(String host, int port) {

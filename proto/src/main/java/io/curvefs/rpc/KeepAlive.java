@@ -6,11 +6,11 @@ import java.util.Map;
 import jdk.net.ExtendedSocketOptions;
 
 /**
- * Has the kernel find out which connections lead nowhere: a host that lost its power says no
- * goodbye, and who waits for its requests would keep the connection for ever.
+ * TCP keepalive settings that let the kernel detect dead connections. A host that loses power sends
+ * no FIN, so the server would otherwise keep its connection forever.
  */
 final class KeepAlive {
-  /** Silent for a minute, then six questions in a minute; see tcp(7). */
+  /** After one idle minute, sends six probes within a minute; see tcp(7). */
   static final Map<ChannelOption<Integer>, Integer> TIMES =
       Map.of(
           NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPIDLE), 60,

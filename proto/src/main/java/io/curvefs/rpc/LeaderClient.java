@@ -19,12 +19,15 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 
 /**
- * Asks the leader of a raft group, whichever server that is: remembers it, follows hints, tries the
- * other members, until it answers or the deadline passes. Requests may arrive more than once.
- * Thread-safe.
+ * Sends requests to the leader of a Raft group. Caches the leader, follows redirects and tries the
+ * other members until the leader responds or the deadline expires. A request may be delivered more
+ * than once. Thread-safe.
  */
 public final class LeaderClient {
-  /** One attempt; a leader that died without closing its connections costs this much once. */
+  /**
+   * Timeout of one attempt. A leader that crashed without closing its connections delays a call by
+   * this much, once.
+   */
   private static final Duration ATTEMPT_MAX = Duration.ofSeconds(4);
 
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(5, 200);
@@ -35,8 +38,11 @@ public final class LeaderClient {
   private final Map<GroupId, HostPort> leaders = new ConcurrentHashMap<>();
 
   /**
-   * @param members addresses of a group's servers as far as they are known now; may be empty
-   * @param timer for pauses between attempts; runs short tasks only
+   * Creates a client.
+   *
+   * @param members returns the currently known addresses of a group's servers; may return an empty
+   *     list
+   * @param timer schedules retries; runs only short tasks
    */
   public LeaderClient(
       RpcClient rpc, Function<GroupId, List<HostPort>> members, ScheduledExecutorService timer) {
@@ -46,10 +52,10 @@ public final class LeaderClient {
   }
 
   /**
-   * Asks until there is an answer.
+   * Sends a request and retries until the leader responds.
    *
-   * @return the reply. Fails with a {@link RefusedException}: what the leader refused with, or
-   *     UNREACHABLE or TIMED_OUT when none answered in time
+   * @return the reply; fails with a {@link RefusedException} that carries the leader's error, or
+   *     UNREACHABLE or TIMED_OUT if no leader responded in time
    */
   public <T extends MessageLite> CompletableFuture<T> call(
       GroupId group, RpcMethod method, MessageLite request, Class<T> replyType, Deadline deadline) {
@@ -57,7 +63,9 @@ public final class LeaderClient {
   }
 
   /**
-   * @param attemptMax after which a server counts as silent
+   * Sends a request with a custom timeout per attempt.
+   *
+   * @param attemptMax the time after which a server is considered unresponsive
    */
   public <T extends MessageLite> CompletableFuture<T> call(
       GroupId group,
@@ -71,7 +79,7 @@ public final class LeaderClient {
     return result;
   }
 
-  /** {@link #call} of the coordinator. */
+  /** Sends a request to the coordinator; see {@link #call}. */
   public CompletableFuture<CoordinateReply> coordinate(
       CoordinateRequest.Builder request, Duration bound) {
     return call(
@@ -173,7 +181,10 @@ public final class LeaderClient {
     }
   }
 
-  /** The leader of a group, if one has answered or was named, and not failed since. */
+  /**
+   * Returns a group's cached leader: a server that has responded or was named in a redirect, and
+   * has not failed since.
+   */
   public Optional<HostPort> known(GroupId group) {
     return Optional.ofNullable(leaders.get(group));
   }

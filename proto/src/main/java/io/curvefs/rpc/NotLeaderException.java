@@ -6,7 +6,7 @@ import java.io.Serial;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** A refusal that names the server to ask instead. Carries no stack trace. */
+/** Rejects a request and names the server to send it to instead. Has no stack trace. */
 public final class NotLeaderException extends Exception {
   @Serial private static final long serialVersionUID = 1;
   private final transient @Nullable ServerInfo leader;
@@ -16,7 +16,7 @@ public final class NotLeaderException extends Exception {
     this.leader = leader;
   }
 
-  /** Empty while an election is going on. */
+  /** Returns the leader; empty during an election. */
   public Optional<ServerInfo> leader() {
     return Optional.ofNullable(leader);
   }

@@ -14,13 +14,13 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The tokens of a client, and which of them a server is shown. Once it has entered a cluster it
- * talks to no other, and to nobody without TLS. Thread-safe.
+ * Holds a client's tokens and selects the ones to present to a server. Once the client has
+ * authenticated with a cluster, it connects only to that cluster and only over TLS. Thread-safe.
  */
 public final class Passport {
   private static final int SHOWN_MAX = 16;
 
-  /** Null: see {@link #anonymous}. */
+  /** Null for {@link #anonymous} credentials. */
   private final @Nullable TokenSource source;
 
   private final String fileSystem;
@@ -28,15 +28,15 @@ public final class Passport {
   private volatile List<Token> read = List.of();
   private volatile boolean isLoaded;
 
-  /** Got from the cluster itself. */
+  /** A token obtained from the cluster itself. */
   private volatile @Nullable Token taken;
 
   private volatile @Nullable ByteString cluster;
 
-  /** How a connection begins. */
+  /** How a connection is established. */
   enum Way {
     PLAIN,
-    /** Without TLS, unless the server says that it is closed. */
+    /** Plaintext, unless the server responds that it requires authentication. */
     KNOCK,
     TLS
   }
@@ -47,39 +47,50 @@ public final class Passport {
   }
 
   /**
-   * @param fileSystem that is to be used: its tokens are shown first; empty: those of admins are
+   * Creates credentials from a token source.
+   *
+   * @param fileSystem the file system to be used, whose tokens are presented first; if empty, admin
+   *     tokens are presented first
    */
   public static Passport of(TokenSource source, String fileSystem) {
     return new Passport(source, fileSystem);
   }
 
-  /** With what this user has: {@code $CURVEFS_TOKEN}, else the host's token files. */
+  /** Uses this user's tokens: {@code $CURVEFS_TOKEN} if set, else the host's token files. */
   public static Passport ofThisUser() {
     return of(TokenSource.of(null), "");
   }
 
-  /** Without tokens, until one is {@link #take taken}. */
+  /** Returns credentials that have no tokens until one is set with {@link #take}. */
   public static Passport none() {
     return of(new TokenSource.Keyring(List.of()), "");
   }
 
-  /** With TLS to whoever answers, and without a token: for fetching the first secret. */
+  /**
+   * Returns credentials that use TLS with any server and present no token. Used to fetch the
+   * initial secret.
+   */
   public static Passport anonymous() {
     return new Passport(null, "");
   }
 
-  /** From now on this token is shown first, and connections without TLS are used no more. */
+  /** Presents this token first from now on, and stops using plaintext connections. */
   public void take(Token token) {
     taken = token;
     cluster = token.cluster();
   }
 
-  /** Whether the token of a cluster has been taken, or has been good there. */
+  /**
+   * Whether the client is bound to a cluster, by an adopted token or a successful authentication.
+   */
   public boolean isOfCluster() {
     return cluster != null;
   }
 
-  /** Reads the tokens, the first time and after a refusal: not for an I/O thread. */
+  /**
+   * Loads the tokens on first use and after an authentication failure. Blocks, so it must not run
+   * on an I/O thread.
+   */
   void load() throws RefusedException {
     if (isLoaded) {
       return;
@@ -96,7 +107,7 @@ public final class Passport {
     return isLoaded;
   }
 
-  /** A better one may have been put in their place. */
+  /** Forces a reload after an authentication failure, because the tokens may have been replaced. */
   void refused() {
     isLoaded = false;
   }
@@ -110,8 +121,9 @@ public final class Passport {
   }
 
   /**
-   * A token that was merely found holds a server to TLS where it names its address. Not so on
-   * loopback: there nobody can stand between, and clusters come and go.
+   * Chooses how to connect. A token found in the keyring enforces TLS for the addresses that it
+   * lists, except on loopback, where a man in the middle is impossible and clusters are often
+   * recreated.
    */
   Way way(HostPort server, boolean isLoopback) {
     if (source == null || source.isGiven() || isOfCluster() || (!isLoopback && isNamed(server))) {
@@ -126,15 +138,17 @@ public final class Passport {
   }
 
   /**
-   * What a server is shown that has proved to have a certificate; null: nothing.
+   * Selects the tokens to present to a server that has authenticated with a certificate; null for
+   * anonymous credentials.
    *
-   * @throws RefusedException when it is not of a cluster that this client has a token of
+   * @throws RefusedException if this client has no token for the server's cluster
    */
   @Nullable EnterRequest shownTo(HostPort server, ByteString fingerprint) throws RefusedException {
     if (source == null) {
       return null;
     }
-    if (cluster != null && !fingerprint.equals(cluster)) { // the right one may come back
+    // retryable: the right cluster may come back
+    if (cluster != null && !fingerprint.equals(cluster)) {
       throw new RefusedException(
           Refusal.UNREACHABLE,
           ("a different cluster now responds at %s: is the disk of that metaserver's"
@@ -160,19 +174,22 @@ public final class Passport {
     return grant.getFileSystem() == 0 || grant.getFileSystemName().equals(fileSystem);
   }
 
-  /** One of all file systems allows most; of two of one name, the later has the higher id. */
+  /**
+   * Ranks a grant. A grant for all file systems ranks highest; of two file systems with the same
+   * name, the newer one has the higher id.
+   */
   private static int reach(Grant grant) {
     return grant.getFileSystem() == 0 ? Integer.MAX_VALUE : grant.getFileSystem();
   }
 
-  /** A server has taken what it was shown. */
+  /** Records that a server has accepted the presented tokens. */
   void entered(ByteString fingerprint) {
     cluster = fingerprint;
   }
 
-  /** A handshake has failed. */
+  /** Returns the error for a failed TLS handshake. */
   RefusedException unproved(HostPort server) {
-    if (isOfCluster()) { // it has before: the token is not to blame
+    if (isOfCluster()) { // a handshake succeeded earlier, so the token is not the cause
       return new RefusedException(
           Refusal.UNREACHABLE,
           "TLS handshake with " + server + " failed: is its metaserver running?");

@@ -10,30 +10,31 @@ import java.util.List;
 import java.util.function.Supplier;
 
 /**
- * Keeps connections of another protocol than ours, which is raft's, among the metaservers of a
- * cluster: both sides prove that they have its key, and TLS carries all. Thread-safe.
+ * Restricts Raft connections, which do not use the CurveFS RPC protocol, to the metaservers of one
+ * cluster. Both sides prove possession of the cluster key through mutual TLS, which then carries
+ * all traffic. Thread-safe.
  *
- * @param closure of this server, as it is now
- * @param tls with the cluster's key
+ * @param closure supplies this server's current stage of authentication enforcement
+ * @param tls supplies the TLS context with the cluster key
  */
 public record PeerGuard(Supplier<Closure> closure, Supplier<Tls> tls) {
-  /** Of a cluster that is never closed. */
+  /** For a cluster that never enables authentication. */
   public static final PeerGuard OPEN = new PeerGuard(() -> Closure.CLOSURE_OPEN, Tls::withoutKey);
 
-  /** The first handlers of a connection that was accepted. */
+  /** Returns the first pipeline handlers of an inbound connection. */
   public List<ChannelHandler> accepted() {
     Gate gate = new Gate(Closure.CLOSURE_CLOSED);
     return List.of(new FirstByte(() -> tls.get().server(true), isTls -> gate.hasTls = isTls), gate);
   }
 
-  /** The first handlers of a connection to another server. */
+  /** Returns the first pipeline handlers of an outbound connection. */
   public List<ChannelHandler> dialed() {
     Gate gate = new Gate(Closure.CLOSURE_CLOSING);
     gate.hasTls = gate.isDue();
     return gate.hasTls ? List.of(FirstByte.handler(tls.get().client()), gate) : List.of(gate);
   }
 
-  /** Ends a connection without TLS once that is due, and one whose TLS has failed. */
+  /** Closes a plaintext connection once TLS is required, and any connection on which TLS fails. */
   private final class Gate extends ChannelDuplexHandler {
     private final Closure due;
     private boolean hasTls;

@@ -9,11 +9,14 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
 
-/** Refusals as they travel, and as futures carry them. */
+/** Converts errors between their wire form, exceptions and failed futures. */
 public final class RefusalReply {
   private RefusalReply() {}
 
-  /** The wire form of a failure: a refusal as it is, anything else as an internal error. */
+  /**
+   * Converts a failure to its wire form. Expected errors keep their code; any other failure becomes
+   * an internal error.
+   */
   static RefusalMessage toMessage(Throwable failure) {
     Throwable cause = unwrap(failure);
     if (cause instanceof NotLeaderException notLeader) {
@@ -46,14 +49,15 @@ public final class RefusalReply {
   }
 
   /**
-   * A future that has failed. Those that depend on it hand the failure on as it is; any other they
-   * wrap, and the wrapper's stack trace costs more than most answers.
+   * Returns a failed future whose failure is already wrapped, without a stack trace. Dependent
+   * stages pass it on unchanged. They would wrap any other failure themselves, and that wrapper's
+   * stack trace costs more than most requests.
    */
   public static <T> CompletableFuture<T> failed(Throwable failure) {
     return CompletableFuture.failedFuture(new Wrapped(failure));
   }
 
-  /** A future that has failed with a refusal. */
+  /** Returns a future that has failed with the given error code. */
   public static <T> CompletableFuture<T> refused(Refusal refusal, String detail) {
     return CompletableFuture.failedFuture(new RefusedException(refusal, detail));
   }
@@ -72,17 +76,17 @@ public final class RefusalReply {
     }
   }
 
-  /** Whether a future has failed with that refusal. */
+  /** Whether a future's failure has the given error code. */
   public static boolean is(Throwable failure, Refusal refusal) {
     return unwrap(failure) instanceof RefusedException refused && refused.refusal() == refusal;
   }
 
-  /** Whether a future has failed for want of a valid token. */
+  /** Whether a future's failure is due to a missing or invalid token. */
   public static boolean isOfToken(Throwable failure) {
     return is(failure, Refusal.NO_TOKEN) || is(failure, Refusal.BAD_TOKEN);
   }
 
-  /** What failed, without the wrappers of futures. */
+  /** Returns the cause of a failure without the wrapper exceptions of futures. */
   public static Throwable unwrap(Throwable failure) {
     Throwable cause = failure;
     while ((cause instanceof CompletionException || cause instanceof ExecutionException)

@@ -12,8 +12,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Sends requests to any number of servers, one connection each, opened when first needed and again
- * after it broke. Thread-safe.
+ * Sends requests to any number of servers, with one connection per server that is opened on first
+ * use and reopened after it breaks. Thread-safe.
  */
 public final class RpcClient implements AutoCloseable {
   private static final int CONNECT_MILLIS_MAX = 2_000;
@@ -27,7 +27,7 @@ public final class RpcClient implements AutoCloseable {
 
   private final Passport passport;
 
-  /** With the tokens of this user. */
+  /** Creates a client that uses this user's tokens. */
   public RpcClient(int ioThreads) {
     this(ioThreads, Passport.ofThisUser());
   }
@@ -37,6 +37,8 @@ public final class RpcClient implements AutoCloseable {
   }
 
   /**
+   * Creates a client with a custom idle timeout.
+   *
    * @param silentMax see {@link RpcConnection}
    */
   RpcClient(int ioThreads, Passport passport, Duration silentMax) {
@@ -51,13 +53,13 @@ public final class RpcClient implements AutoCloseable {
   }
 
   /**
-   * Asks one server.
+   * Sends a request to one server.
    *
-   * @param replyType of the method; a programming error fails at the first call
-   * @param timeout how long to wait at most
-   * @return the reply. Fails with {@link io.curvefs.error.RefusedException}: TIMED_OUT when it may
-   *     have been carried out, UNREACHABLE when it was not sent, or what the server refused with;
-   *     or with {@link NotLeaderException}
+   * @param replyType the method's reply type; a mismatch fails at the first call
+   * @param timeout the maximum time to wait
+   * @return the reply; fails with {@link NotLeaderException} or with a {@link
+   *     io.curvefs.error.RefusedException}: TIMED_OUT if the request may have been executed,
+   *     UNREACHABLE if it was not sent, or the server's error
    */
   public <T extends MessageLite> CompletableFuture<T> call(
       HostPort address,

@@ -31,14 +31,17 @@ import java.util.concurrent.atomic.AtomicLong;
 import javax.net.ssl.SSLEngine;
 import org.jspecify.annotations.Nullable;
 
-/** The connection to one server: connects when needed, pairs replies with requests. Thread-safe. */
+/**
+ * The connection to one server. Connects on demand and matches replies to requests. Thread-safe.
+ */
 final class RpcConnection {
-  /** How late a time-out may be noticed. */
+  /** Interval of the timeout check, and thus the maximum delay in detecting a timeout. */
   private static final int SWEEP_MILLIS = 50;
 
   /**
-   * What the first handshake with a server may take, however short the request's own bound is: with
-   * code that is not compiled yet, on a busy host, a server that runs would be taken for down.
+   * Time allowed for the first handshake with a server, even if the request's timeout is shorter.
+   * Otherwise, before JIT compilation and on a busy host, a running server would be considered
+   * down.
    */
   private static final long FIRST_HANDSHAKE_MILLIS = 5000;
 
@@ -48,11 +51,11 @@ final class RpcConnection {
   private final Duration silentMax;
   private final AtomicLong nextId = new AtomicLong();
 
-  /** What is being connected or connected; null or failed: the next call connects anew. */
+  /** The pending or established connection. If null or failed, the next call reconnects. */
   @GuardedBy("this")
   private @Nullable CompletableFuture<Channel> connecting;
 
-  /** Where the server was last reached; asked for anew when it is not there any more. */
+  /** The server's last working address. The name is resolved again when connecting to it fails. */
   private volatile @Nullable InetSocketAddress reached;
 
   private volatile boolean hasTriedTls;
@@ -62,9 +65,10 @@ final class RpcConnection {
   private boolean closed;
 
   /**
-   * @param silentMax when nothing has come for so long, while a request went unanswered, the
-   *     connection is given up: the next call connects anew, which may work where this leads
-   *     nowhere
+   * Creates a connection that is not yet established.
+   *
+   * @param silentMax if nothing is received for this long while a request is unanswered, the
+   *     connection is closed, so that the next call replaces a possibly dead connection
    */
   RpcConnection(HostPort address, Bootstrap bootstrap, Passport passport, Duration silentMax) {
     this.passport = passport;
@@ -90,7 +94,8 @@ final class RpcConnection {
             (int) Math.min(millis, Integer.MAX_VALUE),
             request);
     CompletableFuture<Channel> connected = channel();
-    AtomicBoolean decided = new AtomicBoolean(); // what is said not to be sent never is
+    // ensures that a request reported as not sent is never sent
+    AtomicBoolean decided = new AtomicBoolean();
     if (!connected.isDone()) {
       Runnable giveUp =
           () -> {
@@ -136,7 +141,9 @@ final class RpcConnection {
     return current;
   }
 
-  /** Whether new requests may go over it: TLS, or another token, may be needed by now. */
+  /**
+   * Whether the channel can carry new requests. TLS or a different token may have become necessary.
+   */
   private boolean isGood(Channel channel) {
     Replies replies = channel.pipeline().get(Replies.class);
     return channel.isActive()
@@ -146,8 +153,8 @@ final class RpcConnection {
   }
 
   /**
-   * Names are looked up and tokens read on a thread of their own: that may take long, and those who
-   * call must go on with what other servers answer.
+   * Resolves names and loads tokens on a separate thread. Both can be slow, and callers must keep
+   * processing responses from other servers.
    */
   private CompletableFuture<Channel> connect() {
     InetSocketAddress before = reached;
@@ -208,7 +215,7 @@ final class RpcConnection {
     return connected;
   }
 
-  /** Goes on without TLS unless the server is closed. */
+  /** Probes the server in plaintext, and reconnects with TLS if it requires authentication. */
   private CompletableFuture<Channel> knock(Channel channel, InetSocketAddress target) {
     return first(channel, RpcMethod.HELLO, HelloRequest.getDefaultInstance())
         .thenApply(hello -> channel)
@@ -221,7 +228,7 @@ final class RpcConnection {
             });
   }
 
-  /** Has the server prove who it is, then shows it the tokens of its cluster. */
+  /** Authenticates the server through TLS, then presents the tokens for its cluster. */
   private CompletableFuture<Channel> enter(Channel channel) {
     isAtFirstHandshake = !hasTriedTls;
     hasTriedTls = true;
@@ -268,7 +275,10 @@ final class RpcConnection {
     }
   }
 
-  /** Whatever became of the first request, that of the caller was not sent. */
+  /**
+   * Reports a timeout during connection setup as UNREACHABLE, because the caller's request was not
+   * sent.
+   */
   private CompletableFuture<Channel> notEntered(Throwable failure) {
     return CompletableFuture.failedFuture(
         RefusalReply.is(failure, Refusal.TIMED_OUT)
@@ -288,7 +298,7 @@ final class RpcConnection {
     return reply;
   }
 
-  /** Made when it is first needed, which takes long. */
+  /** Lazily holds the client's TLS context, which is slow to create. */
   private static final class ClientTls {
     static final Tls ONE = Tls.withoutKey();
   }
@@ -305,7 +315,7 @@ final class RpcConnection {
     replies.waiting.put(frame.id(), new Waiting(reply, deadline, System.nanoTime()));
     channel.writeAndFlush(frame);
     if (!channel.isActive()) {
-      replies.failAll(); // it broke before the reply was registered
+      replies.failAll(); // the connection broke before the reply was registered
     }
   }
 
@@ -324,22 +334,24 @@ final class RpcConnection {
   }
 
   /**
-   * @param sent on the monotonic clock
+   * A request that awaits its reply.
+   *
+   * @param sent the send time on the monotonic clock
    */
   private record Waiting(CompletableFuture<MessageLite> reply, Deadline deadline, long sent) {}
 
-  /** Requests of one connection that wait for their replies. */
+  /** Tracks the in-flight requests of one connection and completes them with their replies. */
   private final class Replies extends SimpleChannelInboundHandler<Frame> {
     final ConcurrentHashMap<Long, Waiting> waiting = new ConcurrentHashMap<>();
     private @Nullable Future<?> sweep;
 
-    /** Whether the requests are those of callers by now. */
+    /** Whether connection setup is complete, so that the requests come from callers. */
     volatile boolean isEntered;
 
-    /** Whether its token, or the lack of one, has been refused. */
+    /** Whether the server has rejected this connection's token, or its lack of one. */
     volatile boolean isSpent;
 
-    /** When the last reply came. */
+    /** When the last reply arrived. */
     private long heard = System.nanoTime();
 
     @Override
@@ -356,7 +368,7 @@ final class RpcConnection {
       heard = System.nanoTime();
       Waiting asked = waiting.remove(frame.id());
       if (asked == null) {
-        return; // came too late
+        return; // the request has already timed out
       }
       if (frame.body() instanceof RefusalMessage refusal) {
         asked.reply.completeExceptionally(refused(context, refusal));
@@ -365,7 +377,10 @@ final class RpcConnection {
       }
     }
 
-    /** When the token is what is wrong, the next call begins anew, with what is there by then. */
+    /**
+     * Converts an error reply. After an authentication failure, the next call reconnects with
+     * reloaded tokens.
+     */
     private Exception refused(ChannelHandlerContext context, RefusalMessage message) {
       Exception refusal = RefusalReply.toException(message);
       if (!isEntered || !RefusalReply.isOfToken(refusal)) {
@@ -375,7 +390,8 @@ final class RpcConnection {
       boolean hasTokens = passport.hasTokens();
       passport.refused();
       isSpent = true;
-      if (isPlain) { // with tokens: it was closed since this connection began
+      // if the client has tokens, authentication was enabled after this connection was opened
+      if (isPlain) {
         return hasTokens ? unreachable(refusal) : passport.missing(address);
       }
       return refusal;
@@ -409,7 +425,10 @@ final class RpcConnection {
       }
     }
 
-    /** Sent requests may have been carried out before the connection broke. */
+    /**
+     * Fails all in-flight requests with TIMED_OUT, because they may have been executed before the
+     * connection broke.
+     */
     void failAll() {
       for (Long id : waiting.keySet()) {
         fail(id, "the connection to " + address + " was lost");

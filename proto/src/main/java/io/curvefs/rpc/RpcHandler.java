@@ -3,15 +3,15 @@ package io.curvefs.rpc;
 import com.google.protobuf.MessageLite;
 import java.util.concurrent.CompletableFuture;
 
-/** What a server does with a request. */
+/** Handles the requests that a server receives. */
 @FunctionalInterface
 public interface RpcHandler {
   /**
-   * Carries out a request. Called on an I/O thread: must not block. Concurrent: yes.
+   * Executes a request. Called on an I/O thread, so it must not block. Thread-safe.
    *
-   * @param deadline when the asker stops waiting; work that has not begun by then is not worth
-   *     beginning
-   * @return the reply, or a {@link RefusalReply}; a failed future is answered as an internal error
+   * @param deadline when the caller times out; work that has not started by then can be skipped
+   * @return the reply, or a future failed with an error code (see {@link RefusalReply}); any other
+   *     failure is reported as an internal error
    */
   CompletableFuture<? extends MessageLite> handle(
       RpcMethod method, MessageLite request, Deadline deadline);

@@ -25,7 +25,7 @@ import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.proto.SteerReply;
 import io.curvefs.proto.SteerRequest;
 
-/** What one process can ask of another. Numbers are for ever. */
+/** The RPC methods. Their numbers are part of the wire format and must never change. */
 public enum RpcMethod {
   READ(0, ReadRequest.parser(), ReadReply.parser()),
   MUTATE(1, MutateRequest.parser(), MutateReply.parser()),

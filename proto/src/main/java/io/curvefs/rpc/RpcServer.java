@@ -21,7 +21,7 @@ import javax.net.ssl.SSLException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Listens for requests and hands them to its {@link Door}. Thread-safe. */
+/** Listens for requests and dispatches them through its {@link Door}. Thread-safe. */
 public final class RpcServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(RpcServer.class);
   private static final int BACKLOG = 1024;
@@ -37,9 +37,9 @@ public final class RpcServer implements AutoCloseable {
   }
 
   /**
-   * Begins to listen.
+   * Starts listening.
    *
-   * @throws IOException when the address cannot be had; the message names it
+   * @throws IOException if the address cannot be bound; the message names it
    */
   public static RpcServer start(HostPort address, int threads, Door door) throws IOException {
     NioEventLoopGroup acceptor =
@@ -75,7 +75,7 @@ public final class RpcServer implements AutoCloseable {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new IOException("interrupted while binding " + address, e);
-    } catch (Exception e) { // sync() throws the bind failure, checked, undeclared
+    } catch (Exception e) { // sync() rethrows the checked bind exception without declaring it
       acceptor.shutdownGracefully(0, 0, TimeUnit.SECONDS);
       workers.shutdownGracefully(0, 0, TimeUnit.SECONDS);
       throw new IOException(
@@ -95,7 +95,7 @@ public final class RpcServer implements AutoCloseable {
     workers.shutdownGracefully(0, 1, TimeUnit.SECONDS).syncUninterruptibly();
   }
 
-  /** The requests of one connection. */
+  /** Dispatches the requests of one connection. */
   private static final class Requests extends SimpleChannelInboundHandler<Frame> {
     private Door.Visit visit;
 
@@ -105,7 +105,7 @@ public final class RpcServer implements AutoCloseable {
 
     @Override
     protected void channelRead0(ChannelHandlerContext context, Frame request) {
-      if (request.kind() == Frame.Kind.REFUSAL) { // at the door
+      if (request.kind() == Frame.Kind.REFUSAL) { // rejected by authorization during decoding
         context.writeAndFlush(request);
         return;
       }
@@ -113,7 +113,7 @@ public final class RpcServer implements AutoCloseable {
       CompletableFuture<? extends MessageLite> handled;
       try {
         handled = visit.handle(request.method(), request.body(), deadline);
-      } catch (RuntimeException e) { // others have their requests on this connection too
+      } catch (RuntimeException e) { // keep the connection open: it carries other requests too
         handled = CompletableFuture.failedFuture(e);
       }
       handled.whenComplete((reply, failure) -> answer(context, request, reply, failure));

@@ -1,6 +1,6 @@
 /**
- * Requests and replies between processes: length-framed protobuf over Netty. Knows the methods and
- * their messages, not what they mean.
+ * Requests and replies between processes, as length-framed protobuf over Netty. Defines the methods
+ * and their message types, but does not interpret them.
  */
 @NullMarked
 package io.curvefs.rpc;

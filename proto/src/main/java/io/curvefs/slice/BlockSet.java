@@ -7,20 +7,20 @@ import java.util.List;
 import java.util.TreeMap;
 
 /**
- * The objects that extents refer to. A slice lies within one chunk, so its blocks fit a mask of 16
- * bits. Not thread-safe.
+ * The set of objects that extents reference. A slice is contained in one chunk, so its blocks fit
+ * in a 16-bit mask. Not thread-safe.
  */
 public final class BlockSet {
   /** Blocks of a slice that is as long as a chunk. */
   private static final int BLOCKS_MAX = Layout.CHUNK_BYTES / Layout.BLOCK_BYTES;
 
-  /** By slice, in order, so that the same set is always told alike. */
+  /** Sorted by slice id, so that equal sets always serialize identically. */
   private final TreeMap<Long, Blocks> slices = new TreeMap<>();
 
   /**
-   * Some blocks of one slice.
+   * A subset of one slice's blocks.
    *
-   * @param length of the slice in bytes; names the last block
+   * @param length the slice's length in bytes, which determines the key of its last block
    */
   private record Blocks(int length, int mask) {}
 
@@ -30,7 +30,7 @@ public final class BlockSet {
     return set;
   }
 
-  /** Adds what the extent refers to; a hole refers to nothing. */
+  /** Adds the blocks that the extent references. A hole references none. */
   public void add(Extent extent) {
     if (extent.getSlice() != 0) {
       int first = extent.getSliceOffset() / Layout.BLOCK_BYTES;
@@ -39,7 +39,7 @@ public final class BlockSet {
     }
   }
 
-  /** Adds what {@link #toSlices} told. */
+  /** Adds the blocks of a slice as returned by {@link #toSlices}. */
   public void add(Slice slice) {
     add(slice.getId(), slice.getLength(), slice.getBlocks());
   }
@@ -83,11 +83,13 @@ public final class BlockSet {
     return all;
   }
 
-  /** One object. */
+  /** Visits one object. */
   @FunctionalInterface
   public interface BlockConsumer {
     /**
-     * @param length of the block in bytes
+     * Receives one block.
+     *
+     * @param length the block's length in bytes
      */
     void accept(long slice, int block, int length);
   }

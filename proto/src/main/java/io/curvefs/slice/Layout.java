@@ -5,7 +5,7 @@ public final class Layout {
   /** Bytes of a file that one chunk row describes. */
   public static final int CHUNK_BYTES = 64 << 20;
 
-  /** Most bytes of one object. */
+  /** Maximum size of one object. */
   public static final int BLOCK_BYTES = 4 << 20;
 
   /** Largest file: every chunk index fits 31 bits, with room to spare. */
@@ -28,7 +28,7 @@ public final class Layout {
     return Math.toIntExact((length + CHUNK_BYTES - 1) / CHUNK_BYTES);
   }
 
-  /** Bytes of one object of a slice: full blocks, then the rest. */
+  /** Returns the length of one block of a slice. All blocks but the last are full. */
   public static int blockLength(int sliceLength, int blockIndex) {
     return Math.min(BLOCK_BYTES, sliceLength - blockIndex * BLOCK_BYTES);
   }

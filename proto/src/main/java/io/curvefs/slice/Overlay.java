@@ -8,11 +8,11 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 
 /**
- * What is visible of a chunk whose extents lie over one another, newest on top. Immutable; built
- * once per version of a chunk, read many times.
+ * The visible contents of a chunk whose extents overlap, with newer extents hiding older ones.
+ * Immutable; built once per version of a chunk and read many times.
  */
 public final class Overlay {
-  /** Where each visible piece begins, to the extent that shows there. Gaps are holes. */
+  /** The visible extents by chunk offset. Gaps are holes. */
   private final NavigableMap<Integer, Extent> visible;
 
   private Overlay(NavigableMap<Integer, Extent> visible) {
@@ -20,7 +20,7 @@ public final class Overlay {
   }
 
   /**
-   * Lays the extents over one another.
+   * Resolves the overlaps between extents.
    *
    * @param extents oldest first
    */
@@ -39,7 +39,7 @@ public final class Overlay {
     return new Overlay(visible);
   }
 
-  /** Splits the piece that runs across this offset, so that pieces begin and end there. */
+  /** Splits the extent that spans this offset, so that an extent boundary falls there. */
   private static void cutAt(NavigableMap<Integer, Extent> visible, int offset) {
     Map.Entry<Integer, Extent> before = visible.lowerEntry(offset);
     if (before == null) {
@@ -63,11 +63,11 @@ public final class Overlay {
   }
 
   /**
-   * The pieces that make up a range, in order and without overlap. What no piece covers is a hole
-   * and reads as zeros.
+   * Returns the visible extents of a range, in order and without overlap. Gaps are holes and read
+   * as zeros.
    *
-   * @param from chunk offset of the first byte
-   * @param to chunk offset behind the last byte
+   * @param from the chunk offset of the first byte
+   * @param to the chunk offset after the last byte
    */
   public List<Extent> pieces(int from, int to) {
     List<Extent> pieces = new ArrayList<>();
@@ -83,7 +83,7 @@ public final class Overlay {
     return pieces;
   }
 
-  /** All visible pieces: the shortest list of extents that reads the same. */
+  /** Returns all visible extents: the shortest list that yields the same contents. */
   public List<Extent> flattened() {
     return List.copyOf(visible.values());
   }

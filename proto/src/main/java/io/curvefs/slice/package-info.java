@@ -1,6 +1,6 @@
 /**
- * How file bytes lie over slices: the pure arithmetic that client and metaserver share. Knows no
- * wire, no store, no clock.
+ * The mapping of file data to slices, as pure arithmetic shared by client and metaserver.
+ * Independent of the network, storage and clocks.
  */
 @NullMarked
 package io.curvefs.slice;

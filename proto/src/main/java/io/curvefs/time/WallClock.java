@@ -3,34 +3,35 @@ package io.curvefs.time;
 import io.curvefs.proto.Timestamp;
 import java.time.Instant;
 
-/** Tells the time of day for file times. Thread-safe. */
+/** Supplies the time of day for file timestamps. Thread-safe. */
 @FunctionalInterface
 public interface WallClock {
   WallClock SYSTEM = () -> of(Instant.now());
 
-  /** Of 1970. */
+  /** Seconds from 1970 to the start of 2026. */
   long SECONDS_TO_2026 = 1_767_225_600;
 
-  /** Leaves ids for a while to those that are counted on from here. */
+  /** Leaves headroom below 2^30 for ids that are incremented from this value. */
   int ID_SECONDS_MAX = (1 << 30) - (1 << 24);
 
   Timestamp now();
 
-  /** The same in milliseconds since 1970. */
+  /** Returns the current time in milliseconds since 1970. */
   default long millis() {
     Timestamp now = now();
     return now.getSeconds() * 1000 + now.getNanos() / 1_000_000;
   }
 
-  /** The same in microseconds. */
+  /** Returns the current time in microseconds since 1970. */
   default long micros() {
     Timestamp now = now();
     return now.getSeconds() * 1_000_000 + now.getNanos() / 1000;
   }
 
   /**
-   * Seconds since 2026 began, for ids that must not come twice when metadata was put back from a
-   * copy: at least 1, less than 30 bits. A clock that is decades ahead does not use them up.
+   * Returns the seconds since the start of 2026, for ids that must stay unique after metadata is
+   * restored from a backup. At least 1 and below 2^30; capped, so that a clock that is decades
+   * ahead does not exhaust the ids.
    */
   default int idSeconds() {
     long seconds = now().getSeconds() - SECONDS_TO_2026;

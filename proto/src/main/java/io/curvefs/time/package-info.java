@@ -1,6 +1,6 @@
 /**
- * The wall clock as a value that tests can set. Nothing that decides correctness may depend on it,
- * except that ids do not come twice after metadata was put back from a copy.
+ * A wall clock that tests can replace. Correctness must not depend on it, except to keep ids unique
+ * after metadata is restored from a backup.
  */
 @NullMarked
 package io.curvefs.time;

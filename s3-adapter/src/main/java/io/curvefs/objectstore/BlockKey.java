@@ -1,12 +1,12 @@
 package io.curvefs.objectstore;
 
 /**
- * What the key of a data object says.
+ * The fields of a data object's key.
  *
- * @param fsUuid the file system, a UUID in its canonical lower-case form
+ * @param fsUuid the file system's UUID in canonical lower-case form
  * @param sliceId 0 or more
- * @param blockIndex position within the slice in blocks, 0 or more
- * @param blockLength bytes of the object, at least 1
+ * @param blockIndex the block's index within the slice, 0 or more
+ * @param blockLength the object's size in bytes, at least 1
  */
 public record BlockKey(String fsUuid, long sliceId, int blockIndex, int blockLength) {
 

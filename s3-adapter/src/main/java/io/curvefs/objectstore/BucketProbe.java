@@ -6,9 +6,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.UUID;
 
-/**
- * Finds out, before anything depends on it, whether a bucket can be written, read and deleted in.
- */
+/** Verifies that a bucket allows writes, reads and deletes before it is put to use. */
 public final class BucketProbe {
 
   private static final int PROBE_BYTES = 4096;
@@ -16,11 +14,11 @@ public final class BucketProbe {
   private BucketProbe() {}
 
   /**
-   * Writes a small object below the prefix, reads it back whole and in part, lists it and deletes
+   * Writes a small object under the prefix, reads it back whole and in part, lists it and deletes
    * it.
    *
    * @param prefix empty, or ending in a slash
-   * @throws ObjectStoreException when a step fails; its message is one line and names the remedy
+   * @throws ObjectStoreException if a step fails; its one-line message names the fix
    */
   public static void check(ObjectStore store, String prefix) throws ObjectStoreException {
     String key = prefix + "probe-" + UUID.randomUUID();

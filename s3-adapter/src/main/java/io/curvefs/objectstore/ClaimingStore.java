@@ -19,13 +19,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The bucket of a mount with a write-back journal: no block is written before the {@link
- * JournalClaim} of its session is there. Thread-safe.
+ * The object store of a mount with a write-back journal. Writes a session's {@link JournalClaim}
+ * before any of the session's blocks. Thread-safe.
  */
 public final class ClaimingStore implements ObjectStore {
   private static final Logger log = LoggerFactory.getLogger(ClaimingStore.class);
 
-  /** Claims that stay only keep objects: the end of a mount does not wait long to remove them. */
+  /**
+   * Limits how long an unmount waits to delete the claims. Leftover claims only delay the deletion
+   * of objects.
+   */
   private static final int RELEASE_SECONDS_MAX = 15;
 
   private final ObjectStore store;
@@ -35,9 +38,11 @@ public final class ClaimingStore implements ObjectStore {
   private final Map<Integer, CompletableFuture<Void>> claims = new ConcurrentHashMap<>();
 
   /**
-   * @param store closed with this
-   * @param journal its directory on this host
-   * @param isDrained whether the journal has nothing left to commit; asked when this is closed
+   * Wraps a store.
+   *
+   * @param store the underlying store, which is closed with this one
+   * @param journal the journal's directory on this host
+   * @param isDrained whether the journal has nothing left to commit; called on close
    */
   public ClaimingStore(
       ObjectStore store, String fsUuid, String journal, BooleanSupplier isDrained) {
@@ -47,7 +52,7 @@ public final class ClaimingStore implements ObjectStore {
     this.isDrained = isDrained;
   }
 
-  /** Without asking a name server. */
+  /** Reads the host name without a DNS lookup. */
   private static String hostName() {
     try {
       return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
@@ -116,7 +121,10 @@ public final class ClaimingStore implements ObjectStore {
     return store.metrics();
   }
 
-  /** A journal that is drained gives up its claims, those of earlier mounts too. */
+  /**
+   * Closes the store. If the journal is drained, first deletes its claims, including those of
+   * earlier mounts.
+   */
   @Override
   public void close() {
     try {

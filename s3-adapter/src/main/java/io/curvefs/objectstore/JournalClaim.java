@@ -11,12 +11,12 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * An object that says that a write-back journal may still commit what a session has uploaded,
- * however long that session is over. Its content tells people where the journal is.
+ * A marker object that says that a write-back journal may still commit a session's uploaded blocks,
+ * no matter how long ago the session ended. Its content tells operators where the journal is.
  *
- * @param journal 16 hex digits, made of where it is
- * @param session upper half of the ids of the slices
- * @param bytes of the object
+ * @param journal 16 hex digits, a hash of the journal's location
+ * @param session the upper half of the slice ids
+ * @param bytes the size of the object
  */
 public record JournalClaim(String fsUuid, String journal, int session, int bytes) {
   private static final Pattern NAME = Pattern.compile("([0-9a-f]{16})_([1-9][0-9]{0,9})");
@@ -25,7 +25,9 @@ public record JournalClaim(String fsUuid, String journal, int session, int bytes
   private static final int BYTES_MAX = 8192;
 
   /**
-   * @param place host and directory of the journal
+   * Creates the claim for a session.
+   *
+   * @param place the journal's host and directory
    */
   static JournalClaim of(String fsUuid, byte[] place, int session) {
     try {
@@ -37,7 +39,7 @@ public record JournalClaim(String fsUuid, String journal, int session, int bytes
     }
   }
 
-  /** All of a file system. */
+  /** Lists all claims of a file system. */
   public static List<JournalClaim> all(ObjectStore store, String fsUuid)
       throws ObjectStoreException {
     String prefix = ObjectKeys.journals(fsUuid);
@@ -65,7 +67,10 @@ public record JournalClaim(String fsUuid, String journal, int session, int bytes
     return ObjectKeys.journals(fsUuid) + journal + '_' + session;
   }
 
-  /** Host and directory of the journal; empty when the claim does not say. */
+  /**
+   * Reads the journal's host and directory from the claim; empty if the claim does not contain
+   * them.
+   */
   public String place(ObjectStore store) throws ObjectStoreException {
     if (bytes < 1 || bytes > BYTES_MAX) {
       return "";

@@ -5,10 +5,10 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One page of a listing, in the order of the keys.
+ * One page of a listing, in key order.
  *
- * @param objects the objects of this page, at most as many as asked for
- * @param more whether objects follow this page; then the page is not empty
+ * @param objects the objects of this page, at most the requested number
+ * @param more whether more objects follow; if so, this page is not empty
  */
 public record ListPage(List<Item> objects, boolean more) {
 
@@ -25,10 +25,10 @@ public record ListPage(List<Item> objects, boolean more) {
   }
 
   /**
-   * An object as a listing shows it.
+   * An object in a listing.
    *
-   * @param key the whole key
-   * @param bytes its length
+   * @param key the full key
+   * @param bytes the object's size
    * @param modified when the store received it, by the store's clock
    */
   public record Item(String key, long bytes, Instant modified) {}

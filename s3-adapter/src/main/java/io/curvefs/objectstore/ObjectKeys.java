@@ -51,7 +51,7 @@ public final class ObjectKeys {
         + block.blockLength();
   }
 
-  /** Reads a key back, or says that it is not exactly the key of a block. */
+  /** Parses a block's key; empty if the string is not exactly such a key. */
   public static Optional<BlockKey> parseBlock(String key) {
     Matcher matcher = BLOCK.matcher(key);
     if (!matcher.matches()) {
@@ -72,18 +72,18 @@ public final class ObjectKeys {
     return prefix(fsUuid) + "curvefs.json";
   }
 
-  /** What every key of a file system begins with. */
+  /** Prefix of all keys of a file system. */
   public static String prefix(String fsUuid) {
     requireUuid(fsUuid);
     return fsUuid + '/';
   }
 
-  /** What every block of a file system begins with. */
+  /** Prefix of all block keys of a file system. */
   public static String data(String fsUuid) {
     return prefix(fsUuid) + "data/";
   }
 
-  /** What every {@link JournalClaim} of a file system begins with. */
+  /** Prefix of all {@link JournalClaim} keys of a file system. */
   static String journals(String fsUuid) {
     return prefix(fsUuid) + "journals/";
   }

@@ -10,24 +10,22 @@ import org.jspecify.annotations.Nullable;
 /**
  * A bucket of immutable objects.
  *
- * <p>An object is written once and never overwritten with other bytes, so every operation may be
- * repeated. All methods may be called by any number of threads at once. Every call ends within the
- * bound of the store, with its result or with an {@link ObjectStoreException}; the store has then
- * already repeated what is worth repeating.
+ * <p>An object is written once and never overwritten with different content, so every operation is
+ * idempotent. Thread-safe. Every call ends within the store's timeout, with a result or an {@link
+ * ObjectStoreException}; by then the store has already retried transient failures.
  *
- * <p>Buffers: only the bytes between position and limit are meant, in the order of the list.
- * Positions and limits are never moved, neither in success nor in failure. Direct buffers travel
- * without a copy.
+ * <p>Buffers: only the bytes between position and limit are used, in list order. Positions and
+ * limits never change, on success or failure. Direct buffers are transferred without a copy.
  */
 public interface ObjectStore extends AutoCloseable {
 
   /**
    * Writes one object and completes when it is durable in the store.
    *
-   * <p>The caller must not change the buffers until the future completes. It completes on a thread
-   * of the store, where nothing may block. A failed put may still arrive later, so its key must
-   * never be given to other content; repeating it with the same content is fine. Partial objects
-   * are never visible. Cancelling the future stops nothing.
+   * <p>The caller must not modify the buffers until the future completes. It completes on one of
+   * the store's threads, which must not be blocked. A failed put may still take effect later, so
+   * its key must never be reused for different content; retrying with the same content is safe.
+   * Partial objects are never visible. Cancelling the future does not stop the upload.
    *
    * @return a future that fails with {@link ObjectStoreException}
    */
@@ -53,7 +51,7 @@ public interface ObjectStore extends AutoCloseable {
       throw ObjectStoreException.interrupted("writing '" + key + "'", e);
     } catch (ExecutionException e) {
       if (e.getCause() instanceof ObjectStoreException refusal) {
-        // Anew, for the stack of this thread.
+        // A new exception, to capture this thread's stack trace.
         throw new ObjectStoreException(
             refusal.kind(), String.valueOf(refusal.getMessage()), refusal);
       }
@@ -62,44 +60,44 @@ public interface ObjectStore extends AutoCloseable {
   }
 
   /**
-   * Reads {@code length} bytes at {@code offset} into the buffers, which they fill exactly. Blocks
-   * the calling thread; an interrupt ends it.
+   * Reads {@code length} bytes at {@code offset} into the buffers, filling them exactly. Blocks the
+   * calling thread; interruptible.
    *
-   * <p>Reading a whole object also compares it with the checksum that {@link #put} left beside it;
-   * a part of an object is only checked for its length. After a failure the content of the buffers
-   * is undefined.
+   * <p>A read of a whole object is verified against the checksum that {@link #put} stored with it;
+   * a partial read is checked only for length. After a failure, the contents of the buffers are
+   * undefined.
    *
-   * @param objectLength length of the whole object in bytes, at least 1; anything else found there
-   *     is {@code CORRUPT}
-   * @param offset first byte, 0 or more
-   * @param length number of bytes, at least 1; the range lies within the object
-   * @param into buffers with {@code length} bytes remaining in all, owned by the caller
+   * @param objectLength the expected size of the whole object in bytes, at least 1; a different
+   *     size is reported as {@code CORRUPT}
+   * @param offset the first byte, 0 or more
+   * @param length the number of bytes, at least 1; the range must be within the object
+   * @param into buffers with a total of {@code length} bytes remaining, owned by the caller
    */
   void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
       throws ObjectStoreException;
 
   /**
-   * Deletes objects; a missing one counts as deleted. Blocks the calling thread. After a failure
-   * any part of them may be gone, and the call may be repeated. The bound of the store holds for
-   * each thousand keys.
+   * Deletes objects; a missing object counts as deleted. Blocks the calling thread. After a
+   * failure, any subset may have been deleted, and the call can be retried. The store's timeout
+   * applies to each batch of 1,000 keys.
    */
   void delete(Collection<String> keys) throws ObjectStoreException;
 
   /**
-   * Lists objects in the order of their keys. Blocks the calling thread.
+   * Lists objects in key order. Blocks the calling thread.
    *
-   * @param prefix what the keys begin with; empty for all
-   * @param startAfter the last key of the page before, or null for the first page
-   * @param limit number of objects, 1 to 1000
+   * @param prefix the key prefix; empty for all objects
+   * @param startAfter the last key of the previous page, or null for the first page
+   * @param limit the maximum number of objects, 1 to 1000
    */
   ListPage list(String prefix, @Nullable String startAfter, int limit) throws ObjectStoreException;
 
-  /** What this store has asked of the network so far. */
+  /** Returns this store's request counters. */
   ObjectStoreMetrics metrics();
 
   /**
-   * Ends all threads and connections of the store. Puts under way fail, blocking calls fail or
-   * finish. May be repeated.
+   * Stops the store's threads and closes its connections. In-flight puts fail; blocking calls fail
+   * or finish. Idempotent.
    */
   @Override
   void close();

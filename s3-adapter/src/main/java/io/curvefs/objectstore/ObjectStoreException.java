@@ -4,29 +4,26 @@ import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A call on an {@link ObjectStore} that did not succeed. The message names the thing and the
- * remedy, never a secret.
+ * Thrown when an {@link ObjectStore} call fails. The message names the affected resource and the
+ * fix, and never contains a secret.
  */
 public final class ObjectStoreException extends IOException {
 
-  /** Why it did not succeed. */
+  /** The cause of the failure. */
   public enum Kind {
     /** No object has this key. */
     NOT_FOUND,
     /** The bucket does not exist. */
     NO_SUCH_BUCKET,
-    /** Credentials are missing or wrong, or do not allow this. */
+    /** Credentials are missing or wrong, or do not permit the operation. */
     ACCESS_DENIED,
-    /** No connection could be made or kept, after all repetitions. */
+    /** No connection could be established or kept, after all retries. */
     UNREACHABLE,
-    /**
-     * The store answers with errors of its own, asks for less, or answers too late, after all
-     * repetitions.
-     */
+    /** The store returned server errors, throttled the client or timed out, after all retries. */
     OVERLOADED,
-    /** The bytes are not those that were written, after all repetitions. */
+    /** The data read differs from the data written, after all retries. */
     CORRUPT,
-    /** Anything else the store refuses; repeating it is of no use. */
+    /** Any other rejection by the store; not retryable. */
     REJECTED
   }
 
@@ -42,7 +39,8 @@ public final class ObjectStoreException extends IOException {
   }
 
   /**
-   * The caller's thread was interrupted; its interrupt flag must be set again by whoever caught it.
+   * Creates the exception for an interrupted call. The code that caught the interrupt must restore
+   * the thread's interrupt flag.
    */
   public static ObjectStoreException interrupted(String doing, Throwable cause) {
     return new ObjectStoreException(Kind.REJECTED, "interrupted while " + doing, cause);

@@ -7,13 +7,14 @@ import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Counters of one {@link ObjectStore}. They count what happens on the wire: every attempt is a
- * request, so a put that needed three attempts is three PUTs and two retries. Any thread may count
- * and read.
+ * Counters of one {@link ObjectStore}, at the wire level: every attempt is a request, so a put that
+ * needed three attempts counts as three PUTs and two retries. Thread-safe.
  */
 public final class ObjectStoreMetrics {
 
-  /** The requests that are told apart. Both ways to delete are DELETE. */
+  /**
+   * The request types that are counted separately. Single and batch deletes both count as DELETE.
+   */
   public enum Verb {
     PUT,
     GET,
@@ -22,7 +23,10 @@ public final class ObjectStoreMetrics {
     HEAD
   }
 
-  /** How many attempts of one verb have begun and ended, and the time the latter took together. */
+  /**
+   * The numbers of started and finished attempts of one verb, and the total duration of the
+   * finished ones.
+   */
   private record Attempts(LongAdder begun, LongAdder ended, LongAdder nanos) {}
 
   private final Map<Verb, Attempts> attempts = new EnumMap<>(Verb.class);
@@ -33,7 +37,7 @@ public final class ObjectStoreMetrics {
   private final LongAdder bytesReceived = new LongAdder();
   private final LongAdder outages = new LongAdder();
 
-  /** {@link System#nanoTime} since when the store has not answered; null while it does. */
+  /** The {@link System#nanoTime} at which the current outage began; null if there is none. */
   private volatile @Nullable Long awaySince;
 
   public ObjectStoreMetrics() {
@@ -42,12 +46,15 @@ public final class ObjectStoreMetrics {
     }
   }
 
-  /** One attempt begins. */
+  /** Counts the start of an attempt. */
   public void request(Verb verb) {
     of(verb).begun.increment();
   }
 
-  /** An attempt ended, well or not, so long after its first byte was sent. */
+  /**
+   * Counts the end of an attempt, successful or not, with its duration since its first byte was
+   * sent.
+   */
   public void ended(Verb verb, long nanos) {
     of(verb).ended.increment();
     of(verb).nanos.add(nanos);
@@ -62,17 +69,20 @@ public final class ObjectStoreMetrics {
     return of(verb).ended.sum();
   }
 
-  /** The time that the attempts which have ended took together. */
+  /** Returns the total duration of the finished attempts. */
   public long nanos(Verb verb) {
     return of(verb).nanos.sum();
   }
 
-  /** An attempt failed and another one will follow. */
+  /** Counts a failed attempt that will be retried. */
   public void retry() {
     retries.increment();
   }
 
-  /** A GET took far longer than its peers and is sent again; this is not a retry. */
+  /**
+   * Counts a GET that is reissued because it took far longer than comparable GETs. This is not a
+   * retry.
+   */
   public void getReissued() {
     reissuedGets.increment();
   }
@@ -81,48 +91,48 @@ public final class ObjectStoreMetrics {
     return reissuedGets.sum();
   }
 
-  /** A call ended in an {@link ObjectStoreException}. */
+  /** Counts a call that failed with an {@link ObjectStoreException}. */
   public void error() {
     errors.increment();
   }
 
   /**
-   * The store does not answer.
+   * Records that the store has stopped responding.
    *
-   * @param sinceNanos by {@link System#nanoTime}
+   * @param sinceNanos the start of the outage, from {@link System#nanoTime}
    */
   public void outageBegan(long sinceNanos) {
     awaySince = sinceNanos;
     outages.increment();
   }
 
-  /** The store answers again. */
+  /** Records that the store is responding again. */
   public void outageEnded() {
     awaySince = null;
   }
 
-  /** How often the store has stopped answering. */
+  /** Returns the number of outages so far. */
   public long outages() {
     return outages.sum();
   }
 
-  /** For how long the store has not answered now; 0 while it does. */
+  /** Returns the duration of the current outage; 0 if there is none. */
   public double outageSeconds() {
     Long since = awaySince;
     return since == null ? 0 : (System.nanoTime() - since) / 1e9;
   }
 
-  /** An attempt to write this many bytes begins. */
+  /** Counts the bytes of an upload attempt when it starts. */
   public void sent(long bytes) {
     bytesSent.add(bytes);
   }
 
-  /** This many bytes of an object arrived. */
+  /** Counts received bytes of an object. */
   public void received(long bytes) {
     bytesReceived.add(bytes);
   }
 
-  /** All counters, each exact, not necessarily of the same instant. */
+  /** Returns all counters. Each is exact, but they are not read atomically as a set. */
   public Snapshot snapshot() {
     return new Snapshot(
         of(Verb.PUT).begun.sum(),
@@ -139,10 +149,10 @@ public final class ObjectStoreMetrics {
   /**
    * The counters since the store was opened.
    *
-   * @param retries attempts that failed and were followed by another
+   * @param retries failed attempts that were retried
    * @param errors calls that ended in an exception
-   * @param bytesSent bytes of object bodies handed to attempts
-   * @param bytesReceived bytes of object bodies that arrived, good or not
+   * @param bytesSent object bytes submitted in upload attempts
+   * @param bytesReceived object bytes received, whether valid or not
    */
   public record Snapshot(
       long puts,

@@ -1,6 +1,6 @@
 package io.curvefs.objectstore;
 
-/** How to prove to an S3 endpoint who we are. */
+/** Credentials for authenticating to an S3 endpoint. */
 public sealed interface S3Credentials {
 
   /**

@@ -7,14 +7,14 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where a bucket is and who may use it.
+ * A bucket's address and the credentials to access it.
  *
  * @param bucket 3 to 63 letters, digits, dots, dashes or underscores
- * @param endpoint {@code http://} or {@code https://} URL of the S3 service; empty for AWS's own
- * @param region such as {@code us-east-1}, which most other stores accept too
- * @param credentials hidden by {@link #toString} as far as they are secret
- * @param virtualHost whether requests name the bucket in the host ({@code bucket.host/key}), as
- *     some services want it, or in the path ({@code host/bucket/key})
+ * @param endpoint the {@code http://} or {@code https://} URL of the S3 service; empty for AWS
+ * @param region for example {@code us-east-1}, which most other stores also accept
+ * @param credentials the credentials; {@link #toString} hides their secret part
+ * @param virtualHost whether to use virtual-hosted addressing ({@code bucket.host/key}), which some
+ *     services require, instead of path-style addressing ({@code host/bucket/key})
  */
 public record S3Location(
     String bucket, String endpoint, String region, S3Credentials credentials, boolean virtualHost) {
@@ -48,17 +48,17 @@ public record S3Location(
     }
   }
 
-  /** A bucket that requests name in the path, which most services take. */
+  /** Creates a location with path-style addressing, which most services accept. */
   public S3Location(String bucket, String endpoint, String region, S3Credentials credentials) {
     this(bucket, endpoint, region, credentials, false);
   }
 
-  /** The same, named the other way. */
+  /** Returns a copy with the given addressing style. */
   public S3Location withVirtualHost(boolean inHost) {
     return new S3Location(bucket, endpoint, region, credentials, inHost);
   }
 
-  /** Why the bucket cannot stand in the host name; empty if it can. */
+  /** Returns the reason why virtual-hosted addressing is impossible; empty if it is possible. */
   public String hostObstacle() {
     return hostObstacle(bucket, endpoint);
   }
@@ -73,12 +73,12 @@ public record S3Location(
         : "";
   }
 
-  /** What requests go to. */
+  /** Returns the base URL for requests. */
   public URI url() {
     return URI.create(endpoint.isEmpty() ? "https://s3." + region + ".amazonaws.com" : endpoint);
   }
 
-  /** The endpoint as messages name it. */
+  /** Describes the endpoint for messages. */
   public String display() {
     return endpoint.isEmpty() ? "AWS S3 in " + region : endpoint;
   }
@@ -114,7 +114,10 @@ public record S3Location(
         "'" + endpoint + "' is not an endpoint such as http://host:9000: check --endpoint", cause);
   }
 
-  /** Of a file system's bucket; without stored keys, with the credentials of this process. */
+  /**
+   * Returns the location of a file system's bucket. Uses this process's default credentials if the
+   * configuration has no keys.
+   */
   public static S3Location of(ObjectStoreConfig config) {
     S3Credentials credentials =
         config.getAccessKey().isEmpty()

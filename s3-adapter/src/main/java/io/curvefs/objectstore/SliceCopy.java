@@ -10,21 +10,24 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Copies the visible pieces of a chunk into one new slice, as compactions do. For one thread. */
+/** Copies the visible extents of a chunk into one new slice, for compaction. Not thread-safe. */
 public final class SliceCopy {
-  /** Old objects that were read last; more blocks of a chunk may begin with the same ones. */
+  /**
+   * Number of recently read source objects to cache, because later extents of the chunk may need
+   * them again.
+   */
   private static final int SOURCES_KEPT = 4;
 
-  /** One block on its way from old objects to a new one. */
+  /** Buffer in which a new block is assembled from the source objects. */
   private final ByteBuffer block = ByteBuffer.allocateDirect(Layout.BLOCK_BYTES);
 
-  /** Asked before each object is written. */
+  /** Checked before each object is written; throws to abort the copy. */
   @FunctionalInterface
   public interface Permit {
     void require() throws IOException;
   }
 
-  /** The visible pieces, backed by the new slice; neighbours become one. */
+  /** Returns the visible extents remapped to the new slice, with adjacent extents merged. */
   public static List<Extent> placed(List<Extent> visible, SliceId slice) {
     int length = visible.stream().mapToInt(Extent::getLength).sum();
     List<Extent> placed = new ArrayList<>();
@@ -51,9 +54,10 @@ public final class SliceCopy {
   }
 
   /**
-   * Writes the objects that {@link #placed} refers to. After a failure any of them may be there.
+   * Writes the objects that {@link #placed} references. After a failure, any subset of them may
+   * exist.
    *
-   * @param uuid of the file system
+   * @param uuid the file system's UUID
    */
   public void write(
       ObjectStore store, String uuid, List<Extent> visible, SliceId slice, Permit permit)
@@ -95,8 +99,8 @@ public final class SliceCopy {
   }
 
   /**
-   * Objects that are copied from. They are read whole, however little of them is visible: only so
-   * is their checksum compared, and a damaged one does not get a right one.
+   * Reads and caches source objects. Each is read whole, even if little of it is visible, so that
+   * its checksum is verified and corrupt data is never rewritten with a valid checksum.
    */
   private static final class Sources {
     private final ObjectStore store;

@@ -1,8 +1,9 @@
 /**
- * The object store as the rest of CurveFS sees it: the {@link io.curvefs.objectstore.ObjectStore}
- * port, its errors and counters, where a bucket is, and how keys are laid out in it.
+ * The object store abstraction for the rest of CurveFS: the {@link
+ * io.curvefs.objectstore.ObjectStore} interface, its errors and counters, bucket locations, and the
+ * key layout.
  *
- * <p>Must not know: any S3 SDK, HTTP, slices and their ages, caches, or who calls it.
+ * <p>Must not depend on any S3 SDK, HTTP, slices and their ages, caches, or its callers.
  */
 @NullMarked
 package io.curvefs.objectstore;

@@ -3,9 +3,10 @@ package io.curvefs.space;
 import java.util.Comparator;
 
 /**
- * A block group: 128 MiB of a volume, the unit in which space is dealt to raft groups.
+ * Identifies a block group: 128 MiB of a volume, the unit in which space is assigned to Raft
+ * groups.
  *
- * @param index of the group on its volume, 0 to 2^31 - 2
+ * @param index the group's index on its volume, 0 to 2^31 - 2
  */
 public record BlockGroupId(VolumeNumber volume, int index) implements Comparable<BlockGroupId> {
   private static final Comparator<BlockGroupId> ORDER =
@@ -18,10 +19,10 @@ public record BlockGroupId(VolumeNumber volume, int index) implements Comparable
   }
 
   /**
-   * Some blocks of this group.
+   * Returns a range of this group's blocks.
    *
-   * @param first the first one, counted from the group's begin
-   * @param count 1 or more, and not beyond a whole group's end
+   * @param first the first block, relative to the start of the group
+   * @param count 1 or more; the range must end within a full-sized group
    */
   public BlockRange range(int first, int count) {
     if (first < 0 || count > VolumeLayout.GROUP_BLOCKS - first) {

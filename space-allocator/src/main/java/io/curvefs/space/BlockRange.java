@@ -4,11 +4,11 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Neighbouring blocks of one volume. May reach over the borders of groups.
+ * A contiguous range of blocks on one volume. May span block groups.
  *
- * @param address of the first block: the volume in the upper 16 bits, the number of the block in
- *     the lower 48. Positive, and stored as it is
- * @param count of blocks, 1 or more
+ * @param address the first block's address: the volume number in the upper 16 bits and the block
+ *     number in the lower 48. Positive, and stored in this form
+ * @param count the number of blocks, 1 or more
  */
 public record BlockRange(long address, int count) implements Comparable<BlockRange> {
   private static final int VOLUME_SHIFT = 48;
@@ -25,9 +25,10 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
   }
 
   /**
-   * A range by its parts.
+   * Creates a range from its components.
    *
-   * @param block number of the first block on its volume, counted from the end of the header area
+   * @param block the number of the first block on its volume, counted from the end of the header
+   *     area
    */
   public static BlockRange of(VolumeNumber volume, long block, int count) {
     if (block < 0 || block >= VolumeLayout.BLOCKS_MAX) {
@@ -45,7 +46,7 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
     return address & BLOCK_MASK;
   }
 
-  /** Number of the first block behind the range. */
+  /** Number of the first block after the range. */
   public long end() {
     return block() + count;
   }
@@ -64,7 +65,7 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
     return new BlockGroupId(volume(), (int) (block() / VolumeLayout.GROUP_BLOCKS));
   }
 
-  /** The first block, counted from the begin of its group. */
+  /** Index of the first block within its group. */
   public int firstInGroup() {
     return (int) (address & VolumeLayout.GROUP_BLOCKS - 1);
   }
@@ -74,15 +75,15 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
     return other.address == address + count;
   }
 
-  /** Whether some block is in both. */
+  /** Whether the two ranges share a block. */
   public boolean overlaps(BlockRange other) {
     return address < other.address + other.count && other.address < address + count;
   }
 
   /**
-   * Blocks of this range.
+   * Returns a subrange.
    *
-   * @param first counted from the range's begin
+   * @param first the first block, relative to the start of this range
    * @param blocks 1 or more
    */
   public BlockRange part(int first, int blocks) {
@@ -93,10 +94,10 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
   }
 
   /**
-   * The same blocks, cut wherever a multiple of some number of blocks is reached on the volume.
+   * Splits the range at every block number of the volume that is a multiple of the given size.
    *
-   * @param blocks a power of two: {@link VolumeLayout#GROUP_BLOCKS}, or how many a stored piece of
-   *     a bitmap has
+   * @param blocks a power of two: {@link VolumeLayout#GROUP_BLOCKS}, or the number of blocks in a
+   *     stored bitmap segment
    */
   public List<BlockRange> cutAtEvery(int blocks) {
     if (Integer.bitCount(blocks) != 1 || blocks < 0) {
@@ -112,7 +113,7 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
     return parts;
   }
 
-  /** By volume, then by place. */
+  /** Orders by volume, then by block number. */
   @Override
   public int compareTo(BlockRange other) {
     int byPlace = Long.compare(address, other.address);

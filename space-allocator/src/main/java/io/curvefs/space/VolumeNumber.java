@@ -1,10 +1,10 @@
 package io.curvefs.space;
 
 /**
- * A volume, among all that the cluster knows.
+ * Identifies a volume within the cluster.
  *
- * @param value 1 to 32,767: so the address of a block is a positive long, which sorts as it is, and
- *     0 is left to say "none"
+ * @param value 1 to 32,767, so that a block address is a positive long that sorts naturally, and 0
+ *     can mean "none"
  */
 public record VolumeNumber(int value) implements Comparable<VolumeNumber> {
   /** The largest number a volume can have. */

@@ -4,9 +4,9 @@ import java.util.Collection;
 import java.util.Set;
 
 /**
- * On which volumes blocks may lie.
+ * The volumes on which blocks may be allocated.
  *
- * @param numbers none: on any
+ * @param numbers the volume numbers; empty means any volume
  */
 public record VolumeSet(Set<Integer> numbers) {
   public static final VolumeSet ANY = new VolumeSet(Set.of());

@@ -2,16 +2,16 @@ package io.curvefs.space;
 
 import java.util.regex.Pattern;
 
-/** What volumes are called by. Pure. */
+/** Formats the URIs that identify volumes. Pure. */
 public final class VolumeUri {
   private static final Pattern PASSWORD = Pattern.compile("(://[^/@%:]*)[%:][^/@]*@");
 
-  /** It may have any characters. */
+  /** An iSCSI password may contain any character. */
   private static final Pattern ISCSI_PASSWORD = Pattern.compile("^(iscsi://[^/@%]+)%.*@");
 
   private VolumeUri() {}
 
-  /** A URI as it may be shown to anybody: without the password. */
+  /** Returns the URI without its password, safe to display. */
   public static String shown(String uri) {
     Pattern password = uri.startsWith("iscsi:") ? ISCSI_PASSWORD : PASSWORD;
     return password.matcher(uri).replaceFirst("$1@");

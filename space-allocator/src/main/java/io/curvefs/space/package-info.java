@@ -1,6 +1,6 @@
 /**
- * Names of places on block volumes: volumes, block groups, ranges of blocks. Pure values, which
- * metaserver and client share. Knows nothing of who owns a block, nor of devices.
+ * Addresses on block volumes: volumes, block groups and block ranges. Pure value types shared by
+ * metaserver and client. Independent of block ownership and devices.
  */
 @NullMarked
 package io.curvefs.space;

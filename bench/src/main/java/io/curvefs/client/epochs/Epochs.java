@@ -18,17 +18,17 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * The benchmark: two mounts that stand for two hosts, and a local directory with the same files
- * beside them. For one use.
+ * Benchmarks training epochs on two mounts that simulate two hosts, with a local directory of the
+ * same files as the baseline. Single use.
  */
 public final class Epochs {
-  /** How long a command of the installation may take. */
+  /** Timeout for each command run in the installation. */
   public static final Duration COMMAND_MAX = Duration.ofMinutes(60);
 
   private static final String DIRECTORY = "train";
   private static final String PRACTICE = "practice";
 
-  /** Keeps the orders of neighbouring seeds apart. */
+  /** Seed multiplier that keeps adjacent seeds from producing the same read orders. */
   private static final long EPOCHS_MAX = 1_000;
 
   private final EpochsOptions options;
@@ -37,14 +37,16 @@ public final class Epochs {
   private final TrainingSet set;
   private final EpochsReport report;
 
-  /** A host and the set as it sees it. */
+  /** A simulated host and the dataset as accessed through its mount. */
   private record Reader(Host host, TrainingCopy copy) {}
 
-  /** Counts epochs: each has an order of its own. */
+  /** Epoch counter; gives each epoch a different read order. */
   private long epoch;
 
   /**
-   * @param installation where nothing runs yet; stays the caller's
+   * Creates the benchmark.
+   *
+   * @param installation an installation with no processes started yet; the caller retains ownership
    */
   public Epochs(EpochsOptions options, Installation installation) throws IOException {
     this.options = options;
@@ -54,7 +56,7 @@ public final class Epochs {
     report = new EpochsReport(options, set);
   }
 
-  /** Measures everything, once. */
+  /** Runs all measurements once. */
   public EpochsReport run() throws IOException {
     installation.say("starting S3, metaserver, memcached");
     cluster.start(options, set.bytes());
@@ -72,7 +74,7 @@ public final class Epochs {
     for (Workload workload : Workload.values()) {
       List<Part> parts = workload.parts(set);
       if (parts.isEmpty()) {
-        continue; // a set without large files
+        continue; // the dataset has no large files
       }
       cold(workload, parts, first);
       secondHost(workload, parts, first, second);
@@ -88,9 +90,9 @@ public final class Epochs {
   }
 
   /**
-   * Writes what is read later, by a mount of its own: those that read may be read-only.
+   * Writes the datasets through a separate mount, because the reader mounts may be read-only.
    *
-   * @return the objects of the practice
+   * @return the objects of the JIT warmup dataset
    */
   private Map<String, Long> writeAll() throws IOException {
     Host writer = cluster.mount("writer", "");
@@ -127,13 +129,13 @@ public final class Epochs {
     return copy;
   }
 
-  /** Until all processes are compiled and connected; nothing of it counts. */
+  /** Reads a small dataset until all processes are JIT-compiled and connected. Not measured. */
   private void practise(Host host) throws IOException {
     TrainingSet few = practice();
     try (TrainingCopy copy =
         new TrainingCopy(few, host.root().resolve(PRACTICE), options.readers())) {
       for (int i = 0; i < options.practiceRounds(); i++) {
-        host.makeCold(); // but for memcached, which has everything after the first round
+        host.makeCold(); // except for memcached, which holds all data after the first round
         copy.read(nextOrder());
         host.makeDiskWarm(copy.files());
         copy.read(nextOrder());
@@ -150,7 +152,8 @@ public final class Epochs {
 
   private void secondHost(Workload workload, List<Part> parts, Reader first, Reader second)
       throws IOException {
-    // The first host has filled memcached as it read; what was too fast for that comes now.
+    // The first host populated memcached while reading; add the blocks that were dropped under
+    // load.
     warmUp(first.host, parts, "memcached");
     second.host.makeCold();
     add(workload, Source.SECOND_HOST, read(second, shuffled(parts)));
@@ -160,7 +163,7 @@ public final class Epochs {
       throws IOException {
     warmUp(first.host, parts, "disk");
     for (int round = 0; round < options.rounds(); round++) {
-      // Alternating, so that what drifts on the machine drifts for both.
+      // Alternate the order, so that drift in machine performance affects both equally.
       if (round % 2 == 0) {
         warmLocal(workload, parts, local);
         warmMounted(workload, parts, first);
@@ -191,7 +194,10 @@ public final class Epochs {
     add(workload, Source.S3_ALONE, store.read(some, nextOrder()));
   }
 
-  /** The epoch begins when the command has returned, in the same order; its time counts. */
+  /**
+   * Measures an epoch that starts as soon as a detached warmup is submitted and reads in the same
+   * order. Only the epoch is timed.
+   */
   private void warmupAhead(Workload workload, List<Part> parts, Reader first) throws IOException {
     cluster.flushMemcached();
     first.host.makeCold();
@@ -204,10 +210,10 @@ public final class Epochs {
   }
 
   /**
-   * Brings all that these parts are of into a tier.
+   * Prefetches the files that contain these parts into a cache tier.
    *
-   * @param more options of the command
-   * @return what the command says
+   * @param more additional command options
+   * @return the command's output
    */
   @CanIgnoreReturnValue
   private String warmUp(Host host, List<Part> order, String tier, String... more)

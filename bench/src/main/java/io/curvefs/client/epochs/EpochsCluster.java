@@ -16,8 +16,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Everything a CurveFS needs, on this machine: a slow S3 store, a metaserver, memcached servers, a
- * file system that is bound to them. One caller at a time.
+ * A complete local cluster: an S3 store with added latency, a metaserver, memcached servers and a
+ * file system that uses them. Not thread-safe.
  */
 final class EpochsCluster {
   private static final int FLUSH_MILLIS_MAX = 10_000;
@@ -25,7 +25,7 @@ final class EpochsCluster {
   private static final String FILE_SYSTEM = "epochs";
   private static final String CLUSTER = "epochs";
 
-  /** The store lets everybody in, but an S3 client must name somebody. */
+  /** The store accepts any credentials, but the S3 client requires some. */
   private static final String KEY = "epochs";
 
   private static final int MEMCACHED_SERVERS = 2;
@@ -33,7 +33,7 @@ final class EpochsCluster {
   private static final int META_PORT_PREFERRED = 16_700;
   private static final int MEMCACHED_PORT_PREFERRED = 21_211;
 
-  /** What a memcached server needs beside the values. */
+  /** Factor by which memcached's memory limit exceeds the stored data, to allow for overhead. */
   private static final double MEMCACHED_SPARE = 1.5;
 
   private static final int MEMCACHED_MIB_MIN = 128;
@@ -50,7 +50,7 @@ final class EpochsCluster {
   /**
    * Starts all servers.
    *
-   * @param bytes that memcached is to hold
+   * @param bytes amount of data that memcached must hold
    */
   void start(EpochsOptions options, long bytes) throws IOException {
     List<String> s3 = Commands.s3(installation.path("s3"), BUCKET, s3Port);
@@ -84,21 +84,21 @@ final class EpochsCluster {
     installation.run(installation.curvefs(words), "--meta", Commands.address(metaPort));
   }
 
-  /** Where a client finds the bucket. */
+  /** Returns the bucket's location for an S3 client. */
   S3Location bucket() {
     return new S3Location(
         BUCKET, Commands.endpoint(s3Port), "us-east-1", S3Credentials.of(KEY, KEY));
   }
 
-  /** Where the store keeps the bucket's objects, as files named by their keys. */
+  /** Returns the directory in which the store keeps the bucket's objects, as files named by key. */
   Path objects() {
     return installation.path("s3").resolve(BUCKET);
   }
 
   /**
-   * Mounts the file system once more.
+   * Creates another mount of the file system.
    *
-   * @param more options, separated by commas; may be empty
+   * @param more additional comma-separated mount options; may be empty
    */
   Host mount(String name, String more) throws IOException {
     Path root = installation.mountPoint(name);
@@ -109,7 +109,7 @@ final class EpochsCluster {
     return new Host(installation, root, cache);
   }
 
-  /** The memcached servers forget everything. */
+  /** Removes all items from the memcached servers. */
   void flushMemcached() throws IOException {
     for (int port : memcachedPorts) {
       try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port)) {

@@ -4,17 +4,16 @@ import io.curvefs.client.bench.OptionRange;
 import io.curvefs.client.quickstart.TrainingSet;
 
 /**
- * What to measure.
+ * Parameters of the epochs benchmark.
  *
- * @param shape of the training set
- * @param readers threads that read an epoch
- * @param warmupThreads of a warmup, and of the object store's own rate beside it
- * @param rounds of the warm epochs, whose medians are told
- * @param latencyMillis that the object store adds to each request
- * @param s3BytesPerSecond that the object store's line carries; 0: no limit
- * @param mountOptions of the two mounts that read, separated by commas; empty: the defaults of a
- *     mount
- * @param seed of content and orders
+ * @param shape file counts and sizes of the dataset
+ * @param readers number of threads that read an epoch
+ * @param warmupThreads number of threads for a warmup and for the S3-only baseline
+ * @param rounds number of rounds of warm epochs; the median is reported
+ * @param latencyMillis latency that the object store adds to each request
+ * @param s3BytesPerSecond bandwidth of the object store; 0 for no limit
+ * @param mountOptions comma-separated options of the two reader mounts; empty for the defaults
+ * @param seed random seed for file contents and read orders
  */
 public record EpochsOptions(
     TrainingSet.Shape shape,
@@ -29,16 +28,22 @@ public record EpochsOptions(
   private static final int ROUNDS_MAX = 100;
   private static final int LATENCY_MILLIS_MAX = 10_000;
 
-  /** Of what is read before anything counts, so that all processes are compiled and connected. */
+  /**
+   * The JIT warmup dataset, read before measuring, has the number of small files divided by this
+   * value.
+   */
   private static final int PRACTICE_PART = 4;
 
   private static final int PRACTICE_SAMPLES_MAX = 2_000;
   private static final int PRACTICE_SHARD_BYTES = 16 << 20;
 
-  /** As long as compilers take a tenth of the processors, what is measured is not the mount. */
+  /**
+   * Maximum number of JIT warmup rounds. Results are unreliable while the JIT compilers use a tenth
+   * of the CPU.
+   */
   private static final int PRACTICE_ROUNDS_MAX = 6;
 
-  /** Of a set that is read in a moment, no speed means anything: it is only to be read right. */
+  /** Scales the JIT warmup with the dataset: a tiny dataset tests only correctness, not speed. */
   private static final int SAMPLES_PER_PRACTICE_ROUND = 500;
 
   public EpochsOptions {
@@ -48,7 +53,7 @@ public record EpochsOptions(
     OptionRange.require("--latency-millis", latencyMillis, 0, LATENCY_MILLIS_MAX);
   }
 
-  /** A smaller set of the same kind. */
+  /** Returns the shape of the smaller dataset used for JIT warmup. */
   TrainingSet.Shape practice() {
     int samples = Math.max(1, Math.min(PRACTICE_SAMPLES_MAX, shape.samples() / PRACTICE_PART));
     return new TrainingSet.Shape(
@@ -58,7 +63,7 @@ public record EpochsOptions(
         Math.min(PRACTICE_SHARD_BYTES, shape.shardBytes()));
   }
 
-  /** How often that is read by each host. */
+  /** Returns how many times each host reads the JIT warmup dataset. */
   int practiceRounds() {
     return Math.max(1, Math.min(PRACTICE_ROUNDS_MAX, shape.samples() / SAMPLES_PER_PRACTICE_ROUND));
   }

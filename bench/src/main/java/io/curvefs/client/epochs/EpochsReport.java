@@ -12,7 +12,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.OptionalDouble;
 
-/** What was found, for people and for scripts. Owned by the thread that measures. */
+/** Results of the epochs benchmark, as text or JSON. Confined to the measuring thread. */
 public final class EpochsReport {
   private final EpochsOptions options;
   private final long bytes;
@@ -32,7 +32,9 @@ public final class EpochsReport {
   }
 
   /**
-   * @param newSeconds that everything took
+   * Records the total duration.
+   *
+   * @param newSeconds duration of the whole benchmark
    */
   void end(double newSeconds) {
     seconds = newSeconds;
@@ -42,7 +44,7 @@ public final class EpochsReport {
     return passes.getOrDefault(workload, Map.of()).getOrDefault(source, List.of());
   }
 
-  /** Of files and records that were not what had been written. */
+  /** Returns the total size of the files and records that differed from the data written. */
   public long wrongBytes() {
     return passes.values().stream()
         .flatMap(sources -> sources.values().stream())
@@ -51,7 +53,7 @@ public final class EpochsReport {
         .sum();
   }
 
-  /** Median of the ratios of each round. */
+  /** Returns the median of the per-round throughput ratios. */
   private OptionalDouble ratio(Workload workload, Source source) {
     Source other = source.comparedWith();
     if (other == null) {
@@ -77,7 +79,7 @@ public final class EpochsReport {
     return rounds.stream().mapToLong(Pass::s3Gets).sum();
   }
 
-  /** For people: a table of each workload. */
+  /** Returns the human-readable report, with one table per workload. */
   public String text() {
     StringBuilder text = new StringBuilder();
     text.append(

@@ -15,7 +15,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.Optional;
 
-/** A mount with a cache directory of its own, which stands for a host. */
+/** Simulates a host with a mount that has its own cache directory. */
 final class Host implements AutoCloseable {
   private static final Duration END_MAX = Duration.ofSeconds(30);
 
@@ -26,8 +26,10 @@ final class Host implements AutoCloseable {
   private final MountProbe probe;
 
   /**
-   * @param root where it is mounted
-   * @param cache its cache directory
+   * Attaches to a running mount.
+   *
+   * @param root the mount point
+   * @param cache the mount's cache directory
    */
   Host(Installation installation, Path root, Path cache) throws IOException {
     this.root = root;
@@ -41,25 +43,25 @@ final class Host implements AutoCloseable {
     return root;
   }
 
-  /** What it has asked of others so far. */
+  /** Returns counts of the requests that the mount has sent so far. */
   MountRequests requests() throws IOException {
     return probe.read().requests();
   }
 
-  /** Nothing is cached on this host any more. */
+  /** Drops all caches on this host. */
   void makeCold() throws IOException {
     mount.dropCaches();
-    // A remount changes nothing here, but the kernel forgets what it knows of the mount and nobody
-    // uses. The variable has mount(8) make the call of old, which lets FUSE's options pass.
+    // The remount changes no options, but makes the kernel drop the mount's unused cache entries.
+    // The variable makes mount(8) use the legacy system call, which accepts FUSE's options.
     installation.run("env", "LIBMOUNT_FORCE_MOUNT2=always", "mount", "-i", "-o", "remount", root);
     Children.pause(MountProbe.KERNEL_MILLIS);
   }
 
   /**
-   * Content that is cached on this host is on its disk alone, and not in the kernel's cache of
-   * that.
+   * Drops the memory caches, so that cached data remains only in the disk cache and not in the page
+   * cache.
    *
-   * @param files that the kernel may have pages of
+   * @param files files that may have pages in the page cache
    */
   void makeDiskWarm(Collection<Path> files) throws IOException {
     PageCache.dropMany(files);
@@ -68,7 +70,7 @@ final class Host implements AutoCloseable {
     Children.pause(MountProbe.KERNEL_MILLIS);
   }
 
-  /** Unmounts, and waits for the end of the process. */
+  /** Unmounts and waits for the mount process to exit. */
   @Override
   public void close() throws IOException {
     Optional<ProcessHandle> process = ProcessHandle.of(mount.pid());

@@ -1,11 +1,11 @@
 package io.curvefs.client.epochs;
 
 /**
- * One epoch.
+ * Result of one epoch.
  *
- * @param reads files, or records of them
- * @param s3Gets requests that the mount sent to the object store meanwhile; 0 where there is none
- * @param wrongBytes of files or records whose checksum was not theirs
+ * @param reads number of files or records read
+ * @param s3Gets GET requests that the mount sent during the epoch; 0 if no mount is involved
+ * @param wrongBytes total size of the files or records with a checksum mismatch
  */
 record Pass(double seconds, int reads, long bytes, long s3Gets, long wrongBytes) {
   double bytesPerSecond() {
@@ -16,7 +16,7 @@ record Pass(double seconds, int reads, long bytes, long s3Gets, long wrongBytes)
     return reads / seconds;
   }
 
-  /** The same, with what the mount asked of the object store. */
+  /** Returns a copy with the given number of S3 GET requests. */
   Pass withS3Gets(long gets) {
     return new Pass(seconds, reads, bytes, gets, wrongBytes);
   }

@@ -2,7 +2,7 @@ package io.curvefs.client.epochs;
 
 import org.jspecify.annotations.Nullable;
 
-/** Where an epoch finds its bytes, and what it is compared with. */
+/** The tier that serves an epoch's reads, and the baseline that it is compared with. */
 enum Source {
   COLD("cold", "cold: nothing cached", null, ""),
   S3_ALONE("s3_alone", "the S3 client alone", null, ""),
@@ -25,22 +25,22 @@ enum Source {
     this.ratioName = ratioName;
   }
 
-  /** For scripts. */
+  /** Returns the name used in JSON keys. */
   String key() {
     return key;
   }
 
-  /** For people. */
+  /** Returns the human-readable name. */
   String title() {
     return title;
   }
 
-  /** Whose rate its own is divided by. */
+  /** Returns the baseline that this source's throughput is divided by, or null. */
   @Nullable Source comparedWith() {
     return comparedWith;
   }
 
-  /** Key of that ratio. */
+  /** Returns the JSON key of the ratio to the baseline. */
   String ratioKey() {
     return key + "_" + ratioName;
   }

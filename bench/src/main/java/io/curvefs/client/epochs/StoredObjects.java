@@ -18,7 +18,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
 
-/** How fast objects can be had, through the client that the mount uses. One caller at a time. */
+/** Measures object read throughput with the same S3 client that a mount uses. Not thread-safe. */
 final class StoredObjects implements AutoCloseable {
   private final ObjectStore store;
   private final int threads;
@@ -32,9 +32,9 @@ final class StoredObjects implements AutoCloseable {
   }
 
   /**
-   * Blocks and their lengths, by key.
+   * Returns the length of each block object, by key.
    *
-   * @param bucket directory with a file for each object
+   * @param bucket directory with one file per object
    */
   static Map<String, Long> in(Path bucket) throws IOException {
     Map<String, Long> objects = new TreeMap<>();
@@ -49,7 +49,7 @@ final class StoredObjects implements AutoCloseable {
     return objects;
   }
 
-  /** Gets each object once, shuffled; what arrives is checked. */
+  /** Reads each object once in shuffled order; the responses are validated. */
   Pass read(Map<String, Long> objects, long shuffle) throws IOException {
     List<Map.Entry<String, Long>> order = new ArrayList<>(objects.entrySet());
     Collections.shuffle(order, new Random(shuffle));

@@ -3,15 +3,15 @@ package io.curvefs.client.epochs;
 import io.curvefs.client.quickstart.TrainingSet;
 import java.util.List;
 
-/** What is read in an epoch. */
+/** The access pattern of an epoch. */
 enum Workload {
-  /** Each small file, whole. */
+  /** Reads each small file in full. */
   FILES("small files", ""),
 
-  /** Records of the large files, at random places. */
+  /** Reads records of the large files at random offsets. */
   RECORDS("records of large files", "records_"),
 
-  /** Each large file, from beginning to end. */
+  /** Reads each large file sequentially. */
   SHARDS("whole large files", "shards_");
 
   private final String title;
@@ -26,12 +26,12 @@ enum Workload {
     return title;
   }
 
-  /** What its keys for scripts begin with. */
+  /** Returns the prefix of this workload's JSON keys. */
   String keyPrefix() {
     return keyPrefix;
   }
 
-  /** What an epoch reads, each once. */
+  /** Returns the file ranges that an epoch reads, each once. */
   List<TrainingSet.Part> parts(TrainingSet set) {
     return switch (this) {
       case FILES -> set.wholeSamples();
@@ -40,7 +40,7 @@ enum Workload {
     };
   }
 
-  /** Whether an object of this length belongs to it. */
+  /** Returns whether an object of this length belongs to this workload's files. */
   boolean hasObjectOf(long bytes) {
     return switch (this) {
       case FILES -> bytes >= TrainingSet.SAMPLE_BYTES_MIN && bytes <= TrainingSet.SAMPLE_BYTES_MAX;

@@ -1,8 +1,8 @@
 /**
- * The benchmark {@code bench/epochs}: an installation of its own on this machine, shuffled epochs
- * of a training set from each place that may hold it, and their ratios. Starts the same commands
- * that a person would, and knows nothing of what happens within them but what {@link
- * io.curvefs.client.mount.MountHandle} tells everybody. Knows no command line.
+ * The {@code bench/epochs} benchmark: starts a temporary local cluster, reads shuffled epochs of a
+ * training dataset from each tier, and reports the throughput ratios. It runs the same commands as
+ * a user and observes mounts only through {@link io.curvefs.client.mount.MountHandle}. It does no
+ * command-line parsing.
  */
 @NullMarked
 package io.curvefs.client.epochs;

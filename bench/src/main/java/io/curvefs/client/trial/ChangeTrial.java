@@ -9,8 +9,8 @@ import java.util.Random;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Random changes through all mounts at once, while files are defragmented and servers and mounts
- * die.
+ * Makes random changes through all mounts concurrently, while files are defragmented and
+ * metaservers and mounts are killed.
  */
 final class ChangeTrial {
   private static final int KILL_PAUSE_MILLIS = 500;
@@ -27,7 +27,7 @@ final class ChangeTrial {
       changers.add(
           new Changer("own-" + i, List.of(mounts.get(i)), findings, new Random(seed(seed, i))));
     }
-    // Of those files that both mounts change in turn there is one writer.
+    // A single writer changes the shared files, alternating between the mounts.
     changers.add(new Changer("shared", mounts, findings, new Random(seed(seed, changers.size()))));
     defragger = new Defragger(cluster, findings, new Random(seed(seed, changers.size())));
   }
@@ -42,12 +42,12 @@ final class ChangeTrial {
     }
   }
 
-  /** What dies while files are changed. */
+  /** Kills processes while files are being changed. */
   interface Deaths {
     /**
-     * The part of one thread.
+     * Runs one killer thread's share.
      *
-     * @param thread below {@link Killers#THREADS}
+     * @param thread thread index, less than {@link Killers#THREADS}
      */
     void run(int thread) throws IOException;
   }
@@ -56,7 +56,7 @@ final class ChangeTrial {
     run(seconds, thread -> killers.run(thread, kills, KILL_PAUSE_MILLIS));
   }
 
-  /** Changes files until all deaths are died, and for so long at least. */
+  /** Changes files until all kills are done, and for at least {@code seconds}. */
   void run(int seconds, Deaths deaths) throws IOException {
     long end = System.nanoTime() + seconds * 1_000_000_000L;
     AtomicInteger killing = new AtomicInteger(Killers.THREADS);
@@ -85,14 +85,14 @@ final class ChangeTrial {
         });
   }
 
-  /** Reads every file, while others are changed. */
+  /** Verifies every file; may run concurrently with changes. */
   void compare() throws IOException {
     for (Changer changer : changers) {
       changer.compare();
     }
   }
 
-  /** Every file is read a last time, by every mount. */
+  /** Verifies every file a final time through every mount. */
   void end() throws IOException {
     for (Changer changer : changers) {
       changer.end();

@@ -19,8 +19,8 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Changes the files of a directory at random, and knows what they must hold. Thread-safe: who
- * compares them waits for the end of a change.
+ * Changes the files of a directory at random and models their expected contents. Thread-safe:
+ * verification waits for the current change to finish.
  */
 final class Changer {
   private static final int FILES_MAX = 12;
@@ -36,10 +36,10 @@ final class Changer {
   private final Random random;
   private final Map<String, FileModel> files = new TreeMap<>();
 
-  /** Fair: changes follow each other without a pause. */
+  /** A fair lock, because back-to-back changes would otherwise starve verification. */
   private final ReentrantLock turn = new ReentrantLock(true);
 
-  /** What was going on when a call failed. */
+  /** The current operation, recorded in case a call fails. */
   private String doing = "";
 
   private @Nullable Renaming renaming;
@@ -47,7 +47,9 @@ final class Changer {
   private record Renaming(String from, String to) {}
 
   /**
-   * @param mounts one of which is chosen for each visit of a file
+   * Creates a mutator.
+   *
+   * @param mounts the mounts, of which one is picked at random for each operation
    */
   Changer(String directory, List<TrialMount> mounts, Findings findings, Random random) {
     this.directory = directory;
@@ -67,7 +69,7 @@ final class Changer {
     void through(TrialMount mount) throws IOException;
   }
 
-  /** Works through any mount, and copes with what becomes of it meanwhile. */
+  /** Runs the operation through a random mount, and resynchronizes the model if it fails. */
   private void takeTurn(Work work) throws IOException {
     turn.lock();
     try {
@@ -84,7 +86,7 @@ final class Changer {
     }
   }
 
-  /** Visits a file. */
+  /** Makes one random change: unlinks, renames or modifies a file. */
   void change() throws IOException {
     takeTurn(this::changeOne);
   }
@@ -98,7 +100,7 @@ final class Changer {
       }
       findings.changes.incrementAndGet();
     } catch (FailedCallException e) {
-      // No space is no failure: what dead mounts had reserved is not back yet.
+      // ENOSPC is expected: blocks reserved by killed mounts may not have been released yet.
       if (e.errno() != FailedCallException.NO_SPACE) {
         throw e;
       }
@@ -128,7 +130,7 @@ final class Changer {
       Files.delete(path(mount, name));
       files.remove(name);
     } else {
-      // While it is open, and written to.
+      // Unlink the file while it is open, then write to it.
       try (OpenFile file = OpenFile.open(path(mount, name))) {
         Files.delete(path(mount, name));
         files.remove(name);
@@ -171,7 +173,7 @@ final class Changer {
         sync(file, model, name);
       }
     }
-    model.synced(); // close(2) waits for that
+    model.synced(); // close(2) makes the data durable
     if (random.nextInt(4) == 0) {
       TrialMount reader = mounts.get(random.nextInt(mounts.size()));
       reader.awaitAlive();
@@ -255,7 +257,8 @@ final class Changer {
   }
 
   /**
-   * A call has failed, so nothing is sure but what was synced: what is there counts from now on.
+   * Resynchronizes the model after a failed call. Only synced data is guaranteed, so the actual
+   * state is checked and becomes the expected state.
    */
   private void lookAgain(TrialMount mount, IOException cause) throws IOException {
     IOException last = cause;
@@ -310,7 +313,9 @@ final class Changer {
     findings.verified.addAndGet(names.size());
   }
 
-  /** Whether what may have happened to names has happened. */
+  /**
+   * Determines whether an interrupted rename, unlink or create took effect, and reports lost files.
+   */
   private void settleNames(Set<String> names) {
     Renaming begun = renaming;
     renaming = null;
@@ -334,12 +339,14 @@ final class Changer {
     }
   }
 
-  /** Reads every file between two changes: each of these ended with a close, which keeps bytes. */
+  /**
+   * Verifies every file between two changes. Each change ends with a close, so its data is durable.
+   */
   void compare() throws IOException {
     takeTurn(this::readAll);
   }
 
-  /** Everything is read a last time, by every mount, and removed by the caller. */
+  /** Verifies all files a final time through every mount. The caller removes them. */
   void end() throws IOException {
     for (TrialMount mount : mounts) {
       mount.dropCaches();

@@ -8,12 +8,15 @@ import java.util.Random;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
-/** Defragments beside everything else; now and then it dies of itself. One thread. */
+/**
+ * Runs defragmentation alongside the other activity, sometimes with a crash point armed.
+ * Single-threaded.
+ */
 final class Defragger {
   private static final int PAUSE_MILLIS = 2_000;
   private static final int PERCENT_WISHES = 40;
 
-  /** A point is passed for that time, at most. */
+  /** The crash triggers at the n-th hit of the crash point, with n at most this value. */
   private static final int COUNT_MAX = 6;
 
   private static final List<FaultPoint> POINTS =
@@ -33,7 +36,9 @@ final class Defragger {
     this.random = random;
   }
 
-  /** One run. That metaservers are gone meanwhile is no finding. */
+  /**
+   * Runs one defragmentation. A failure caused by unavailable metaservers is not a test failure.
+   */
   void run() throws IOException {
     Children.Ended ended = cluster.defrag(wish());
     findings.defrags.incrementAndGet();

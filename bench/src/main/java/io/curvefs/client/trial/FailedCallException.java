@@ -2,7 +2,7 @@ package io.curvefs.client.trial;
 
 import java.io.IOException;
 
-/** A system call that failed, and with what. */
+/** A failed system call and its errno. */
 final class FailedCallException extends IOException {
   private static final long serialVersionUID = 1;
 

@@ -5,8 +5,8 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * What a file must hold. After a crash, each byte may be the one that was synced last, or one of
- * those that were written since. Owned by one thread.
+ * The expected contents of a file. After a crash, each byte may have its last synced value or any
+ * value written since. Not thread-safe.
  */
 final class FileModel {
   private byte[] current = new byte[0];
@@ -14,10 +14,10 @@ final class FileModel {
   private final List<Change> unsynced = new ArrayList<>();
 
   /**
-   * One change, done or perhaps done.
+   * An unsynced change that may or may not have been applied.
    *
-   * @param bytes what it puts there
-   * @param lengthMin shortest length that the file may have on the way through it
+   * @param bytes the data that it writes
+   * @param lengthMin the shortest length that the file can have during the change
    */
   @SuppressWarnings("ArrayRecordComponent") // never compared
   private record Change(int offset, byte[] bytes, int lengthMin, int lengthMax) {}
@@ -26,7 +26,7 @@ final class FileModel {
     return current.length;
   }
 
-  /** A write, of which as much was done as {@code done} says; the rest may have been. */
+  /** Records a write. The first {@code done} bytes were written; the rest may have been. */
   void write(int offset, byte[] bytes, int done) {
     int before = current.length;
     int end = Math.max(before, offset + bytes.length);
@@ -37,7 +37,7 @@ final class FileModel {
     }
   }
 
-  /** Another length that was set, or perhaps was. */
+  /** Records a truncate; if not {@code done}, it may or may not have been applied. */
   void truncate(int length, boolean done) {
     int before = current.length;
     int from = Math.min(before, length);
@@ -48,7 +48,7 @@ final class FileModel {
     }
   }
 
-  /** A hole that was made, or perhaps was. */
+  /** Records a punched hole; if not {@code done}, it may or may not have been applied. */
   void punch(int offset, int length, boolean done) {
     int end = Math.min(current.length, offset + length);
     if (offset >= end) {
@@ -60,13 +60,13 @@ final class FileModel {
     }
   }
 
-  /** Everything that was done is durable. */
+  /** Marks all completed changes as durable. */
   void synced() {
     synced = current.clone();
     unsynced.clear();
   }
 
-  /** Bytes that differ from what the file must hold, when nothing has crashed. */
+  /** Counts the bytes that differ from the expected contents, assuming no crash. */
   long wrong(byte[] actual) {
     long wrong = Math.abs(actual.length - current.length);
     int both = Math.min(actual.length, current.length);
@@ -76,7 +76,10 @@ final class FileModel {
     return wrong;
   }
 
-  /** Bytes that a file cannot have after a crash. From now on it must hold what it has. */
+  /**
+   * Counts the bytes that no crash can explain, then adopts the actual contents as the expected
+   * ones.
+   */
   long wrongAfterCrash(byte[] actual) {
     long wrong =
         mayHaveLength(actual.length) ? 0 : Math.max(1, Math.abs(actual.length - synced.length));

@@ -20,11 +20,11 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** Fills the volume to the last block, deletes half of the files at random, and again. */
+/** Repeatedly fills the volume to the last block and deletes a random half of the files. */
 final class FillTrial {
   private static final String DIRECTORY = "fill";
 
-  /** They lie in many partitions, so that each raft group has some. */
+  /** Enough directories to spread over many partitions, so that every Raft group has some. */
   private static final int DIRECTORIES = 24;
 
   private static final int THREADS = 4;
@@ -43,7 +43,7 @@ final class FillTrial {
   private final Random random;
   private final AtomicLong nextFile = new AtomicLong();
 
-  /** Files by number: their length, all of it synced. */
+  /** The synced length of each file, by file number. */
   private final Map<Long, Long> files = new ConcurrentSkipListMap<>();
 
   FillTrial(
@@ -68,7 +68,7 @@ final class FillTrial {
     }
   }
 
-  /** Fills the volume to its last block while processes die, and reads everything. */
+  /** Fills the volume to its last block while processes are killed, then verifies all files. */
   void fill(String name, Killers killers, int kills) throws IOException {
     write(
         THREADS,
@@ -90,8 +90,9 @@ final class FillTrial {
   }
 
   /**
-   * Has several write side by side while processes die; then metaservers only, as long as somebody
-   * writes: raft groups lend each other blocks when these are scarce.
+   * Runs concurrent writers while processes are killed. After the planned kills, keeps crashing
+   * metaservers until the writers finish, to cover the loans between Raft groups that occur when
+   * space is scarce.
    */
   private void write(int writers, Crew.Task work, Killers killers, int kills) throws IOException {
     AtomicInteger writing = new AtomicInteger(writers);
@@ -121,7 +122,7 @@ final class FillTrial {
     crew.share(THREADS, doomed.subList(0, doomed.size() * percent / 100), this::delete);
   }
 
-  /** Deletes all files, and looks whether their space comes back on the disk beneath too. */
+  /** Deletes all files and checks that the backing files release the space too. */
   void deleteAll(String name) throws IOException {
     long used = cluster.space().used();
     long backing = cluster.backingBytes();
@@ -156,9 +157,9 @@ final class FillTrial {
   }
 
   /**
-   * Writes files into each directory until it takes not a block more: side by side, for each waits
-   * until it is sure. What died with a mount during {@link #fillOnce} has come back, and may be
-   * much.
+   * Writes files into each directory until no further block can be allocated. Directories are
+   * filled in parallel, because each waits before ENOSPC is final. Much space may have been
+   * recovered from mounts killed during {@link #fillOnce}.
    */
   private void fillToTheLast(Killers killers) throws IOException {
     AtomicBoolean scarce = new AtomicBoolean();
@@ -167,7 +168,9 @@ final class FillTrial {
   }
 
   /**
-   * @param scarce a file did not fit, into whichever directory
+   * Fills one directory.
+   *
+   * @param scarce set once a file has failed to fit in any directory
    */
   private void fillToTheLast(int directory, AtomicBoolean scarce) throws IOException {
     Content content = new Content(options.seed(), PIECE_BYTES);
@@ -193,13 +196,13 @@ final class FillTrial {
     NOTHING
   }
 
-  /** A file of that length, or as much of it as there is room for; repeated when the mount dies. */
+  /** Writes a file of the given length, or as much as fits. Retries if the mount dies. */
   private Outcome write(int mount, long file, long length, Content content) throws IOException {
     for (int tries = 0; ; tries++) {
       mounts.get(mount).awaitAlive();
       long written = 0;
       try (OpenFile out = OpenFile.create(path(mount, file))) {
-        out.truncate(0); // of an attempt that the mount did not survive
+        out.truncate(0); // discard data from an attempt during which the mount died
         boolean full = false;
         while (written < length && !full) {
           long pieceEnd = written - written % PIECE_BYTES + PIECE_BYTES;
@@ -225,12 +228,12 @@ final class FillTrial {
         if (tries == RETRY_MAX) {
           throw e;
         }
-        Children.pause(RETRY_MILLIS); // a process that ends is there a little longer than its mount
+        Children.pause(RETRY_MILLIS); // a dying process outlives its mount briefly
       }
     }
   }
 
-  /** Reads every file through another mount than has written it. */
+  /** Verifies every file, using a different mount than the one that wrote it. */
   private void verify() throws IOException {
     for (TrialMount mount : mounts) {
       mount.dropCaches();

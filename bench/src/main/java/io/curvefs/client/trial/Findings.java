@@ -10,7 +10,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
-/** What is wrong, and what was done, counted by all threads. Thread-safe. */
+/** Counts the errors found and the operations performed by all crash test threads. Thread-safe. */
 final class Findings {
   final AtomicLong wrongBytes = new AtomicLong();
   final AtomicLong leakedBlocks = new AtomicLong();
@@ -52,7 +52,10 @@ final class Findings {
     }
   }
 
-  /** The most of any look: what is lost once is lost at the next look too. */
+  /**
+   * Records leaked blocks. Keeps the maximum, not the sum, because every later check finds the same
+   * leak again.
+   */
   void leaked(long blocks, String when) {
     if (blocks > 0) {
       leakedBlocks.accumulateAndGet(blocks, Math::max);
@@ -68,16 +71,16 @@ final class Findings {
   }
 
   /**
-   * A process has died.
+   * Records a process death.
    *
-   * @param at where it was told to; empty: it was killed
+   * @param at the crash point that triggered; empty if the process was killed with SIGKILL
    */
   void died(FaultPoint.Role role, Optional<FaultPoint> at) {
     (role == FaultPoint.Role.METASERVER ? serverKills : clientKills).incrementAndGet();
     at.map(deathsAt::get).ifPresent(AtomicLong::incrementAndGet);
   }
 
-  /** The points of the way of blocks at which the fewest have died: none, or equally many. */
+  /** Returns the role's crash points that have triggered least often. */
   List<FaultPoint> rarest(FaultPoint.Role role) {
     Map<Long, List<FaultPoint>> byDeaths =
         FaultPoint.of(role).stream()
@@ -85,7 +88,7 @@ final class Findings {
     return byDeaths.values().iterator().next();
   }
 
-  /** How often a process has died at each point. */
+  /** Returns how often each crash point has triggered. */
   Map<FaultPoint, Long> deathsAt() {
     Map<FaultPoint, Long> deaths = new EnumMap<>(FaultPoint.class);
     deathsAt.forEach((point, count) -> deaths.put(point, count.get()));

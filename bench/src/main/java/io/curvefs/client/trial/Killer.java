@@ -14,15 +14,18 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
 /**
- * Ends the lives of processes of one kind, most of them at a point of the way of blocks, and those
- * first at which the fewest have died; brings them back, and after each death looks at the space
- * and compares files. One thread.
+ * Kills and restarts processes of one role, mostly at crash points in the block life cycle,
+ * preferring the points that have triggered least often. After each kill it runs fsck and verifies
+ * files. Single-threaded.
  */
 final class Killer {
-  /** At whatever moment, by SIGKILL. */
+  /** Percentage of kills done with SIGKILL at an arbitrary moment. */
   private static final int PERCENT_SUDDEN = 15;
 
-  /** How long points are waited for: the rarest, then all. On a full volume files wait for room. */
+  /**
+   * How long to wait for a crash point to trigger, first for the least hit ones, then for any. On a
+   * full volume, writes block waiting for space.
+   */
   private static final int PATIENCE_MILLIS = 5_000;
 
   private static final int POLL_MILLIS = 20;
@@ -30,7 +33,7 @@ final class Killer {
   private final FaultPoint.Role role;
   private final List<? extends Mortal> mortals;
 
-  /** Whom to kill at whatever moment. */
+  /** Selects the process to kill with SIGKILL. */
   private final Supplier<Mortal> victims;
 
   private final SpaceChecks checks;
@@ -38,7 +41,7 @@ final class Killer {
   private final Findings findings;
   private final Random random;
 
-  /** Compares files with what they must hold. */
+  /** Compares files with their expected contents. */
   @FunctionalInterface
   interface Comparison {
     void run() throws IOException;
@@ -62,9 +65,9 @@ final class Killer {
   }
 
   /**
-   * Kills so often.
+   * Performs {@code kills} kills.
    *
-   * @param pauseMillis between kills, at most
+   * @param pauseMillis maximum pause between kills
    */
   void run(int kills, int pauseMillis) throws IOException {
     for (int left = kills; left > 0; ) {
@@ -73,14 +76,14 @@ final class Killer {
     }
   }
 
-  /** Kills at the rarest points only, as often as they are reached. */
+  /** Keeps the least hit crash points armed while {@code going} is true, and handles each crash. */
   void lurk(BooleanSupplier going) throws IOException {
     while (going.getAsBoolean()) {
       dieAt(findings.rarest(role), mortals);
     }
   }
 
-  /** Returns how many have died: most often one. */
+  /** Returns the number of processes that died, usually one. */
   private int kill(int max) throws IOException {
     if (random.nextInt(100) >= PERCENT_SUDDEN) {
       List<Mortal> chosen = new ArrayList<>(mortals);
@@ -118,11 +121,14 @@ final class Killer {
     return dead.size();
   }
 
-  /** All are brought back before the space is looked at: two metaservers less are too few. */
+  /**
+   * Restarts all dead processes before running fsck, because there is no quorum with two
+   * metaservers down.
+   */
   private void bury(Map<Mortal, Optional<FaultPoint>> dead) throws IOException {
     long died = System.nanoTime();
     for (Mortal one : dead.keySet()) {
-      one.die(); // unless it has
+      one.die(); // no-op if already dead
       one.live();
     }
     double downSeconds = (System.nanoTime() - died) / 1e9;

@@ -6,11 +6,11 @@ import java.util.List;
 import java.util.Random;
 import java.util.function.BooleanSupplier;
 
-/** Metaservers and mounts are killed side by side, each kind by a thread. */
+/** Kills metaservers and mounts concurrently, with one thread for each role. */
 final class Killers {
   static final int THREADS = 2;
 
-  /** The thread that kills metaservers. */
+  /** Index of the thread that kills metaservers. */
   static final int SERVERS = 0;
 
   private static final int PERCENT_SERVERS = 55;
@@ -47,7 +47,7 @@ final class Killers {
             mountsRandom);
   }
 
-  /** One that leads a data group, if any does. */
+  /** Returns a server that leads a data group, or any server if none does. */
   private static TrialServer leader(List<TrialServer> servers, Random random) {
     int first = random.nextInt(servers.size());
     for (int i = 0; i < servers.size(); i++) {
@@ -60,11 +60,11 @@ final class Killers {
   }
 
   /**
-   * The part of one thread.
+   * Runs one thread's share of the kills.
    *
-   * @param thread below {@link #THREADS}
-   * @param kills of all threads together
-   * @param pauseMillis between kills of a thread, at most
+   * @param thread thread index, less than {@link #THREADS}
+   * @param kills total number of kills over all threads
+   * @param pauseMillis maximum pause between one thread's kills
    */
   void run(int thread, int kills, int pauseMillis) throws IOException {
     int servers = (kills * PERCENT_SERVERS + 50) / 100;
@@ -72,9 +72,10 @@ final class Killers {
   }
 
   /**
-   * Processes die where the fewest have died so far, while somebody does what leads there.
+   * Crashes processes at the least hit crash points while the workload that reaches them is
+   * running.
    *
-   * @param thread below {@link #THREADS}
+   * @param thread thread index, less than {@link #THREADS}
    */
   void lurk(int thread, BooleanSupplier going) throws IOException {
     killer(thread).lurk(going);

@@ -3,19 +3,19 @@ package io.curvefs.client.trial;
 import io.curvefs.fault.DeathWish;
 import java.io.IOException;
 
-/** A process of the trial that dies, and comes back. One thread ends and begins its lives. */
+/** A process that the crash test kills and restarts. A single thread does both. */
 interface Mortal {
-  /** For people. */
+  /** Returns the human-readable name. */
   String name();
 
-  /** By which the process is told where to die. */
+  /** Returns the file that arms crash points in the process. */
   DeathWish wish();
 
   boolean isAlive();
 
-  /** SIGKILL, unless it has died of itself. */
+  /** Sends SIGKILL unless the process has already exited. */
   void die() throws IOException;
 
-  /** Begins a new life; returns when the process serves. */
+  /** Restarts the process and returns once it is serving. */
   void live() throws IOException;
 }

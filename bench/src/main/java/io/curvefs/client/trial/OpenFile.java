@@ -6,7 +6,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Arrays;
 
-/** An open file, whose calls say with which errno they fail. Not thread-safe. */
+/** An open file whose operations report the errno on failure. Not thread-safe. */
 final class OpenFile implements AutoCloseable {
   private static final int MODE = 0644;
   private static final int PIECE_BYTES = 1 << 20;
@@ -36,12 +36,12 @@ final class OpenFile implements AutoCloseable {
     return result;
   }
 
-  /** Writes once; returns how much was taken. */
+  /** Calls pwrite once and returns the number of bytes written. */
   int write(byte[] bytes, long offset) throws IOException {
     return (int) checked("write", LibC.INSTANCE.pwrite(descriptor, bytes, bytes.length, offset));
   }
 
-  /** Everything there is. */
+  /** Reads the whole file. */
   byte[] readAll() throws IOException {
     byte[] all = new byte[0];
     byte[] piece = new byte[PIECE_BYTES];
@@ -72,7 +72,7 @@ final class OpenFile implements AutoCloseable {
     checked("fsync", LibC.INSTANCE.fsync(descriptor));
   }
 
-  /** May be repeated. */
+  /** Closes the file. Idempotent. */
   @Override
   public void close() throws IOException {
     if (descriptor >= 0) {

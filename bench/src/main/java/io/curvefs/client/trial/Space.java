@@ -1,12 +1,12 @@
 package io.curvefs.client.trial;
 
 /**
- * How the volume is used, in blocks.
+ * Space usage of the volume, in blocks.
  *
- * @param betweenGroups free ones on their way from one raft group to another
+ * @param betweenGroups free blocks in transit from one Raft group to another
  */
 record Space(long used, long reserved, long quarantined, long free, long betweenGroups) {
-  /** Nothing is on its way from one owner to another. */
+  /** Returns whether no blocks are reserved, quarantined or in transit between groups. */
   boolean isSettled() {
     return reserved == 0 && quarantined == 0 && betweenGroups == 0;
   }

@@ -7,10 +7,11 @@ import io.curvefs.rpc.Deadline;
 import java.io.IOException;
 import java.time.Duration;
 
-/** Looks at whose the blocks are. */
+/** Checks that no blocks are leaked or allocated twice. */
 final class SpaceChecks {
   /**
-   * Until a dead mount's session has ended, its blocks have rested, and files that it held open.
+   * Long enough for a dead mount's session to expire, and for its blocks and those of the files it
+   * held open to leave quarantine.
    */
   private static final Duration SETTLED_MAX = Duration.ofMinutes(3);
 
@@ -24,7 +25,7 @@ final class SpaceChecks {
     this.findings = findings;
   }
 
-  /** What fsck says; may be asked while everything is in use. */
+  /** Runs fsck and records the result. Safe while the file system is in use. */
   void fsck(String when) throws IOException {
     FsckReport found = cluster.check();
     findings.checks.incrementAndGet();
@@ -42,7 +43,7 @@ final class SpaceChecks {
     }
   }
 
-  /** Waits until nothing is reserved and nothing rests. */
+  /** Waits until no blocks are reserved or quarantined. */
   Space settled(String when) throws IOException {
     Deadline deadline = Deadline.in(SETTLED_MAX);
     while (true) {
@@ -60,7 +61,10 @@ final class SpaceChecks {
     }
   }
 
-  /** When all is quiet, the blocks that are used are those of the files. */
+  /**
+   * Checks that, once the file system is idle, the used blocks equal the total of the files'
+   * blocks.
+   */
   Space sum(TrialMount mount, String when) throws IOException {
     settled(when);
     Deadline deadline = Deadline.in(SETTLED_MAX);

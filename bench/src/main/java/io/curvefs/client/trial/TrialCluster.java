@@ -23,29 +23,32 @@ import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
-/** Three metaservers and volumes in sparse files. Servers are killed by one thread at a time. */
+/**
+ * A cluster of three metaservers with volumes in sparse files. Only one thread at a time may kill
+ * servers.
+ */
 final class TrialCluster {
   static final int SERVERS = 3;
 
-  /** They share the space: what a file has is on both, and so are flushes. */
+  /** Two volumes, so that a file's blocks and flushes span both. */
   private static final int VOLUMES = 2;
 
-  /** How long freed blocks rest. A transfer may take a quarter of it. */
+  /** Quarantine period of freed blocks. The I/O timeout is a quarter of it. */
   static final int QUARANTINE_SECONDS = 4;
 
   private static final String FILE_SYSTEM = "trial";
 
-  /** How long metaservers may have no leader after one death or several. */
+  /** Maximum time without a leader after one or more kills. */
   private static final Duration OUTAGE_MAX = Duration.ofMinutes(2);
 
   private static final long RETRY_MILLIS = 200;
   private static final int PORT_PREFERRED = 17_700;
   private static final int ELECTION_MILLIS = 1_500;
 
-  /** They live for seconds: what the second compiler makes of their code comes too late. */
+  /** Disables C2: the processes live only seconds, too short to benefit from it. */
   private static final String SHORT_LIFE = "CURVEFS_JAVA_FLAGS=-XX:TieredStopAtLevel=1";
 
-  /** What one mount has done, the other sees at once. */
+  /** Disables metadata caching, so that each mount sees the other's changes immediately. */
   private static final String NOTHING_REMEMBERED =
       "attr_timeout=0,entry_timeout=0,negative_timeout=0";
 
@@ -65,7 +68,9 @@ final class TrialCluster {
   }
 
   /**
-   * @param volumeMib of all volumes together
+   * Starts the servers and creates the file system.
+   *
+   * @param volumeMib total size of all volumes
    */
   void start(int volumeMib) throws IOException {
     RpcClient rpc = installation.own(new RpcClient(1));
@@ -112,12 +117,12 @@ final class TrialCluster {
     return new DeathWish(installation.path("wishes").resolve(name));
   }
 
-  /** The same command, run by a process that listens to a wish. */
+  /** Wraps a command so that its process watches a crash point file. */
   private static List<String> mortal(DeathWish wish, List<String> command) {
     return Commands.line("env", SHORT_LIFE, FaultPoint.VARIABLE + "=" + wish.file(), command);
   }
 
-  /** Entries of data groups that the server has applied which has applied most. */
+  /** Returns the highest number of data group log entries that any server has applied. */
   double entriesApplied() {
     return servers.stream().mapToDouble(TrialServer::entriesApplied).max().orElse(0);
   }
@@ -126,7 +131,7 @@ final class TrialCluster {
     return new TrialMount(installation.mountPoint(name), wish("mount-" + name), this);
   }
 
-  /** Mounts, in a process that listens to a wish. */
+  /** Mounts the file system in a process that watches a crash point file. */
   void mountAt(Path root, DeathWish wish) throws IOException {
     String source = Commands.addresses(ports) + "/" + FILE_SYSTEM;
     List<String> command = mortal(wish, installation.mounting(source, root, NOTHING_REMEMBERED));
@@ -138,7 +143,7 @@ final class TrialCluster {
     T make() throws IOException;
   }
 
-  /** Makes a request again while metaservers, which die beside it, cannot answer. */
+  /** Retries a request while metaservers are unavailable because of concurrent kills. */
   private static <T> T insist(Request<T> request) throws IOException {
     Deadline deadline = Deadline.in(OUTAGE_MAX);
     while (true) {
@@ -153,12 +158,15 @@ final class TrialCluster {
     }
   }
 
-  /** A process for each question would cost more than the answer. */
+  /**
+   * Returns an in-process client, because starting a process per query would cost more than the
+   * query.
+   */
   private AdminClient client() {
     return new AdminClient(ports.stream().map(Commands::address).map(HostPort::parse).toList());
   }
 
-  /** How the only pool set is used, as {@code volume usage} says. */
+  /** Returns the usage of the only poolset, as reported by {@code volume usage}. */
   Space space() throws IOException {
     return insist(
         () -> {
@@ -170,7 +178,7 @@ final class TrialCluster {
         });
   }
 
-  /** Whether each block has one owner or none, as {@code fsck} says. */
+  /** Runs {@code fsck}, which checks that each block has at most one owner. */
   FsckReport check() throws IOException {
     return insist(
         () -> {
@@ -181,9 +189,9 @@ final class TrialCluster {
   }
 
   /**
-   * Moves what lies in pieces, as far as it can be moved.
+   * Defragments as many files as possible.
    *
-   * @param dieAt where it is to die, as {@link FaultPoint#VARIABLE} has it; empty: nowhere
+   * @param dieAt the crash point, in the format of {@link FaultPoint#VARIABLE}; empty for none
    */
   Children.Ended defrag(String dieAt) throws IOException {
     List<String> defrag = administering("volume", "defrag", FILE_SYSTEM, "--json");
@@ -191,12 +199,12 @@ final class TrialCluster {
     return installation.children().run(VolumeTrial.COMMAND_MAX, FaultPoint.EXIT_STATUS, command);
   }
 
-  /** Blocks of all files below a directory, as stat(2) says. */
+  /** Returns the total blocks of all files under a directory, according to stat(2). */
   long fileBlocks(Path directory) throws IOException {
     return sum(installation.run("find", directory, "-type", "f", "-printf", "%b\\n")) / 8;
   }
 
-  /** What the volumes' own files take of the disk. */
+  /** Returns the disk space used by the volumes' backing files. */
   long backingBytes() throws IOException {
     return sum(installation.run("stat", "-c", "%b", volumes)) * 512;
   }

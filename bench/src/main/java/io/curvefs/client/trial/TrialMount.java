@@ -9,11 +9,11 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 
-/** A mount that dies and comes back at the same place. Thread-safe. */
+/** A mount that is killed and restarted at the same mount point. Thread-safe. */
 final class TrialMount implements Mortal {
   private static final long POLL_MILLIS = 50;
 
-  /** Longer than any killer needs to bring it back. */
+  /** Longer than any restart after a kill takes. */
   private static final Duration DEAD_MAX = Duration.ofMinutes(10);
 
   private final Path root;
@@ -58,7 +58,7 @@ final class TrialMount implements Mortal {
   @Override
   public synchronized void die() throws IOException {
     knownDead = true;
-    // Before anything is asked of it: the answer might have to wait for metaservers.
+    // Kill before any access to the mount, which could block waiting for the metaservers.
     process.destroyForcibly();
     AbandonedMount.remove(root);
   }
@@ -70,7 +70,7 @@ final class TrialMount implements Mortal {
     knownDead = false;
   }
 
-  /** Waits until it is there. */
+  /** Waits until the mount is running. */
   void awaitAlive() throws IOException {
     Deadline deadline = Deadline.in(DEAD_MAX);
     while (!deadline.hasPassed()) {
@@ -82,7 +82,7 @@ final class TrialMount implements Mortal {
     throw new IOException(name() + " died and was not restarted: --keep preserves its log");
   }
 
-  /** The kernel and the mount forget what they may. */
+  /** Drops the caches of the kernel and the mount. */
   synchronized void dropCaches() throws IOException {
     MountHandle.containing(root).dropCaches();
   }

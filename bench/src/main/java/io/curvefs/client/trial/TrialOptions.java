@@ -3,15 +3,15 @@ package io.curvefs.client.trial;
 import io.curvefs.client.bench.OptionRange;
 
 /**
- * What to try.
+ * Parameters of the crash test.
  *
- * @param volumeMib of the volume
- * @param fillRounds how often the volume is filled
- * @param kills of servers and mounts, in all
- * @param seconds of random changes at least
- * @param minutes after which no further round begins
- * @param sparseGib length of the file that is truncated
- * @param seed of everything that is random
+ * @param volumeMib size of the volume
+ * @param fillRounds number of times the volume is filled
+ * @param kills total number of metaserver and mount kills
+ * @param seconds minimum duration of the random changes
+ * @param minutes time after which no further round starts
+ * @param sparseGib length of the sparse file that is truncated
+ * @param seed seed for all random choices
  */
 public record TrialOptions(
     int volumeMib, int fillRounds, int kills, int seconds, int minutes, int sparseGib, long seed) {

@@ -3,10 +3,13 @@ package io.curvefs.client.trial;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** What was found, for people and for scripts. */
+/** Results of the crash test, as text or JSON. */
 public record TrialReport(
     TrialOptions options, Findings findings, TruncateTrial.Result truncate, double seconds) {
-  /** Blocks were lost or given twice, bytes were wrong, or fsck said anything else. */
+  /**
+   * Returns whether blocks were leaked or allocated twice, data was wrong, or fsck reported another
+   * problem.
+   */
   public boolean anythingWrong() {
     return findings.anythingWrong();
   }
@@ -47,7 +50,7 @@ public record TrialReport(
     return values;
   }
 
-  /** For people. */
+  /** Returns the human-readable report. */
   public String text() {
     StringBuilder text = new StringBuilder();
     values().forEach((key, value) -> text.append("%-26s %s%n".formatted(key, value)));

@@ -13,7 +13,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletionException;
 
-/** A metaserver that dies and comes back at the same port. */
+/** A metaserver that is killed and restarted on the same port. */
 record TrialServer(
     String name, DeathWish wish, Children.Restartable process, int port, RpcClient rpc)
     implements Mortal {
@@ -34,12 +34,12 @@ record TrialServer(
     process.begin();
   }
 
-  /** A data group; not when it does not answer. */
+  /** Returns whether the server leads a data group; false if it does not respond. */
   boolean leads() {
     return sumOverDataGroups("curvefs.raft.leader") > 0;
   }
 
-  /** Of data groups; 0 when it does not answer. */
+  /** Returns the number of data group log entries applied; 0 if the server does not respond. */
   double entriesApplied() {
     return sumOverDataGroups("curvefs.raft.applied.index");
   }

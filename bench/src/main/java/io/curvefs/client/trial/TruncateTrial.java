@@ -8,13 +8,19 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Random;
 
-/** How long the space of a very long file with many holes takes to come back, and what it costs. */
+/**
+ * Measures the time and the Raft log entries needed to reclaim the space of a very large sparse
+ * file after a truncate.
+ */
 final class TruncateTrial {
   private static final int WRITTEN_BYTES = 2 << 20;
   private static final long GIB = 1L << 30;
   private static final long POLL_MILLIS = 200;
 
-  /** Until blocks have rested, and raft groups have given back those that they need no more. */
+  /**
+   * Long enough for blocks to leave quarantine and for Raft groups to return those they no longer
+   * need.
+   */
   private static final Duration ROOM_MAX = Duration.ofMinutes(3);
 
   private final TrialOptions options;
@@ -37,8 +43,10 @@ final class TruncateTrial {
   }
 
   /**
-   * @param seconds until all blocks were free again
-   * @param entries of raft that it took meanwhile, those of idle groups included
+   * Measurements of one truncate.
+   *
+   * @param seconds time until all blocks were free again
+   * @param entries Raft log entries applied in that time, including those of idle groups
    */
   record Result(double seconds, double callSeconds, double entries, long blocks) {}
 

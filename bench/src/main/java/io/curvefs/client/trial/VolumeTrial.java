@@ -7,19 +7,25 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 
-/** The trial: fills, changes under kills, and a long truncate, on two mounts. For one use. */
+/**
+ * The volume crash test: fills the volume, changes files while processes are killed, and truncates
+ * a large sparse file, on two mounts. Single use.
+ */
 public final class VolumeTrial {
-  /** How long a command of the installation may take. */
+  /** Timeout for each command run in the installation. */
   public static final Duration COMMAND_MAX = Duration.ofMinutes(10);
 
   private static final int PERCENT_KILLS_IN_FILLS = 30;
 
-  /** Of the files of a full volume, deleted before others are changed. */
+  /** Percentage of files deleted from a full volume to make space for the random changes. */
   private static final int PERCENT_ROOM = 15;
 
   private static final int ROUNDS_UNTIL_EMPTIED = 10;
 
-  /** Raft groups give block groups back that were empty for half a minute: time to die of it. */
+  /**
+   * Raft groups return block groups that have been empty for 30 s; this leaves time to hit the
+   * crash points on that path.
+   */
   private static final int QUIET_MILLIS = 90_000;
 
   private final TrialOptions options;
@@ -27,7 +33,9 @@ public final class VolumeTrial {
   private final Findings findings;
 
   /**
-   * @param installation where nothing runs yet; stays the caller's
+   * Creates the test.
+   *
+   * @param installation an installation with no processes started yet; the caller retains ownership
    */
   public VolumeTrial(TrialOptions options, Installation installation) {
     this.options = options;
@@ -35,7 +43,7 @@ public final class VolumeTrial {
     this.findings = new Findings(installation::say);
   }
 
-  /** Tries everything, once. */
+  /** Runs all scenarios once. */
   public TrialReport run() throws IOException {
     findings.say("starting three metaservers and two mounts");
     TrialCluster cluster = new TrialCluster(installation);
@@ -69,13 +77,13 @@ public final class VolumeTrial {
   }
 
   /**
-   * Fills the volume, then changes files: most often while it is nearly full, so that raft groups
-   * lend each other blocks; now and then while it is nearly empty, so that they give block groups
-   * back.
+   * Fills the volume, then changes files. In most rounds the volume stays nearly full, so that Raft
+   * groups lend each other blocks; in some it is emptied, so that they return block groups.
    */
   private void round(int round, Killers killers, FillTrial fills, ChangeTrial changes)
       throws IOException {
-    // A metaserver and a mount each time: a single kill would always be a metaserver's.
+    // Allot kills in pairs of a metaserver and a mount: a single kill would always go to a
+    // metaserver.
     int pairsInFills = options.kills() * PERCENT_KILLS_IN_FILLS / 100 / 2;
     int inFill = 2 * share(pairsInFills, round);
     int inChanges = share(options.kills() - 2 * pairsInFills, round);
@@ -108,7 +116,7 @@ public final class VolumeTrial {
     return has;
   }
 
-  /** The part of one round. */
+  /** Returns one round's share of a total. */
   private int share(int all, int round) {
     int rounds = options.fillRounds();
     return (int) ((long) all * round / rounds) - (int) ((long) all * (round - 1) / rounds);

@@ -1,9 +1,9 @@
 /**
- * The trial of volumes, {@code bench/volume}: an installation of its own on this machine whose
- * servers and mounts are killed at random while files are filled, changed and removed; every byte
- * is compared with a model, and every block with its owners. Starts the same commands that a person
- * would, and knows nothing of what happens within them. Asks about the space as they do; parses no
- * command line.
+ * The volume crash test, {@code bench/volume}. It starts a temporary local cluster and kills
+ * servers and mounts at random while files are written, changed and removed. Every byte is compared
+ * with a model, and every block's ownership is checked. It runs the same commands as a user, treats
+ * the processes as black boxes, and queries space usage as the commands do. It does no command-line
+ * parsing.
  */
 @NullMarked
 package io.curvefs.client.trial;

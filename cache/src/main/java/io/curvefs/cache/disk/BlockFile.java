@@ -7,12 +7,12 @@ import java.nio.channels.FileChannel;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where a block's bytes are, just opened.
+ * An open cache file that contains a block.
  *
- * @param content has the content from {@code offset} on
- * @param tail see {@link BlockFormat}; null: it follows the content
- * @param plain whether the file is the block's own, and its content alone
- * @param direct whether reads bypass the page cache, and so must be aligned
+ * @param content channel in which the block's content starts at {@code offset}
+ * @param tail see {@link BlockFormat}; null if the tail follows the content in the file
+ * @param plain whether the file contains only this block's content
+ * @param direct whether reads bypass the page cache and must therefore be aligned
  */
 record BlockFile(
     FileChannel content, long offset, @Nullable ByteBuffer tail, boolean plain, boolean direct)

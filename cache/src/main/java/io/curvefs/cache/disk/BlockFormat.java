@@ -8,32 +8,36 @@ import java.util.UUID;
 import java.util.zip.CRC32C;
 
 /**
- * The bytes of a block's file, version 1, all integers big-endian:
+ * The on-disk format of a cached block, version 1, all integers big-endian:
  *
  * <pre>
- *   content                 id.length() bytes, first so that it lies on page boundaries
- *   checksums               one CRC32C (int) per started 16 KiB of content
- *   magic                   8 bytes "CurveBlk"
- *   version                 int, 1
- *   namespace               2 longs, the UUID of the file system
- *   slice, index, length    long, int, int
- *   checksum                CRC32C (int) of everything from the checksums to here
+ * content                 id.length() bytes, first so that it is page-aligned
+ * checksums               one CRC32C (int) per 16 KiB of content, rounded up
+ * magic                   8 bytes "CurveBlk"
+ * version                 int, 1
+ * namespace               2 longs, the UUID of the file system
+ * slice, index, length    long, int, int
+ * checksum                CRC32C (int) of everything from the checksums to here
  * </pre>
  *
- * What follows the content is called the tail. It proves whose bytes these are, so that a file
- * under a wrong name is as bad as a flipped bit; and a range is checked without reading the whole
+ * Everything after the content is called the tail. It identifies the block, so a misnamed file is
+ * detected like a flipped bit, and it allows a range to be verified without reading the whole
  * block.
  *
- * <p>The file of a short block ({@link #isShort}) is its content and nothing else, so that a kernel
- * can read it by itself. What the name does not say of the tail, the checksums and the last one, is
- * the file's attribute {@link #ATTRIBUTE}: few enough bytes for most file systems to keep them with
- * the inode. Where files have no attributes, the tail follows as in others. Pure.
+ * <p>The file of a short block ({@link #isShort}) contains only the content, so that the kernel can
+ * read it directly. The parts of the tail that cannot be derived from the name (the content
+ * checksums and the final checksum) are stored in the extended attribute {@link #ATTRIBUTE}, which
+ * is small enough for most file systems to keep in the inode. Without xattr support, the tail
+ * follows the content as usual. This class is stateless and does no I/O.
  */
 final class BlockFormat {
-  /** Content bytes under one checksum. Divides a page. */
+  /** Content bytes covered by one checksum. Divides the page size. */
   static final int PIECE_BYTES = 16 << 10;
 
-  /** Of the user's extended attributes, xattr(7). A short name leaves room for what it has. */
+  /**
+   * Name of the attribute in the user namespace, see xattr(7). A short name leaves more inode space
+   * for the value.
+   */
   static final String ATTRIBUTE = "crc";
 
   private static final long MAGIC = 0x4375727665426c6bL; // CurveBlk
@@ -47,17 +51,20 @@ final class BlockFormat {
     return pieces * Integer.BYTES + FOOTER_BYTES;
   }
 
-  /** The most that a block's file has. */
+  /** Returns the size of a block's file including the tail. */
   static int fileBytes(BlockId id) {
     return id.length() + tailBytes(id);
   }
 
-  /** Whether the block's file is its content alone, if its file system can do that. */
+  /**
+   * Returns whether the block is stored without a trailing tail, provided the file system supports
+   * xattrs.
+   */
   static boolean isShort(BlockId id) {
     return id.length() < WholeFile.BYTES_MIN;
   }
 
-  /** Whether a file of that length can be the block's, and whole. */
+  /** Returns whether a complete file of this block can have the given length. */
   static boolean canBe(BlockId id, long fileBytes) {
     return fileBytes == fileBytes(id) || (isShort(id) && fileBytes == id.length());
   }
@@ -66,7 +73,7 @@ final class BlockFormat {
     return tailBytes(id) - FOOTER_BYTES + Integer.BYTES;
   }
 
-  /** What a short block's file has for {@link #ATTRIBUTE}. */
+  /** Returns the value of {@link #ATTRIBUTE} for a short block. */
   static ByteBuffer attribute(BlockId id, ByteBuffer tail) {
     return ByteBuffer.allocate(attributeBytes(id))
         .put(tail.slice(0, attributeBytes(id) - Integer.BYTES))
@@ -75,9 +82,9 @@ final class BlockFormat {
   }
 
   /**
-   * The tail that {@link #attribute} was made of.
+   * Reconstructs the tail from a value produced by {@link #attribute}.
    *
-   * @throws CorruptBlockException if it cannot be the block's
+   * @throws CorruptBlockException if the value cannot belong to the block
    */
   static ByteBuffer tailOf(UUID namespace, BlockId id, ByteBuffer attribute)
       throws CorruptBlockException {
@@ -90,7 +97,7 @@ final class BlockFormat {
     return tail.putInt(tail.position() - Integer.BYTES, attribute.getInt(last)).flip();
   }
 
-  /** The tail of a file with this content, ready to be written. */
+  /** Builds the tail for this content, ready to be written. */
   static ByteBuffer tail(UUID namespace, BlockId id, List<ByteBuffer> content) {
     ByteBuffer tail = ByteBuffer.allocate(tailBytes(id));
     for (ByteBuffer part : content) {
@@ -103,7 +110,7 @@ final class BlockFormat {
   }
 
   /**
-   * Checks that {@code tail} is whole and belongs to the block.
+   * Checks that {@code tail} is intact and belongs to the block.
    *
    * @throws CorruptBlockException if not
    */
@@ -120,10 +127,11 @@ final class BlockFormat {
   }
 
   /**
-   * Checks content against a checked tail.
+   * Verifies content against an already checked tail.
    *
-   * @param offset where in the block the content starts; at a piece, as each of its buffers does
-   * @throws CorruptBlockException if a checksum differs
+   * @param offset offset of the content in the block; it and the start of each buffer must be
+   *     aligned to {@link #PIECE_BYTES}
+   * @throws CorruptBlockException on a checksum mismatch
    */
   static void checkContent(BlockId id, ByteBuffer tail, int offset, List<ByteBuffer> content)
       throws CorruptBlockException {
@@ -147,7 +155,7 @@ final class BlockFormat {
     tail.putInt((int) checksum.getValue());
   }
 
-  /** Checksum of the piece that starts at {@code from}. */
+  /** Returns the checksum of the {@link #PIECE_BYTES} range that starts at {@code from}. */
   private static int checksum(ByteBuffer part, int from) {
     CRC32C checksum = new CRC32C();
     checksum.update(part.slice(from, Math.min(PIECE_BYTES, part.limit() - from)));

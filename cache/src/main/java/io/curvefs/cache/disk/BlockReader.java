@@ -7,9 +7,11 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 
-/** Reads a block's file, believing nothing. */
+/** Reads a block's cache file and verifies everything it reads. */
 final class BlockReader {
-  /** Of direct reads: a multiple of what any device asks for, and longer than any tail. */
+  /**
+   * Alignment of direct reads: a multiple of any device's requirement, and longer than any tail.
+   */
   static final int ALIGNMENT = 4096;
 
   private static final ThreadLocal<ByteBuffer> DIRECT_TAIL =
@@ -20,10 +22,11 @@ final class BlockReader {
   private BlockReader() {}
 
   /**
-   * Fills the buffers with checked content.
+   * Fills the buffers with verified content.
    *
-   * @param from where in the block to start; at a piece, as each of the buffers does
-   * @throws CorruptBlockException if the file is not the whole, undamaged block
+   * @param from start offset in the block; it and the start of each buffer must be aligned to
+   *     {@link BlockFormat#PIECE_BYTES}
+   * @throws CorruptBlockException if the file is truncated, damaged or not this block's
    */
   static void read(BlockFile file, UUID namespace, BlockId id, int from, List<ByteBuffer> into)
       throws IOException {
@@ -54,14 +57,14 @@ final class BlockReader {
     return tail.flip();
   }
 
-  /** Returns the tail, which follows the content. */
+  /** Reads the content and returns the tail that follows it. */
   private static ByteBuffer readWithTail(
       BlockFile file, BlockId id, int from, List<ByteBuffer> into) throws IOException {
-    // One byte more than there should be: a file that has it is none of ours.
+    // Read one extra byte to detect a file that is too long.
     ByteBuffer tail = ByteBuffer.allocate(BlockFormat.tailBytes(id) + 1);
     boolean toTheEnd = from + into.stream().mapToInt(ByteBuffer::remaining).sum() == id.length();
     if (toTheEnd) {
-      List<ByteBuffer> both = new ArrayList<>(into); // one read of the disk
+      List<ByteBuffer> both = new ArrayList<>(into); // a single disk read
       both.add(tail);
       read(file, from, both, 1);
     } else {
@@ -73,7 +76,7 @@ final class BlockReader {
     return tail.flip();
   }
 
-  /** Fills the buffers, but for so many bytes at their end that may be missing. */
+  /** Fills the buffers, tolerating up to {@code missingMax} missing bytes at the end. */
   private static void read(BlockFile file, int from, List<ByteBuffer> into, int missingMax)
       throws IOException {
     if (file.offset() + from > 0) {

@@ -7,66 +7,68 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 
 /**
- * What is remembered of the uses of blocks, cached or not, to decide which are worth their room.
- * Time is counted in uses. Deterministic. Not thread-safe.
+ * Access history of blocks, cached or not, used for admission and eviction decisions. Time is
+ * measured in accesses. Deterministic. Not thread-safe.
  *
- * <p>How often a block is used is estimated by a count-min sketch of saturating counters that are
- * halved now and then, as in TinyLFU (Einziger, Friedman, Manes, 2017). How long blocks may take to
- * be used again is learned from those that were: a training job that reads its set in a new random
- * order each epoch returns to each block after up to two epochs, and never sooner to those it has
- * just read.
+ * <p>Access frequency is estimated with a count-min sketch of saturating counters that are halved
+ * periodically, as in TinyLFU (Einziger, Friedman, Manes, 2017). The typical reuse distance is
+ * learned from blocks that are accessed again: a training job that reshuffles its dataset each
+ * epoch returns to a block after up to two epochs, and recently read blocks are not reused any
+ * sooner than others.
  */
 final class BlockUses {
   private static final int ROWS = 4;
   private static final int COUNT_MAX = 15;
 
-  /** A newcomer must have been used more often than its victim by more than this. */
+  /** A candidate's access count must exceed the victim's by more than this. */
   private static final int COUNT_MARGIN = 1;
 
-  /** The counters are halved after this many uses for each block that is cached. */
+  /** The counters are halved after this many accesses per cached block. */
   private static final int USES_PER_BLOCK = 10;
 
   private static final int BLOCKS_MIN = 64;
 
   /**
-   * Of some blocks the last use is remembered, cached or not: of so many, or up to twice as many,
-   * among as many blocks as are cached.
+   * Last access times are tracked for a sample of blocks, cached or not. The rate is this many, or
+   * up to twice as many, per number of cached blocks.
    */
   private static final int SAMPLES = 512;
 
-  /** For sets so many times as large as the cache. */
+  /** The sample covers datasets of up to this many times the cache size. */
   private static final int SETS_MAX = 8;
 
   private final byte[] counts;
   private long now;
   private long usesUntilHalved = (long) USES_PER_BLOCK * BLOCKS_MIN;
 
-  /** Longest time between two uses of a block: of this stretch of hits, and of the one before. */
+  /** Longest reuse distance in the current window of hits, and in the previous window. */
   private long longest;
 
   private long longestBefore;
   private long hitsOfStretch;
 
-  /** When the sampled blocks were last used, the one that waits longest first. */
+  /** Last access time of each sampled block, oldest first. */
   private final Map<CacheUnit, Long> lastUses = new LinkedHashMap<>();
 
   /**
-   * @param blocksMax most blocks that may be cached; costs 4 to 8 bytes each
+   * Creates an empty sketch.
+   *
+   * @param blocksMax maximum number of cached blocks; each costs 4 to 8 bytes
    */
   BlockUses(int blocksMax) {
     int sketched = Math.max(BLOCKS_MIN, Math.min(blocksMax, 1 << 24));
     counts = new byte[Integer.highestOneBit(sketched * ROWS - 1) << 1];
   }
 
-  /** The time: uses so far. */
+  /** Returns the logical time: the number of accesses so far. */
   long now() {
     return now;
   }
 
   /**
-   * Notes a use.
+   * Records an access.
    *
-   * @param blocks that are cached now
+   * @param blocks number of blocks currently cached
    */
   void count(CacheUnit id, int blocks) {
     now++;
@@ -90,8 +92,9 @@ final class BlockUses {
   }
 
   /**
-   * Blocks that are not cached return too. In a set that is larger than the cache and read in the
-   * same order again and again, none but such do, for as long as every newcomer is let in.
+   * Samples reuse distances, including those of uncached blocks. If a dataset larger than the cache
+   * is scanned repeatedly in the same order and every block is admitted, only uncached blocks are
+   * ever reused.
    */
   private void sample(CacheUnit id, int samplesMax) {
     Long last = lastUses.remove(id);
@@ -104,10 +107,10 @@ final class BlockUses {
   }
 
   /**
-   * Notes that a cached block was used again.
+   * Records a hit on a cached block.
    *
-   * @param after uses since its last one
-   * @param blocks that are cached now
+   * @param after accesses since its previous access
+   * @param blocks number of blocks currently cached
    */
   void returned(long after, int blocks) {
     longest = Math.max(longest, after);
@@ -118,18 +121,21 @@ final class BlockUses {
     }
   }
 
-  /** Whether a block that was last used then has been waiting longer than blocks usually do. */
+  /**
+   * Returns whether a block last accessed at {@code lastUse} has been idle well beyond the usual
+   * reuse distance.
+   */
   boolean isOverdue(long lastUse) {
     long usual = Math.max(longest, longestBefore);
     return now - lastUse > usual + usual / 2;
   }
 
-  /** Whether a block is used clearly more often than another one. */
+  /** Returns whether a block is accessed clearly more often than another. */
   boolean isUsedMore(CacheUnit id, CacheUnit other) {
     return countOf(id) > countOf(other) + COUNT_MARGIN;
   }
 
-  /** Whether a use of the block is remembered. */
+  /** Returns whether the sketch has recorded an access to the block. */
   boolean isKnown(CacheUnit id) {
     return countOf(id) > 0;
   }

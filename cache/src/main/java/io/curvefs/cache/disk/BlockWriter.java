@@ -22,11 +22,13 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes, evicts and pins the files of one directory, within its limits. Any number of threads may
- * write at once: each first claims the room it needs. Thread-safe.
+ * Writes, evicts and pins the files of one cache directory, within its limits. Thread-safe: each
+ * concurrent writer first reserves the space it needs.
  */
 final class BlockWriter {
-  /** Those who write or delete get through in between. */
+  /**
+   * Number of attempts to take the exclusive lock. Writes and deletes can proceed between attempts.
+   */
   private static final int LOCK_ATTEMPTS = 24;
 
   private final CacheDirectory directory;
@@ -36,10 +38,12 @@ final class BlockWriter {
   private final UUID namespace;
   private final TierCounters counters;
 
-  /** Taken for reading while a file is written or deleted, for writing while all are deleted. */
+  /**
+   * Held shared while a file is written or deleted, and exclusively while all files are deleted.
+   */
   private final ReadWriteLock deletingAll = new ReentrantReadWriteLock();
 
-  /** Grows when all is deleted: what was offered before is not written any more. */
+  /** Incremented when all files are deleted, so that blocks offered earlier are discarded. */
   private volatile long generation;
 
   BlockWriter(
@@ -58,9 +62,10 @@ final class BlockWriter {
   }
 
   /**
-   * Refuses a block that could not be held here.
+   * Rejects a block for which no space can be freed.
    *
-   * @throws CacheFullException if only blocks that are held could make room, and none is set aside
+   * @throws CacheFullException if no space is reserved for the block and only held blocks remain to
+   *     be evicted
    */
   void requireRoom(BlockId id) throws IOException {
     if (directory.copies().expecting(id) == null
@@ -69,7 +74,7 @@ final class BlockWriter {
     }
   }
 
-  /** Writes or deletes files, but not while all are deleted. */
+  /** Runs a write or delete under the shared lock, which excludes {@link #deleteAll}. */
   private boolean changing(HangWatch.Question<Boolean, IOException> change) throws IOException {
     deletingAll.readLock().lock();
     try {
@@ -79,25 +84,25 @@ final class BlockWriter {
     }
   }
 
-  /** To be handed to {@link #write}. */
+  /** Returns the current generation, to be passed to {@link #write}. */
   long generation() {
     return generation;
   }
 
   /**
-   * Writes the block unless it is there, or others are worth more.
+   * Writes the block unless it is already cached or the admission policy rejects it.
    *
    * @param offeredIn the generation in which the block was offered
-   * @return whether the block is there now
+   * @return whether the block is now cached
    */
   boolean write(BlockId id, PagedBytes content, long offeredIn) throws IOException {
     return changing(() -> offeredIn == generation && put(id, content, null));
   }
 
   /**
-   * Writes the block unless it is there, and holds it.
+   * Writes the block unless it is already cached, and holds it.
    *
-   * @throws CacheFullException if only blocks that are held could make room
+   * @throws CacheFullException if only held blocks remain to be evicted
    */
   void writeHeld(BlockId id, PagedBytes content, Hold hold) throws IOException {
     if (!changing(() -> put(id, content, hold))) {
@@ -121,9 +126,9 @@ final class BlockWriter {
   }
 
   /**
-   * Adds the block to a file that is kept whole, for which there is room already.
+   * Adds the block to a whole-file copy, whose space is already reserved.
    *
-   * @return false if that is gone, or may be in a moment, or has to begin anew
+   * @return false if the copy is gone, is about to be deleted, or must be rebuilt
    */
   private boolean putInto(FileCopy copy, BlockId id, PagedBytes content, @Nullable Hold hold)
       throws IOException {
@@ -137,12 +142,12 @@ final class BlockWriter {
         hangs.run(id, () -> copy.write(id, bytes, tail));
       }
       if (copy.isAllThere() && copy.isOwn()) {
-        copy.complete(); // not watched: to bring all to the device may take long
+        copy.complete(); // no hang detection: syncing the whole file may take long
       }
     } catch (NoSuchFileException e) {
       if (!isThere(copy)) {
         return false;
-      } // else another process has just completed it
+      } // otherwise another process has just completed it
     } catch (IOException e) {
       throw room.explain(id, e);
     }
@@ -173,13 +178,13 @@ final class BlockWriter {
     index.pinned(copy.file());
   }
 
-  /** Whether the block is here and pinned, be it by another process. */
+  /** Returns whether the block is cached and pinned, by this or another process. */
   boolean isPinned(BlockId id) throws IOException {
     FileCopy copy = directory.copies().having(id);
     return hangs.call(id, () -> copy == null ? directory.isPinned(id) : copy.isPinned());
   }
 
-  /** Pins a block that is believed to be there; false: it is not. */
+  /** Pins a block that is believed to be cached; returns false if it is not. */
   boolean pin(BlockId id) throws IOException {
     FileCopy copy = directory.copies().having(id);
     if (copy != null) {
@@ -193,7 +198,7 @@ final class BlockWriter {
     return there;
   }
 
-  /** Whether a file that was kept whole still is; that it is not is noted. */
+  /** Returns whether a whole-file copy still exists, and removes it from the index if not. */
   private boolean isThere(FileCopy copy) throws IOException {
     boolean there = hangs.call(copy::isThere);
     if (!there) {
@@ -202,18 +207,18 @@ final class BlockWriter {
     return there;
   }
 
-  /** Notes that a file that was kept whole is gone. */
+  /** Removes a whole-file copy that no longer exists from the index. */
   void forget(FileCopy copy) {
     directory.copies().forget(copy);
     index.gone(copy.file());
   }
 
   /**
-   * Makes room for a file that is to be kept whole, and says which blocks come where.
+   * Reserves space for a whole-file copy and registers the offsets of its blocks.
    *
-   * @param blocks that follow each other from an offset on
-   * @param must whether all that is not held has to make room for it
-   * @return whether it is kept
+   * @param blocks consecutive blocks, starting at {@code offset}
+   * @param must whether to bypass the admission policy and evict anything that is not held
+   * @return whether the file is cached whole
    */
   boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks, boolean must)
       throws IOException {
@@ -227,7 +232,7 @@ final class BlockWriter {
         });
   }
 
-  /** Null: there is no room for it. */
+  /** Returns the file's copy, creating it if needed, or null if there is no space. */
   private @Nullable FileCopy findOrCreate(WholeFile file, boolean must) throws IOException {
     FileCopy known = directory.copies().find(file);
     if (known != null && isThere(known)) {
@@ -235,7 +240,7 @@ final class BlockWriter {
     }
     return switch (makeRoom(file, must)) {
       case REFUSED, EVICT_FIRST -> null;
-      case KNOWN -> directory.copies().find(file); // another thread was faster
+      case KNOWN -> directory.copies().find(file); // another thread created it first
       case GRANTED -> createClaimed(file);
     };
   }
@@ -260,7 +265,9 @@ final class BlockWriter {
     directory.copies().expect(copy, offset, blocks);
   }
 
-  /** Completes files of which other processes, earlier ones too, have written a part. */
+  /**
+   * Finalizes fully written copies to which other processes, including earlier ones, contributed.
+   */
   void completeCopies() throws IOException {
     for (FileCopy copy : directory.copies().all()) {
       if (copy.isAllThere()) {
@@ -296,8 +303,8 @@ final class BlockWriter {
   }
 
   /**
-   * Claims room, evicting what is needed for it. That is reckoned once: a disk that does not give
-   * space back at once must not cost everything that is cached.
+   * Reserves space, evicting as needed. The limit is computed only once, so that a disk that frees
+   * space lazily does not cause the whole cache to be evicted.
    */
   private DiskIndex.Claim makeRoom(CacheUnit id, boolean must) throws IOException {
     long limit = room.limit();
@@ -314,7 +321,7 @@ final class BlockWriter {
     return claim;
   }
 
-  /** Whether there was something to evict. */
+  /** Evicts the next victim; returns false if there is none. */
   private boolean evictNext() throws IOException {
     CacheUnit next = index.takeVictim();
     if (next == null) {
@@ -323,7 +330,7 @@ final class BlockWriter {
     boolean stays = true;
     try {
       switch (hangs.call(() -> directory.deleteUnpinned(next))) {
-        case KEPT -> index.pinned(next); // by another process
+        case KEPT -> index.pinned(next); // pinned by another process
         case DELETED -> {
           stays = false;
           counters.evictions.increment();
@@ -336,7 +343,10 @@ final class BlockWriter {
     return true;
   }
 
-  /** Evicts what exceeds the limits: of an earlier run, or because others use the disk. */
+  /**
+   * Evicts until the directory is within its limits, which an earlier run or other users of the
+   * disk may have caused it to exceed.
+   */
   void trim() throws IOException {
     deletingAll.readLock().lock();
     try {
@@ -350,7 +360,7 @@ final class BlockWriter {
     }
   }
 
-  /** Deletes the block, held or not; whether it was there. */
+  /** Deletes the block even if it is held; returns whether it was cached. */
   boolean evict(BlockId id) throws IOException {
     return changing(
         () -> {
@@ -360,7 +370,7 @@ final class BlockWriter {
         });
   }
 
-  /** Deletes the file that a block has of its own; whether there was one. */
+  /** Deletes a block's own file; returns whether it existed. */
   private boolean delete(BlockId id) throws IOException {
     index.takeOut(id);
     boolean stays = true;
@@ -373,7 +383,7 @@ final class BlockWriter {
     }
   }
 
-  /** The file that was kept whole goes with its last block. */
+  /** Removes a block from a whole-file copy, and deletes the copy with its last block. */
   private boolean takeFrom(FileCopy copy, BlockId id) throws IOException {
     index.takeOut(copy.file());
     boolean stays = true;
@@ -394,9 +404,9 @@ final class BlockWriter {
   }
 
   /**
-   * Holds a block that is believed to be there.
+   * Holds a block that is believed to be cached.
    *
-   * @return false if it is not, or may be gone in a moment
+   * @return false if it is not cached or is about to be deleted
    */
   boolean hold(BlockId id, Hold hold) throws IOException {
     if (!deletingAll.readLock().tryLock()) {
@@ -414,7 +424,8 @@ final class BlockWriter {
     if (copy != null && holdCopy(copy, hold) && copy.has(id)) {
       return true;
     }
-    if (!index.hold(id, hold.job())) { // first, so that it is not evicted between the two
+    // hold first, so that it is not evicted after the check below
+    if (!index.hold(id, hold.job())) {
       return false;
     }
     boolean there = hangs.call(id, () -> hold.pinned() ? directory.pin(id) : directory.has(id));
@@ -448,7 +459,10 @@ final class BlockWriter {
     }
   }
 
-  /** Who waits for this lock keeps all others waiting: not long at once, for one may be stuck. */
+  /**
+   * Takes the exclusive lock in short attempts, because a waiting thread blocks all shared lockers
+   * and a current holder may be hung.
+   */
   private void lockAll() throws IOException {
     try {
       for (int attempt = 0; attempt < LOCK_ATTEMPTS; attempt++) {
@@ -465,7 +479,10 @@ final class BlockWriter {
     }
   }
 
-  /** What the files of a sub-directory are named after, whoever has written them. */
+  /**
+   * Returns the ids parsed from the file names in a subdirectory, regardless of which process wrote
+   * the files.
+   */
   private <U> List<U> named(Path in, Function<String, @Nullable U> parse) throws IOException {
     return hangs.call(() -> CacheDirectory.filesOf(in)).stream()
         .map(path -> parse.apply(path.getFileName().toString()))
@@ -474,7 +491,8 @@ final class BlockWriter {
   }
 
   /**
-   * Ends all pins, those of other processes included; what was pinned is the next to go.
+   * Removes all pins, including those of other processes. The unpinned files are next in line for
+   * eviction.
    *
    * @return bytes that were pinned
    */

@@ -37,14 +37,14 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files of one namespace, below {@code <directory>/<namespace>/}:
+ * The cache files of one namespace, under {@code <directory>/<namespace>/}:
  *
  * <ul>
  *   <li>{@code blocks/<xx>/<slice>_<index>_<length>}: a block; {@code xx} is the low byte of slice
- *       + index in hex. It gets this name once it is complete (short of a crash of the machine) and
- *       there is none yet. Its owner may write to it, unless it is pinned.
+ *       + index in hex. A file gets this name only when it is complete (barring a host crash) and
+ *       the name is free. It is owner-writable unless it is pinned.
  *   <li>{@code mounts/<uuid>}: a process that uses the directory, see {@link Presence}.
- *   <li>{@code files/}: files that are kept whole, see {@link FileCopies}.
+ *   <li>{@code files/}: whole-file copies, see {@link FileCopies}.
  * </ul>
  *
  * Other processes may add and remove files at any time. Thread-safe.
@@ -52,10 +52,13 @@ import org.jspecify.annotations.Nullable;
 final class CacheDirectory {
   static final String TEMPORARY_SUFFIX = ".tmp";
 
-  /** Stands for the directory of {@link FileCopies} beside the numbers of sub-directories. */
+  /** Pseudo shard number for the directory of {@link FileCopies}. */
   static final int COPIES = DirectoryScan.SHARDS;
 
-  /** More than others can come and go with the same block while it is given back. */
+  /**
+   * Attempts to restore a file; more than the times other processes can plausibly recreate and
+   * delete the block meanwhile.
+   */
   private static final int GIVE_BACK_ATTEMPTS_MAX = 16;
 
   private static final FileAttribute<?> OWNER_ONLY_FILE = permissions("rw-------");
@@ -75,7 +78,7 @@ final class CacheDirectory {
   private final Presence presence;
   private final FileCopies copies;
 
-  /** Tells the temporary files of this process from those of others. */
+  /** Distinguishes this process's temporary files from those of other processes. */
   private final String writer = UUID.randomUUID().toString();
 
   private final AtomicLong temporaries = new AtomicLong();
@@ -95,10 +98,10 @@ final class CacheDirectory {
   }
 
   /**
-   * Opens the directory of a namespace, and makes what is missing.
+   * Opens the directory of a namespace, creating missing directories.
    *
    * @throws FileSystemException if the disk fails
-   * @throws IOException with a message for the user, if the directory must not be used
+   * @throws IOException with a user-facing message, if the directory must not be used
    */
   static CacheDirectory open(Path directory, UUID namespace) throws IOException {
     Path root = directory.resolve(namespace.toString());
@@ -144,7 +147,9 @@ final class CacheDirectory {
     }
   }
 
-  /** Who this process is in the eyes of the directory's file system. */
+  /**
+   * Returns the owner that the directory's file system assigns to files created by this process.
+   */
   private static UserPrincipal ownerOfNewFile(Path directory) throws IOException {
     Path probe = directory.resolve(".owner-" + UUID.randomUUID() + TEMPORARY_SUFFIX);
     Files.createFile(probe, OWNER_ONLY_FILE);
@@ -160,19 +165,20 @@ final class CacheDirectory {
     return root;
   }
 
-  /** Who else uses it. */
+  /** Returns the heartbeat file that tracks the other processes using the directory. */
   Presence presence() {
     return presence;
   }
 
   /**
-   * The files that are kept whole; the methods here are about blocks that have files of their own.
+   * Returns the whole-file copies. Most other methods here handle only blocks stored in their own
+   * files.
    */
   FileCopies copies() {
     return copies;
   }
 
-  /** The sub-directory of a block, 0 to 255; 256 for a file that is kept whole. */
+  /** Returns the shard: 0 to 255 for a block, 256 for a whole-file copy. */
   static int shardOf(CacheUnit unit) {
     return unit instanceof BlockId id ? (int) (id.slice() + id.index()) & 0xff : COPIES;
   }
@@ -181,12 +187,12 @@ final class CacheDirectory {
     return pathOf(shardOf(id)).resolve(id.toString());
   }
 
-  /** A sub-directory, 0 to 255, that may not be there. */
+  /** Returns the subdirectory of a shard, 0 to 255, which may not exist. */
   Path pathOf(int shard) {
     return shards[shard];
   }
 
-  /** The block that a file is named after, or null for any other file. */
+  /** Parses a block id from a file name; returns null if it is not a block's name. */
   static @Nullable BlockId blockNamed(String fileName) {
     int first = fileName.indexOf('_');
     int second = fileName.indexOf('_', first + 1);
@@ -205,7 +211,7 @@ final class CacheDirectory {
     }
   }
 
-  /** Whether the block's file is there and as long as it should be. */
+  /** Returns whether the block's file exists and has a valid length. */
   boolean has(BlockId id) {
     return BlockFormat.canBe(id, pathOf(id).toFile().length());
   }
@@ -243,28 +249,31 @@ final class CacheDirectory {
     } catch (NoSuchFileException e) {
       throw e;
     } catch (IOException | UnsupportedOperationException e) {
-      BlockFile buffered = open(id); // throws if the disk is at fault
+      BlockFile buffered = open(id); // throws if the disk itself is failing
       readsDirectly = false;
       return buffered;
     }
   }
 
-  /** Direct reads are given up after one has failed: the file system may need another alignment. */
+  /**
+   * Disables direct reads after one has failed, because the file system may need a different
+   * alignment.
+   */
   void stopDirectReads() {
     readsDirectly = false;
   }
 
   /**
-   * What has become of a block that was written.
+   * The result of writing a block.
    *
-   * @param pinned whether the file that is there now is pinned
-   * @param plain whether that is its content alone, and was made just now
+   * @param pinned whether the block's current file is pinned
+   * @param plain whether this call created the file and it contains only the content
    */
   record Written(boolean pinned, boolean plain) {}
 
   /**
-   * Writes the block's file. One that is there and whole stays, with its pin, for a block never
-   * changes. On failure nothing is left behind.
+   * Writes the block's file. An existing complete file is kept, with its pin, because blocks are
+   * immutable. A failure leaves no files behind.
    */
   Written write(BlockId id, List<ByteBuffer> content, ByteBuffer tail, boolean pinned)
       throws IOException {
@@ -275,7 +284,7 @@ final class CacheDirectory {
       try {
         plain = write(temporary, id, content, tail);
       } catch (NoSuchFileException e) {
-        Files.createDirectories(shard, OWNER_ONLY_DIRECTORY); // the first
+        Files.createDirectories(shard, OWNER_ONLY_DIRECTORY); // first block in this shard
         plain = write(temporary, id, content, tail);
       }
       if (pinned) {
@@ -285,7 +294,7 @@ final class CacheDirectory {
         try {
           putInPlace(temporary, pathOf(id));
           return new Written(pinned, plain);
-        } catch (FileAlreadyExistsException e) { // another process was faster
+        } catch (FileAlreadyExistsException e) { // another process wrote it first
           if (keepWhole(id) && (!pinned || pin(id))) {
             return new Written(isPinned(id), false);
           }
@@ -296,7 +305,7 @@ final class CacheDirectory {
     }
   }
 
-  /** Returns whether the file is the content alone. */
+  /** Writes a block to a file and returns whether the file contains only the content. */
   private boolean write(Path file, BlockId id, List<ByteBuffer> content, ByteBuffer tail)
       throws IOException {
     if (!BlockFormat.isShort(id)) {
@@ -311,7 +320,7 @@ final class CacheDirectory {
     return plain;
   }
 
-  /** Whether the block's file is there and whole; a torn one is deleted. */
+  /** Returns whether the block's file exists and is complete; deletes a torn file. */
   private boolean keepWhole(BlockId id) throws IOException {
     return has(id) || deleteUnless(id, is -> BlockFormat.canBe(id, is.size())) == Deletion.KEPT;
   }
@@ -321,16 +330,18 @@ final class CacheDirectory {
   }
 
   /**
-   * Gives a file its name, unless there is one of that name. May leave the old name behind.
+   * Gives a temporary file its final name without replacing an existing file. The temporary name
+   * may remain.
    *
-   * @throws FileAlreadyExistsException if there is
+   * @throws FileAlreadyExistsException if the name is taken
    */
   private static void putInPlace(Path temporary, Path path) throws IOException {
     try {
       Files.createLink(path, temporary);
     } catch (FileAlreadyExistsException | NoSuchFileException e) {
       throw e;
-    } catch (FileSystemException | UnsupportedOperationException e) { // knows no second names
+    } catch (FileSystemException | UnsupportedOperationException e) {
+      // hard links are not supported
       if (Files.exists(path, NOFOLLOW_LINKS)) {
         throw new FileAlreadyExistsException(path.toString());
       }
@@ -338,19 +349,19 @@ final class CacheDirectory {
     }
   }
 
-  /** What cannot be deleted now goes at the next start. */
+  /** Deletes a temporary file, best effort. Leftovers are removed at the next start. */
   private static void discard(Path temporary) {
     try {
       Files.deleteIfExists(temporary);
     } catch (IOException e) {
-      // The failure that led here is the one to report.
+      // Do not mask the original failure.
     }
   }
 
   /**
-   * Makes the block's file one that no process evicts.
+   * Pins the block's file, so that no process evicts it.
    *
-   * @return false if it is not there, or is just being taken away
+   * @return false if it does not exist or is being deleted
    */
   boolean pin(BlockId id) throws IOException {
     try {
@@ -358,15 +369,15 @@ final class CacheDirectory {
     } catch (NoSuchFileException e) {
       return false;
     }
-    return has(id); // who took it away before it was pinned has deleted it, or does now
+    return has(id); // a process that moved it aside before the pin has deleted it or is about to
   }
 
-  /** Makes a file one that no process evicts. */
+  /** Pins a file, so that no process evicts it. */
   static void makePinned(Path file) throws IOException {
     Files.setPosixFilePermissions(file, PINNED);
   }
 
-  /** Ends a file's pin; whether it was there and had one. */
+  /** Unpins a file; returns whether it existed and was pinned. */
   static boolean unpin(Path file) throws IOException {
     try {
       boolean was = isPinned(file);
@@ -384,12 +395,12 @@ final class CacheDirectory {
     return attributes.permissions().equals(PINNED);
   }
 
-  /** Whether the block's file is there and pinned, be it by another process. */
+  /** Returns whether the block's file exists and is pinned, by this or another process. */
   boolean isPinned(BlockId id) throws IOException {
     return isPinned(pathOf(id));
   }
 
-  /** The same of any file. */
+  /** Returns whether a file exists and is pinned. */
   static boolean isPinned(Path file) throws IOException {
     try {
       return isPinned(Files.readAttributes(file, PosixFileAttributes.class, NOFOLLOW_LINKS));
@@ -398,14 +409,17 @@ final class CacheDirectory {
     }
   }
 
-  /** What became of a file that was to be deleted. */
+  /** The outcome of a conditional delete. */
   enum Deletion {
     DELETED,
     KEPT,
     ABSENT
   }
 
-  /** Deletes it unless it is pinned, be it by another process; a block, even at this moment. */
+  /**
+   * Deletes a unit unless any process has pinned it. For a block, this is also safe against a
+   * concurrent pin.
+   */
   Deletion deleteUnpinned(CacheUnit unit) throws IOException {
     if (unit instanceof BlockId id) {
       return isPinned(id) ? Deletion.KEPT : deleteUnless(id, CacheDirectory::isPinned);
@@ -419,8 +433,8 @@ final class CacheDirectory {
   }
 
   /**
-   * Looks at the file under a name that only this thread knows, where nobody pins it any more, and
-   * deletes it or gives it back.
+   * Renames the file to a private name, where it can no longer be pinned, then restores it if
+   * {@code keep} matches and deletes it otherwise.
    */
   private Deletion deleteUnless(BlockId id, Predicate<PosixFileAttributes> keep)
       throws IOException {
@@ -452,7 +466,7 @@ final class CacheDirectory {
         try {
           putInPlace(aside, pathOf(id));
           return;
-        } catch (FileAlreadyExistsException e) { // written anew meanwhile
+        } catch (FileAlreadyExistsException e) { // rewritten in the meantime
           if (!pinned || pin(id)) {
             return;
           }
@@ -463,12 +477,12 @@ final class CacheDirectory {
     }
   }
 
-  /** Whether there was a file to delete. */
+  /** Deletes the block's file; returns whether it existed. */
   boolean delete(BlockId id) throws IOException {
     return Files.deleteIfExists(pathOf(id));
   }
 
-  /** Writes a file, waits until the device has it, reads it and deletes it. */
+  /** Tests the disk by writing, syncing, reading and deleting a file. */
   void probe() throws IOException {
     Path file = blocks.resolveSibling("." + writer + "-probe" + TEMPORARY_SUFFIX);
     try (FileChannel channel =
@@ -479,7 +493,7 @@ final class CacheDirectory {
     }
   }
 
-  /** All files of a directory; none if it is not there. */
+  /** Lists a directory; returns an empty list if it does not exist. */
   static List<Path> filesOf(Path directory) throws IOException {
     try (DirectoryStream<Path> found = Files.newDirectoryStream(directory)) {
       List<Path> paths = new ArrayList<>();
@@ -496,7 +510,7 @@ final class CacheDirectory {
     try {
       Files.createDirectory(directory, OWNER_ONLY_DIRECTORY);
     } catch (FileAlreadyExistsException e) {
-      // Another thread or process was faster.
+      // Another thread or process created it first.
     }
   }
 

@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import java.io.IOException;
 
-/** A file of the cache is not the block that its name says. */
+/** Thrown when a cache file does not contain the block that it is named after. */
 final class CorruptBlockException extends IOException {
   CorruptBlockException(String message) {
     super(message);

@@ -9,17 +9,17 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * How much this process may have in one directory, which others fill as well, on a disk that may be
- * full. Thread-safe.
+ * Computes this process's space and file limits for a cache directory, which other processes may
+ * share and whose disk may be full. Thread-safe.
  */
 final class DirectoryRoom {
   /**
-   * Of each limit, the part that each other process may fill before this one sees it: every process
-   * looks again after writing as much.
+   * Each process rescans after writing one part in this many of a limit, which bounds how much
+   * another process can write unnoticed.
    */
   private static final int UNSEEN_PARTS = 64;
 
-  /** Processes that are left such a part each. */
+  /** Maximum number of other processes for which such a part is set aside. */
   private static final int OTHERS_MAX = 16;
 
   private final CacheDirectory directory;
@@ -34,12 +34,15 @@ final class DirectoryRoom {
   private volatile int others;
 
   /**
-   * The largest of all processes that are there, or were a while ago: none evicts what another has
-   * room for.
+   * The largest size limit among current and recent processes, so that no process evicts data that
+   * fits another's limit.
    */
   private volatile long bytesMax;
 
-  /** The same without those that have left: what they had room for is not promised to anybody. */
+  /**
+   * The largest size limit among current processes only; warmups cannot count on the limit of a
+   * process that has exited.
+   */
   private volatile long bytesMaxNow;
 
   DirectoryRoom(
@@ -58,37 +61,37 @@ final class DirectoryRoom {
     this.ownFilesMax = options.filesMaxEach();
   }
 
-  /** What this process alone would allow. */
+  /** Returns this process's configured size limit. */
   long ownBytesMax() {
     return ownBytesMax;
   }
 
-  /** Notes which other processes write into the directory. */
+  /** Updates the limits from the other processes that write to the directory. */
   void setOthers(Presence.Others now) {
     others = Math.min(now.count(), OTHERS_MAX);
     bytesMaxNow = Math.max(ownBytesMax, now.bytesMax());
     bytesMax = Math.max(ownBytesMax, now.bytesMaxLately());
   }
 
-  /** Whether so much was written that it is time to look what others wrote. */
+  /** Returns whether enough has been written to warrant a rescan for other processes' writes. */
   boolean isLookDue() {
     boolean due =
         unlookedBytes.get() > bytesMax / UNSEEN_PARTS
             || unlookedFiles.get() > ownFilesMax / UNSEEN_PARTS;
-    if (!due || unlookedFiles.getAndSet(0) == 0) { // another thread looks
+    if (!due || unlookedFiles.getAndSet(0) == 0) { // another thread will scan
       return false;
     }
     unlookedBytes.set(0);
     return true;
   }
 
-  /** To be seen by {@link #isLookDue}. */
+  /** Records a write for {@link #isLookDue}. */
   void noteWritten(CacheUnit unit) {
     unlookedBytes.addAndGet(DiskIndex.chargedBytes(unit));
     unlookedFiles.addAndGet(DiskIndex.weight(unit));
   }
 
-  /** Most bytes that may be here now; those that are set aside but not taken yet count as here. */
+  /** Returns the current size limit. Space that is reserved but not yet written counts as used. */
   long limit() throws IOException {
     long taken = index.bytes() - directory.copies().missingBytes();
     return Math.min(share(), taken + spareBytes());
@@ -98,7 +101,7 @@ final class DirectoryRoom {
     return hangs.call(freeSpace::spareBytes);
   }
 
-  /** Of the limit, what this process may count on: the rest others may have filled unseen. */
+  /** Returns the size limit minus the margin for other processes' unnoticed writes. */
   private long share() {
     return shareOf(bytesMax);
   }
@@ -107,18 +110,18 @@ final class DirectoryRoom {
     return most - most / UNSEEN_PARTS * others;
   }
 
-  /** What can be taken now. */
+  /** Returns the current capacity and usage. */
   TierRoom room() throws IOException {
     return new TierRoom(
         Math.max(0, Math.min(limit(), shareOf(bytesMaxNow))), index.bytes(), index.heldBytes());
   }
 
-  /** Most files that may be here now. */
+  /** Returns the current limit on the number of files. */
   int filesMax() {
     return Math.max(1, ownFilesMax - (ownFilesMax / UNSEEN_PARTS + 1) * others);
   }
 
-  /** Whether the disk has no space for the block, which is no fault. */
+  /** Returns whether the disk lacks space for the unit, which does not count as a disk fault. */
   boolean isFull(CacheUnit id) {
     try {
       return spareBytes() < DiskIndex.chargedBytes(id);
@@ -127,7 +130,7 @@ final class DirectoryRoom {
     }
   }
 
-  /** Why there is no room for a block. */
+  /** Returns a message that explains why a block does not fit. */
   String whyFull(BlockId id) {
     String giveUp = ", or release some with 'curvefs warmup evict' or 'curvefs warmup unpin'";
     int filesMax = filesMax();
@@ -142,7 +145,9 @@ final class DirectoryRoom {
     return diskIsFull();
   }
 
-  /** What to throw for a write that has failed: a disk that is full is no fault. */
+  /**
+   * Returns the exception to throw for a failed write; a full disk is not reported as a disk fault.
+   */
   IOException explain(BlockId id, IOException failure) {
     return isFull(id) ? new CacheFullException(diskIsFull()) : failure;
   }

@@ -24,10 +24,9 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * Looks through the directory for files that came and went without this process. The first look
- * reads the attributes of every file and deletes what a crash left half-written; later ones only
- * list sub-directories that have changed, and read the attributes of files that are new. No content
- * is read. Thread-safe.
+ * Scans a cache directory for files that other processes added or removed. The first scan stats
+ * every file and deletes partial files left by a crash. Later scans list only changed
+ * subdirectories and stat only new files. No content is read. Thread-safe.
  */
 final class DirectoryScan {
   /** Younger temporary files may belong to another process that is writing them. */
@@ -35,7 +34,7 @@ final class DirectoryScan {
 
   static final int SHARDS = 256;
 
-  /** A sub-directory that changed so lately may change again without a change of its time. */
+  /** A subdirectory modified this recently may change again without its mtime changing. */
   private static final long SETTLED_MILLIS = 1_000;
 
   private final CacheDirectory directory;
@@ -43,7 +42,7 @@ final class DirectoryScan {
   private final HangWatch hangs;
   private final InstantSource clock;
 
-  /** When the sub-directories were last changed, as far as is known. */
+  /** The last known mtime of each subdirectory. */
   @GuardedBy("this")
   private final Map<Integer, FileTime> changed = new HashMap<>();
 
@@ -60,8 +59,8 @@ final class DirectoryScan {
   /**
    * Brings the index up to date.
    *
-   * @param nowMillis the time of the directory's file system
-   * @throws IOException if the directory cannot be listed; the next look then begins anew
+   * @param nowMillis current time according to the directory's file system
+   * @throws IOException if the directory cannot be listed; the next scan then starts over
    */
   synchronized void look(long nowMillis) throws IOException {
     List<DiskIndex.Found> found = new ArrayList<>();
@@ -102,7 +101,8 @@ final class DirectoryScan {
   private void lookAtCopies(Instant abandonedBefore, List<DiskIndex.Found> found)
       throws IOException {
     FileCopies copies = directory.copies();
-    List<FileCopy> known = copies.all(); // what is made later may be missing in the list
+    // copies created after this point may be missing from the listing
+    List<FileCopy> known = copies.all();
     Set<WholeFile> there = new HashSet<>();
     for (Path path : hangs.call(() -> CacheDirectory.filesOf(copies.root()))) {
       String name = path.getFileName().toString();
@@ -118,7 +118,7 @@ final class DirectoryScan {
       FileCopy before = copies.find(file);
       boolean mayHaveGrown = before == null || before.plain() == null;
       if (mayHaveGrown && !hangs.call(() -> copies.open(file) != null)) {
-        continue; // just being deleted
+        continue; // being deleted
       }
       FileCopy copy = copies.find(file);
       if (!index.isSeen(file) && copy != null) {

@@ -16,23 +16,31 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps this process's view of one directory true: looks through it at start, then announces this
- * process every few seconds and, when others are there too, looks what they have changed. So every
- * process knows of all blocks and evicts for all of them; when one dies, there is nothing to take
- * over. Thread-safe.
+ * Keeps this process's index of a cache directory current. Scans at startup, then writes a
+ * heartbeat every few seconds and rescans while other processes share the directory. Every process
+ * thus indexes and can evict all blocks, so nothing needs to be taken over when one dies.
+ * Thread-safe.
  */
 final class DirectoryWatch implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(DirectoryWatch.class);
   private static final Duration PERIOD = Duration.ofSeconds(5);
   private static final Duration STOP_MAX = Duration.ofSeconds(5);
 
-  /** Between looks it rests so many times as long as one takes: there may be millions of files. */
+  /**
+   * The pause between scans is this multiple of the scan's duration, because there may be millions
+   * of files.
+   */
   private static final int REST_FACTOR = 10;
 
-  /** So often who waits for another one's look asks whether that is stuck. */
+  /**
+   * Interval at which a thread waiting for another thread's scan checks whether that scan is hung.
+   */
   private static final long ASK_MILLIS = 100;
 
-  /** At no time that any change could be before. */
+  /**
+   * Used when the heartbeat fails: assumes another process, with time 0 so that no subdirectory
+   * counts as settled.
+   */
   private static final Presence.Others UNKNOWN = new Presence.Others(1, 0, 0, 0);
 
   private final CacheDirectory directory;
@@ -44,27 +52,29 @@ final class DirectoryWatch implements AutoCloseable {
   private final Thread watching;
 
   /**
-   * Apart from the other: a look, evictions and what brings a file to the device may take minutes.
-   * Others would take this process for gone, and evict what it has room for.
+   * A separate thread, because scans, evictions and fsyncs may take minutes. Without heartbeats,
+   * other processes would consider this one gone and evict data that fits its limit.
    */
   private final Thread announcing;
 
   private final CountDownLatch complete = new CountDownLatch(1);
 
-  /** Whether others may have changed what no look has seen. */
+  /** Whether other processes may have made changes since the last scan. */
   private final AtomicBoolean unseen = new AtomicBoolean(true);
 
-  /** Held by who looks or trims. */
+  /** Held while scanning or trimming. */
   private final ReentrantLock looking = new ReentrantLock();
 
-  /** Who has it, or had it last. */
+  /** The current or most recent holder of the scan lock. */
   private volatile @Nullable Thread looker;
 
   @GuardedBy("looking")
   private boolean failing;
 
   /**
-   * @param onError told of each look that fails
+   * Creates a monitor.
+   *
+   * @param onError called for each failed scan
    */
   DirectoryWatch(
       CacheDirectory directory,
@@ -111,7 +121,7 @@ final class DirectoryWatch implements AutoCloseable {
     try {
       writer.completeCopies();
     } catch (IOException e) {
-      onError.run(); // and once more in a while
+      onError.run(); // retried in the next period
     }
   }
 
@@ -130,11 +140,14 @@ final class DirectoryWatch implements AutoCloseable {
     try {
       directory.presence().leave();
     } catch (IOException e) {
-      // It falls silent, which says the same.
+      // The missing heartbeats have the same effect.
     }
   }
 
-  /** On a disk that is full or read-only nothing is announced; somebody may be there then. */
+  /**
+   * Writes a heartbeat. If that fails, as on a full or read-only disk, assumes that another process
+   * is present.
+   */
   @CanIgnoreReturnValue
   private Presence.Others announce() {
     Presence.Others others = UNKNOWN;
@@ -150,7 +163,7 @@ final class DirectoryWatch implements AutoCloseable {
     return others;
   }
 
-  /** Between looks: what other programs need of the disk is freed. */
+  /** Evicts between scans, to free disk space that other programs need. */
   private void trim() {
     looking.lock();
     try {
@@ -165,13 +178,14 @@ final class DirectoryWatch implements AutoCloseable {
     }
   }
 
-  /** Looks now. */
+  /** Scans now. */
   void look() {
     looking.lock();
     try {
       looker = Thread.currentThread();
       Presence.Others others = announce();
-      if (unseen.getAndSet(others.count() > 0)) { // until they have left
+      // keep scanning until the other processes have left
+      if (unseen.getAndSet(others.count() > 0)) {
         scanNow(others.nowMillis());
       }
       writer.trim();
@@ -202,7 +216,10 @@ final class DirectoryWatch implements AutoCloseable {
     }
   }
 
-  /** Looks now, once nobody else does; not at all if one who does is stuck in the disk. */
+  /**
+   * Scans after any running scan has finished. Returns without scanning if the running scan is hung
+   * on disk I/O.
+   */
   void lookUnlessStuck() {
     try {
       while (!looking.tryLock(ASK_MILLIS, TimeUnit.MILLISECONDS)) {
@@ -222,17 +239,20 @@ final class DirectoryWatch implements AutoCloseable {
     }
   }
 
-  /** Whether all blocks of earlier processes have been found. */
+  /** Returns whether the initial scan has found all blocks left by earlier processes. */
   boolean isComplete() {
     return complete.getCount() == 0;
   }
 
-  /** Waits for that; false if it takes too long. */
+  /** Waits for the initial scan; returns false on timeout. */
   boolean awaitComplete(Duration waitMax) throws InterruptedException {
     return complete.await(waitMax.toMillis(), TimeUnit.MILLISECONDS);
   }
 
-  /** Waits for the last look, but not for a disk that hangs. Then the others are told. */
+  /**
+   * Waits for the current scan, unless the disk hangs, and then signals to the other processes that
+   * this one has left.
+   */
   @Override
   public void close() {
     end(watching);

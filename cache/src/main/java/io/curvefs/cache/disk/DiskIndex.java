@@ -15,49 +15,55 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which blocks are believed to be in one directory, and which of them is to go next. Files that are
- * kept whole ({@link FileCopy}) count as blocks here. A belief, because other processes add and
- * remove files: nothing but eviction and accounting rely on it. Thread-safe; everything takes
- * constant time (holding: on average) but for {@link #release}, {@link #letGo} and what {@link
- * DirectoryScan} calls.
+ * In-memory index of the blocks in one cache directory, with their eviction order. Whole-file
+ * copies ({@link FileCopy}) count as blocks here. The index may be stale, because other processes
+ * add and remove files, so only eviction and accounting rely on it. Thread-safe. Operations take
+ * constant time (amortized for holds), except for {@link #release}, {@link #letGo} and the methods
+ * that {@link DirectoryScan} calls.
  *
- * <p>The queue has the blocks that may be evicted, least recently used last. The last one makes
- * room for a newcomer only if it is overdue or used less ({@link BlockUses}); else the newcomer
- * stays out. What is held or pinned is not in the queue.
+ * <p>Evictable blocks are in an LRU queue; held and pinned blocks are not. The least recently used
+ * block is evicted for a new one only if it is overdue or accessed less often ({@link BlockUses});
+ * otherwise the new block is not admitted.
  *
- * <p>A block's file is written or deleted by one thread at a time, from {@link #claim} to {@link
+ * <p>Only one thread at a time writes or deletes a block's file: from {@link #claim} to {@link
  * #written} or {@link #unclaim}, and from {@link #takeVictim} or {@link #takeOut} to {@link
- * #deletionEnded}. Another one that wants to do the same waits; nobody can hold the block
- * meanwhile. A thread waits only when it changes no block itself, so two never wait for each other.
+ * #deletionEnded}. Meanwhile other writers and deleters of that block wait, and the block cannot be
+ * held. A thread waits only while it is not modifying any block, so deadlock is impossible.
  */
 final class DiskIndex {
   private static final int DISK_BLOCK_BYTES = 4096;
 
-  /** May a block be written? */
+  /** The outcome of a request for space to write a block. */
   enum Claim {
-    /** Yes; its room is taken until {@link #written} or {@link #unclaim}, which follows. */
+    /** The space is reserved; the caller must call {@link #written} or {@link #unclaim}. */
     GRANTED,
-    /** It is there. */
+    /** The block is already cached. */
     KNOWN,
-    /** When {@link #takeVictim} has made room. Ask again. */
+    /** The caller must evict the block returned by {@link #takeVictim} and retry. */
     EVICT_FIRST,
-    /** No: what is there is worth more, or held. */
+    /** Rejected: the cached blocks are more valuable, or held. */
     REFUSED
   }
 
-  /** By sub-directory: a look goes through some of them, and holds up nobody for long. */
+  /**
+   * Entries by subdirectory, so that a scan can process one at a time and hold the lock only
+   * briefly.
+   */
   @GuardedBy("this")
   private final List<Map<CacheUnit, IndexEntry>> shards = new ArrayList<>();
 
-  /** Of all sub-directories. */
+  /** Number of entries in all subdirectories. */
   @GuardedBy("this")
   private int blocks;
 
-  /** The same, with files that are kept whole by the memory that they take here. */
+  /** Number of entries, with whole-file copies weighted by their heap usage. */
   @GuardedBy("this")
   private int files;
 
-  /** Both ends of the queue: the newest block is its older neighbour, the oldest its newer one. */
+  /**
+   * Sentinel of the circular LRU queue: its {@code older} link is the newest entry, its {@code
+   * newer} link the oldest.
+   */
   @GuardedBy("this")
   private final IndexEntry ends = new IndexEntry(null);
 
@@ -71,7 +77,7 @@ final class DiskIndex {
   @GuardedBy("this")
   private final BlockUses uses;
 
-  /** The block that was asked for last: pieces of it read one after the other are one use. */
+  /** The most recently requested block; consecutive reads of one block count as one access. */
   @GuardedBy("this")
   private @Nullable CacheUnit latest;
 
@@ -94,7 +100,9 @@ final class DiskIndex {
   private int claimedFiles;
 
   /**
-   * @param filesMax about how many blocks there will be at most
+   * Creates an empty index.
+   *
+   * @param filesMax approximate maximum number of blocks
    */
   DiskIndex(int filesMax) {
     this.uses = new BlockUses(filesMax);
@@ -103,7 +111,7 @@ final class DiskIndex {
     }
   }
 
-  /** How many of the files that a directory may have it counts for. */
+  /** Returns how many files the unit counts as against the directory's file limit. */
   static int weight(CacheUnit id) {
     return id instanceof WholeFile file ? (int) WholeFile.blocksOf(file.length()) : 1;
   }
@@ -118,7 +126,7 @@ final class DiskIndex {
     return shardOf(id).get(id);
   }
 
-  /** Room that it takes on disk. */
+  /** Returns the disk space that the unit occupies. */
   static long chargedBytes(CacheUnit id) {
     long bytes =
         id instanceof BlockId block
@@ -127,9 +135,9 @@ final class DiskIndex {
     return (bytes + DISK_BLOCK_BYTES - 1) / DISK_BLOCK_BYTES * DISK_BLOCK_BYTES;
   }
 
-  // ---- uses ----
+  // ---- accesses ----
 
-  /** Notes a use of the block, which is there. */
+  /** Records a hit on the block. */
   synchronized void used(CacheUnit id) {
     IndexEntry known = find(id);
     if (known == null) {
@@ -145,12 +153,12 @@ final class DiskIndex {
     }
   }
 
-  /** Notes that the block was asked for and could not be had: it may be there all the same. */
+  /** Records a miss. The block may nevertheless be in the index. */
   synchronized void missed(CacheUnit id) {
     countUse(id);
   }
 
-  /** False if this only continues the last use. */
+  /** Records an access; returns false if it only continues the previous one. */
   @GuardedBy("this")
   private boolean countUse(CacheUnit id) {
     if (id.equals(latest)) {
@@ -164,8 +172,8 @@ final class DiskIndex {
   // ---- plain files ----
 
   /**
-   * Notes that the block's file is its content alone, and that this process has written it or found
-   * it whole: whoever reads it without checks reads what is right.
+   * Marks the block's file as plain (content only) and as written or verified by this process, so
+   * that it is safe to read without checksum verification.
    */
   synchronized void plain(BlockId id) {
     IndexEntry known = find(id);
@@ -174,15 +182,15 @@ final class DiskIndex {
     }
   }
 
-  /** Whether {@link #plain} was said of the block, and it is there still. */
+  /** Returns whether the block is still indexed and was marked by {@link #plain}. */
   synchronized boolean isPlain(BlockId id) {
     IndexEntry known = find(id);
     return known != null && known.plain;
   }
 
-  // ---- coming and going ----
+  // ---- insertion and removal ----
 
-  /** A new entry, the newest of the queue. */
+  /** Adds an entry as the most recently used. */
   @GuardedBy("this")
   private IndexEntry add(CacheUnit id) {
     IndexEntry entry = new IndexEntry(id);
@@ -197,11 +205,11 @@ final class DiskIndex {
   }
 
   /**
-   * Asks for the room of a block that is to be written. Waits while another thread writes or
-   * deletes it.
+   * Requests space for a block that is about to be written. Waits while another thread writes or
+   * deletes the block.
    *
-   * @param must whether all that is not held has to make room for it; then it also waits for what
-   *     others are writing or deleting, when that is all that could
+   * @param must whether to bypass the admission policy and evict anything that is not held; if
+   *     nothing is evictable yet, also waits for in-flight writes and deletes
    */
   synchronized Claim claim(CacheUnit id, long bytesMax, int filesMax, boolean must)
       throws InterruptedIOException {
@@ -222,7 +230,7 @@ final class DiskIndex {
     return new InterruptedIOException("interrupted while waiting for cached block " + id);
   }
 
-  /** Null: when one of those that are changing has changed. */
+  /** Returns null if the caller must wait for an in-flight write or delete and retry. */
   @GuardedBy("this")
   private @Nullable Claim claimNow(CacheUnit id, long bytesMax, int filesMax, boolean must) {
     long charge = chargedBytes(id);
@@ -233,7 +241,7 @@ final class DiskIndex {
     if (find(id) != null) {
       return Claim.KNOWN;
     }
-    if (!uses.isKnown(id)) { // just made, and so not asked for yet
+    if (!uses.isKnown(id)) { // newly written, so no access has been recorded yet
       countUse(id);
     }
     if (bytes + claimedBytes + charge <= bytesMax
@@ -253,12 +261,12 @@ final class DiskIndex {
     }
   }
 
-  /** Whether there would be room for it if all that is not held were gone. */
+  /** Returns whether the unit would fit if everything that is not held were evicted. */
   synchronized boolean canHaveRoom(CacheUnit id, long bytesMax, int filesMax) {
     return heldBytes + chargedBytes(id) <= bytesMax && heldFiles + weight(id) <= filesMax;
   }
 
-  /** Gives a claimed room back. */
+  /** Releases claimed space. */
   synchronized void unclaim(CacheUnit id) {
     claimedBytes -= chargedBytes(id);
     claimedFiles -= weight(id);
@@ -271,7 +279,7 @@ final class DiskIndex {
     notifyAll();
   }
 
-  /** Notes that the claimed block is there now. */
+  /** Records that the claimed block has been written. */
   synchronized void written(CacheUnit id, @Nullable Hold hold) {
     unclaim(id);
     if (find(id) == null) {
@@ -285,7 +293,7 @@ final class DiskIndex {
     }
   }
 
-  /** The block that is to go next, which the caller deletes; null if all are held. */
+  /** Returns the next victim, which the caller must delete, or null if all blocks are held. */
   synchronized @Nullable CacheUnit takeVictim() {
     IndexEntry oldest = ends.newer;
     if (oldest == ends) {
@@ -296,8 +304,8 @@ final class DiskIndex {
   }
 
   /**
-   * Lets the caller delete the block, known or not, held or not. Waits while another thread writes
-   * or deletes it.
+   * Grants the caller the exclusive right to delete the block, even if it is unindexed or held.
+   * Waits while another thread writes or deletes it.
    */
   synchronized void takeOut(CacheUnit id) throws InterruptedIOException {
     try {
@@ -322,7 +330,9 @@ final class DiskIndex {
     changing.add(entry.id());
   }
 
-  /** Notes what became of a block that was to be deleted; if it stays, others go first now. */
+  /**
+   * Records the outcome of a delete. A block that remains is requeued as the most recently used.
+   */
   synchronized void deletionEnded(CacheUnit id, boolean stays) {
     IndexEntry known = find(id);
     if (known != null) {
@@ -336,7 +346,10 @@ final class DiskIndex {
     changed(id);
   }
 
-  /** Notes that the block is not there. Who is just deleting it notes that alone. */
+  /**
+   * Removes a block that was found missing. Ignored during a delete, whose thread records the
+   * outcome.
+   */
   synchronized void gone(CacheUnit id) {
     IndexEntry was = find(id);
     if (was != null && !was.leaving) {
@@ -375,9 +388,9 @@ final class DiskIndex {
   // ---- holds ----
 
   /**
-   * Notes that the block is there and must not make room until the job is released.
+   * Records that the block exists and protects it from eviction until the job is released.
    *
-   * @return false: another thread is just writing or deleting it, and nothing was noted
+   * @return false, with nothing recorded, if another thread is writing or deleting the block
    */
   synchronized boolean hold(CacheUnit id, int job) {
     if (changing.contains(id)) {
@@ -391,7 +404,7 @@ final class DiskIndex {
     return true;
   }
 
-  /** Notes that the block is pinned. */
+  /** Marks the block as pinned. */
   synchronized void pinned(CacheUnit id) {
     IndexEntry known = find(id);
     if (known != null) {
@@ -401,9 +414,9 @@ final class DiskIndex {
   }
 
   /**
-   * Notes that the block is not pinned any more: unless a job holds it, it is the next to go.
+   * Marks the block as unpinned. Unless a job holds it, it becomes the next victim.
    *
-   * @return whether it was noted as pinned
+   * @return whether it was marked as pinned
    */
   synchronized boolean unpinned(CacheUnit id) {
     IndexEntry known = find(id);
@@ -429,7 +442,10 @@ final class DiskIndex {
     }
   }
 
-  /** Ends the holds of a job, but not its pins. In time of the number of blocks it holds. */
+  /**
+   * Releases all holds of a job, but not its pins. Linear in the number of blocks that the job
+   * holds.
+   */
   synchronized void release(int job) {
     JobHolds held = heldByJob.remove(job);
     if (held != null) {
@@ -437,7 +453,10 @@ final class DiskIndex {
     }
   }
 
-  /** Ends one of the job's holds of a block, if it has any. In time of the number it holds. */
+  /**
+   * Releases one of the job's holds on a block, if any. Linear in the number of blocks that the job
+   * holds.
+   */
   synchronized void letGo(CacheUnit id, int job) {
     JobHolds held = heldByJob.get(job);
     IndexEntry entry = find(id);
@@ -449,7 +468,9 @@ final class DiskIndex {
     }
   }
 
-  /** Ends all of the job's holds of a block. In time of the number it holds. */
+  /**
+   * Releases all of the job's holds on a block. Linear in the number of blocks that the job holds.
+   */
   synchronized void letGoWholly(CacheUnit id, int job) {
     while (holds(id, job)) {
       letGo(id, job);
@@ -474,17 +495,20 @@ final class DiskIndex {
     }
   }
 
-  // ---- looking at the directory ----
+  // ---- directory scans ----
 
   /** A file that a scan found. */
   record Found(CacheUnit id, boolean pinned, long modifiedMillis) {}
 
-  /** From now on, what is neither added nor {@link #isSeen} counts as unseen. */
+  /**
+   * Starts a scan. Entries that are neither added nor passed to {@link #isSeen} from now on count
+   * as unseen.
+   */
   synchronized void beginLook() {
     looks++;
   }
 
-  /** Whether the block, whose file is there, is known. */
+  /** Marks a block whose file exists as seen by the current scan; returns whether it is indexed. */
   synchronized boolean isSeen(CacheUnit id) {
     IndexEntry known = find(id);
     if (known != null) {
@@ -494,9 +518,9 @@ final class DiskIndex {
   }
 
   /**
-   * Adds what earlier processes left behind, as used before everything that is known.
+   * Adds files left by earlier processes as less recently used than all existing entries.
    *
-   * @param newestFirst by time of writing, which stands in for the unknown time of use
+   * @param newestFirst the files sorted by mtime, which approximates the unknown access time
    */
   synchronized void addLeftBehind(List<Found> newestFirst) {
     long age = 0;
@@ -511,10 +535,10 @@ final class DiskIndex {
         }
       }
     }
-    uses.returned(age, blocks); // as if the set were read over and over
+    uses.returned(age, blocks); // assume that the dataset is read repeatedly
   }
 
-  /** Adds what another process has written meanwhile. */
+  /** Adds files that other processes have written since the last scan. */
   synchronized void addWrittenByOthers(List<Found> found) {
     for (Found file : found) {
       if (find(file.id()) == null) {
@@ -526,7 +550,7 @@ final class DiskIndex {
     }
   }
 
-  /** Forgets what the look that began last did not see in a sub-directory that it went through. */
+  /** Removes the entries of a scanned subdirectory that the latest scan did not see. */
   synchronized void forgetUnseen(int shard) {
     for (IndexEntry entry : List.copyOf(shards.get(shard).values())) {
       if (entry.seen != looks) {
@@ -535,24 +559,24 @@ final class DiskIndex {
     }
   }
 
-  // ---- figures ----
+  // ---- statistics ----
 
   synchronized boolean contains(CacheUnit id) {
     return find(id) != null;
   }
 
-  /** Whether the block is there and makes no room. */
+  /** Returns whether the block is indexed and either held or pinned. */
   synchronized boolean isHeld(CacheUnit id) {
     IndexEntry known = find(id);
     return known != null && known.isHeld();
   }
 
-  /** Blocks, and files that are kept whole. */
+  /** Returns the number of blocks and whole-file copies. */
   synchronized int blocks() {
     return blocks;
   }
 
-  /** As they count for the limit of files. */
+  /** Returns the weighted count that applies to the file limit. */
   synchronized int files() {
     return files;
   }
@@ -565,7 +589,7 @@ final class DiskIndex {
     return heldBytes;
   }
 
-  /** Holds that are remembered, be they of blocks that are gone, for tests. */
+  /** Returns the number of recorded holds, including those on removed blocks. For tests. */
   synchronized int holdsRemembered() {
     return heldByJob.values().stream().mapToInt(held -> held.entries.size()).sum();
   }

@@ -29,9 +29,9 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One cache directory in service: reading, writing, limits, the gates that take it out of service
- * when its disk fails, for reading and for writing separately, and the watch that does when its
- * disk hangs. Thread-safe.
+ * One open cache directory: reads, writes and limits. Separate circuit breakers for reads and
+ * writes take it out of service when its disk fails, and a hang detector does so when the disk
+ * hangs. Thread-safe.
  */
 final class DiskStore implements AutoCloseable {
   private static final int WRITERS = 4;
@@ -39,8 +39,8 @@ final class DiskStore implements AutoCloseable {
   private static final Duration DELETE_ALL_MAX = Duration.ofMinutes(5);
 
   /**
-   * Of so many uses of plain blocks, one goes through this process: else nobody would notice that a
-   * file is damaged or its disk fails.
+   * One in this many accesses to plain blocks is routed through this process; otherwise a damaged
+   * file or failing disk would go undetected.
    */
   static final int CHECKED_EVERY = 64;
 
@@ -60,7 +60,9 @@ final class DiskStore implements AutoCloseable {
   private final PagePool.Reclaimer reclaimer = this::dropQueued;
   private final DirectoryWatch watch;
 
-  /** Blocks at which the disk has failed, and how many reads had succeeded then. */
+  /**
+   * Blocks whose read failed with a disk error, with the number of successful reads at that time.
+   */
   private final Map<BlockId, Long> unreadable = new ConcurrentHashMap<>();
 
   private final LongAdder reads = new LongAdder();
@@ -110,7 +112,10 @@ final class DiskStore implements AutoCloseable {
     pool.onShortage(reclaimer);
   }
 
-  /** Filling the cache must not make a reader or a writer wait for memory. */
+  /**
+   * Drops queued writes, because populating the cache must not make readers or writers wait for
+   * memory.
+   */
   private void dropQueued(int pages) {
     counters.drops.add(queue.dropOffers((long) pages * PagePool.PAGE_BYTES));
   }
@@ -123,10 +128,7 @@ final class DiskStore implements AutoCloseable {
     return watch;
   }
 
-  /**
-   * Whether everybody keeps away from the disk. Then nothing waits behind writers that hang: its
-   * pages are needed.
-   */
+  /** Returns whether the disk is hung. If so, drops all queued writes to free their pages. */
   private boolean isHanging() {
     boolean hanging = hangs.isHanging();
     if (hanging) {
@@ -135,33 +137,39 @@ final class DiskStore implements AutoCloseable {
     return hanging;
   }
 
-  /** Whether a block may be looked for here. */
+  /** Returns whether the directory is in service for reads. */
   boolean isReadable() {
     return !isHanging() && reading.isAvailable();
   }
 
-  /** Whether a block may be written here. */
+  /** Returns whether the directory is in service for writes. */
   boolean isWritable() {
     return !isHanging() && writing.isAvailable();
   }
 
-  /** Whether the thread does not come back from this directory's disk. */
+  /** Returns whether the thread is hung in I/O on this directory's disk. */
   boolean isStuck(Thread thread) {
     return hangs.isStuck(thread);
   }
 
-  /** Whether the block may be here; certain neither way, for other processes come and go. */
+  /**
+   * Returns whether the block may be here. Either answer can be wrong, because other processes also
+   * modify the directory.
+   */
   boolean mayHave(BlockId id) {
     return index.contains(unitOf(id)) || !watch.isComplete();
   }
 
-  /** What is kept or evicted with the block: itself, or the file that is kept whole and has it. */
+  /**
+   * Returns the block's unit of eviction: the whole-file copy that contains it, or else the block
+   * itself.
+   */
   private CacheUnit unitOf(BlockId id) {
     FileCopy copy = directory.copies().having(id);
     return copy == null ? id : copy.file();
   }
 
-  /** Whether the block's file is here, whole as far as its length tells. */
+  /** Returns whether the block's file exists and has a valid length. */
   boolean has(BlockId id) {
     return isReadable() && hasFile(id);
   }
@@ -182,7 +190,10 @@ final class DiskStore implements AutoCloseable {
     return whole ? directory.openWhole(id) : directory.open(id);
   }
 
-  /** Checked content from {@code from}, which is at a piece; null if it cannot be had. */
+  /**
+   * Reads verified content starting at {@code from}, which must be aligned to a checksum unit.
+   * Returns null if it is unavailable.
+   */
   @Nullable PagedBytes load(BlockId id, int from, int length) throws IOException {
     if (hangs.isHanging(id) || !reading.tryAcquire()) {
       return null;
@@ -192,7 +203,8 @@ final class DiskStore implements AutoCloseable {
       BlockFile file = hangs.call(id, () -> open(id, length == id.length()));
       try {
         content =
-            PagedBytes.fill( // waiting for pages is no fault of the disk, so the rest is watched
+            // waiting for pages is not a disk hang, so only the read itself is monitored
+            PagedBytes.fill(
                 pool,
                 length,
                 pageWaitMax,
@@ -214,9 +226,9 @@ final class DiskStore implements AutoCloseable {
       counters.errors.increment();
       deleteDamaged(id);
     } catch (PagesExhaustedException | InterruptedIOException e) {
-      throw e; // no fault of the disk
+      throw e; // not a disk fault
     } catch (ClosedByInterruptException e) {
-      return content; // nor is this
+      return content; // not a disk fault either
     } catch (IOException e) {
       counters.errors.increment();
       directory.stopDirectReads();
@@ -229,8 +241,8 @@ final class DiskStore implements AutoCloseable {
   }
 
   /**
-   * Whether the disk has failed at this block before, and has read others since: then a copy from
-   * elsewhere is to take its place.
+   * Returns whether this block failed before while other reads have since succeeded, in which case
+   * the cached copy should be replaced.
    */
   private boolean isLost(BlockId id) {
     if (unreadable.size() >= UNREADABLE_MAX) {
@@ -249,12 +261,12 @@ final class DiskStore implements AutoCloseable {
     }
   }
 
-  /** Notes that the block, whose place is here, was asked for and not found anywhere. */
+  /** Records that a block assigned to this directory was not found in any directory. */
   void missed(BlockId id) {
     index.missed(id);
   }
 
-  /** Takes a block to be written in the background, unless too much waits already. */
+  /** Queues a block for a background write, or drops it if the queue is full. */
   void offer(BlockId id, PagedBytes content) {
     long generation = writer.generation();
     if (isHanging()
@@ -291,7 +303,10 @@ final class DiskStore implements AutoCloseable {
     writing.failed(why);
   }
 
-  /** Where perhaps nothing was written, it is not shown that a disk works which has just failed. */
+  /**
+   * Probes a disk that recently failed, because an operation that may have written nothing does not
+   * prove that it works.
+   */
   private void requireWritable() throws IOException {
     if (writing.hasFailed()) {
       hangs.run(null, directory::probe);
@@ -299,8 +314,8 @@ final class DiskStore implements AutoCloseable {
   }
 
   /**
-   * Those who write much see in time what others write. Not before the first look has ended, which
-   * may take minutes and would keep the writers waiting.
+   * Rescans after heavy writing, to notice other processes' writes in time. Skipped until the
+   * initial scan has finished, which may take minutes and would block the writers.
    */
   private void lookIfDue() {
     if (!hangs.isHanging() && watch.isComplete() && room.isLookDue()) {
@@ -308,7 +323,7 @@ final class DiskStore implements AutoCloseable {
     }
   }
 
-  /** Refuses a block that {@link #store} would refuse, as far as can be told before. */
+  /** Fails early if {@link #store} is certain to reject the block. */
   void requireRoom(BlockId id) throws IOException {
     if (!isWritable()) {
       throw outOfService();
@@ -317,10 +332,10 @@ final class DiskStore implements AutoCloseable {
   }
 
   /**
-   * Writes the block unless it is there, and holds it; returns when that is done.
+   * Synchronously writes the block unless it is already cached, and holds it.
    *
-   * @throws CacheFullException if only blocks that are held could make room
-   * @throws IOException if the disk fails, is out of service, or takes too long
+   * @throws CacheFullException if only held blocks remain to be evicted
+   * @throws IOException if the disk fails, is out of service, or times out
    */
   void store(BlockId id, PagedBytes content, Hold hold) throws IOException {
     if (hangs.isHanging(id) || !writing.tryAcquire()) {
@@ -334,7 +349,7 @@ final class DiskStore implements AutoCloseable {
           () -> index.letGo(unitOf(id), hold.job()));
       writing.succeeded();
     } catch (CacheFullException | InterruptedIOException e) {
-      throw e; // this tells nothing of the disk
+      throw e; // says nothing about the disk's health
     } catch (IOException e) {
       writeFailed(e);
       throw new IOException("cannot write to cache directory " + directory.root() + ": " + e, e);
@@ -350,9 +365,9 @@ final class DiskStore implements AutoCloseable {
   }
 
   /**
-   * Holds a block that is here.
+   * Holds a cached block.
    *
-   * @return false if it is not, or cannot be held
+   * @return false if it is not cached here or cannot be held
    */
   boolean hold(BlockId id, Hold hold) {
     try {
@@ -364,10 +379,10 @@ final class DiskStore implements AutoCloseable {
   }
 
   /**
-   * Keeps a file whole from now on, if there is room: its blocks go into one plain file.
+   * Starts caching a file as one plain file, if there is space.
    *
-   * @param blocks that follow each other in it from an offset on
-   * @param must whether all that is not held has to make room for it
+   * @param blocks consecutive blocks of the file, starting at {@code offset}
+   * @param must whether to bypass the admission policy and evict anything that is not held
    */
   boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks, boolean must) {
     if (!isWritable()) {
@@ -386,30 +401,28 @@ final class DiskStore implements AutoCloseable {
     }
   }
 
-  /** Whether the block belongs into a file that is kept whole here, and is not there yet. */
+  /** Returns whether a whole-file copy here expects the block and does not have it yet. */
   boolean misses(BlockId id) {
     FileCopy copy = directory.copies().expecting(id);
     return copy != null && !copy.has(id) && isWritable();
   }
 
-  /**
-   * Writes the block, if there is room and others are not worth more; returns when that is done.
-   */
+  /** Synchronously writes the block if there is space and the admission policy accepts it. */
   void write(BlockId id, PagedBytes content) {
     writeOffered(id, content, writer.generation());
   }
 
-  /** Whether the file is kept whole here. */
+  /** Returns whether this directory has a whole-file copy of the file. */
   boolean keeps(WholeFile file) {
     return directory.copies().find(file) != null;
   }
 
-  /** Whether the block belongs into a file that is kept whole here. */
+  /** Returns whether the block belongs to a whole-file copy in this directory. */
   boolean expects(BlockId id) {
     return directory.copies().expecting(id) != null;
   }
 
-  /** The plain file with the content; null: not here, or not yet. */
+  /** Returns the plain file with the unit's content, or null if it is absent or incomplete. */
   @Nullable Path plain(CacheUnit unit) {
     Path plain = isReadable() ? known(unit) : null;
     if (plain != null) {
@@ -428,24 +441,27 @@ final class DiskStore implements AutoCloseable {
     return copy == null ? null : copy.plain();
   }
 
-  /** Whether the block is held or pinned here; not while the directory is out of service. */
+  /**
+   * Returns whether the block is held or pinned here; false while the directory is out of service.
+   */
   boolean isHeld(BlockId id) {
     return isWritable() && index.isHeld(unitOf(id));
   }
 
   /**
-   * Whether a file is kept whole here, and held or pinned: all of it is, from its first block on.
+   * Returns whether this directory has a held or pinned copy of the file. A hold on any block
+   * covers the whole copy.
    */
   boolean holdsWhole(WholeFile file) {
     return isWritable() && index.isHeld(file);
   }
 
-  /** Whether the block is pinned here, be it by another process. */
+  /** Returns whether the block is pinned here, by this or another process. */
   boolean isPinned(BlockId id) throws IOException {
     return isReadable() && writer.isPinned(id);
   }
 
-  /** Ends the holds of a job; whether others hold the block, or have it pinned. */
+  /** Releases the job's holds on the block; returns whether it is still held or pinned. */
   boolean keepsWithout(BlockId id, int job) throws IOException {
     index.letGoWholly(unitOf(id), job);
     return isHeld(id) || isPinned(id);
@@ -456,9 +472,10 @@ final class DiskStore implements AutoCloseable {
   }
 
   /**
-   * Deletes the block's file, held or not; whether there was one.
+   * Deletes the block's file even if it is held; returns whether it existed.
    *
-   * @throws IOException also if the directory is out of service and may have the block
+   * @throws IOException if the delete fails, or the directory is out of service and may have the
+   *     block
    */
   boolean evict(BlockId id) throws IOException {
     if (!isReadable()) {
@@ -470,7 +487,7 @@ final class DiskStore implements AutoCloseable {
     return writer.evict(id);
   }
 
-  /** What can be taken now; none while the directory is out of service. */
+  /** Returns the current capacity and usage; zero while the directory is out of service. */
   TierRoom room() {
     try {
       return isWritable() ? room.room() : TierRoom.NONE;
@@ -479,25 +496,25 @@ final class DiskStore implements AutoCloseable {
     }
   }
 
-  /** Most blocks; none while the directory is out of service. */
+  /** Returns the maximum number of blocks; 0 while the directory is out of service. */
   int filesMax() {
     return isWritable() ? room.filesMax() : 0;
   }
 
-  /** Of these, blocks that are held or pinned. */
+  /** Returns the number of blocks that are held or pinned. */
   int heldFiles() {
     return isWritable() ? index.heldFiles() : 0;
   }
 
-  /** Waits until nothing waits to be written. */
+  /** Waits until the write queue is empty. */
   boolean awaitWrites(Duration waitMax) throws InterruptedException {
     return queue.awaitIdle(waitMax);
   }
 
   /**
-   * Deletes every block of the namespace, and forgets what waits to be written.
+   * Deletes every block of the namespace and discards queued writes.
    *
-   * @throws IOException also if the disk hangs
+   * @throws IOException if the disk fails or hangs
    */
   void deleteAll() throws IOException {
     if (isHanging()) {
@@ -514,9 +531,9 @@ final class DiskStore implements AutoCloseable {
   }
 
   /**
-   * Ends all pins; returns the bytes that were pinned.
+   * Removes all pins and returns the bytes that were pinned.
    *
-   * @throws IOException also if the directory is out of service
+   * @throws IOException if the disk fails or the directory is out of service
    */
   long unpinAll() throws IOException {
     if (!isWritable()) {
@@ -533,7 +550,7 @@ final class DiskStore implements AutoCloseable {
     return index.bytes();
   }
 
-  /** Stops the background work; what waits to be written is written if that is quickly done. */
+  /** Stops background work, after a short wait for queued writes. */
   @Override
   public void close() {
     pool.forget(reclaimer);

@@ -25,16 +25,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The directories of a tier. One whose disk fails or hangs at the start is opened later, when the
- * disk works; its share of the blocks goes to the others until then. Thread-safe.
+ * The directories of the disk tier. A directory whose disk fails or hangs at startup is retried
+ * until it opens; until then its share of the blocks goes to the others. Thread-safe.
  */
 final class DiskStores implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(DiskStores.class);
 
-  /** So often who waits for directories looks at the time. */
+  /** Interval at which a thread waiting for directories to open checks the timeout. */
   private static final long LOOK_MILLIS = 50;
 
-  /** More than a store takes whose disk answers. */
+  /** Longer than closing a store takes on a responsive disk. */
   private static final Duration CLOSE_MAX = Duration.ofSeconds(20);
 
   private final Duration retryAfter;
@@ -57,19 +57,21 @@ final class DiskStores implements AutoCloseable {
   private @Nullable Thread retrying;
 
   private static final class Missing {
-    /** Each on a thread of its own, which a disk that hangs may keep. */
+    /** Open attempts, each on its own thread, which a hung disk may block forever. */
     final List<CompletableFuture<Boolean>> attempts = new ArrayList<>();
 
-    /** Null: none has failed yet. */
+    /** The latest failure; null if no attempt has failed yet. */
     @Nullable IOException why;
   }
 
-  /** Takes a directory into service. */
+  /** Opens one cache directory. */
   @FunctionalInterface
   interface Opener {
     /**
+     * Opens the directory.
+     *
      * @throws FileSystemException if its disk fails
-     * @throws IOException with a message for the user, if it must not be used
+     * @throws IOException with a user-facing message, if it must not be used
      */
     DiskStore open(Path directory) throws IOException;
   }
@@ -98,13 +100,13 @@ final class DiskStores implements AutoCloseable {
   }
 
   /**
-   * Opens the directories, and starts what they do in the background. Waits no longer for a disk
-   * than {@link HangWatch#OPERATION_MAX}.
+   * Opens the directories and starts their background work. Waits at most {@link
+   * HangWatch#OPERATION_MAX} for a disk.
    *
-   * @param retryAfter how often those are tried again whose disk fails or hangs
-   * @param nanoTime what tells how long a disk takes
-   * @param onFailure told whenever one could not be opened
-   * @throws IOException with a message for the user, if one must not be used
+   * @param retryAfter retry interval for directories whose disk fails or hangs
+   * @param nanoTime clock for timing disk operations
+   * @param onFailure called whenever a directory fails to open
+   * @throws IOException with a user-facing message, if a directory must not be used
    */
   static DiskStores open(
       List<Path> directories,
@@ -127,7 +129,7 @@ final class DiskStores implements AutoCloseable {
     for (Missing each : missing.values()) {
       IOException why = each.why;
       if (why != null && !isOfDisk(why)) {
-        closed = true; // others may still be opened
+        closed = true; // other attempts may still be in flight
         throw why;
       }
     }
@@ -135,7 +137,7 @@ final class DiskStores implements AutoCloseable {
     all().forEach(DiskStore::start);
   }
 
-  /** Whether the disk is what is wrong, and not the directory. */
+  /** Returns whether the failure is a disk error rather than an unsuitable directory. */
   private static boolean isOfDisk(IOException why) {
     return why instanceof FileSystemException;
   }
@@ -150,7 +152,7 @@ final class DiskStores implements AutoCloseable {
     }
   }
 
-  /** Tries those that are not open, all at the same time; whether all are open now. */
+  /** Tries to open all unopened directories in parallel; returns whether all are now open. */
   boolean openMissing() {
     long begunAt = nanoTime.getAsLong();
     for (Map.Entry<Path, CompletableFuture<Boolean>> attempt : beginAttempts().entrySet()) {
@@ -162,14 +164,16 @@ final class DiskStores implements AutoCloseable {
     return areAllOpen();
   }
 
-  /** Those that are not open, each with the reason. */
+  /** Returns the directories that are not open, each with the reason. */
   synchronized Map<Path, String> leftOut() {
     Map<Path, String> leftOut = new LinkedHashMap<>();
     missing.forEach((directory, state) -> leftOut.put(directory, reason(state.why)));
     return leftOut;
   }
 
-  /** As a person says it: java.nio leaves it to the class of the exception. */
+  /**
+   * Returns a human-readable reason; java.nio often conveys it only through the exception class.
+   */
   private static String reason(@Nullable IOException why) {
     if (why instanceof AccessDeniedException) {
       return "permission denied";
@@ -205,7 +209,10 @@ final class DiskStores implements AutoCloseable {
     return begun;
   }
 
-  /** Whether the directory could be opened, be it long after anybody has waited for it. */
+  /**
+   * Opens the directory and returns whether that succeeded. May finish long after the caller has
+   * timed out.
+   */
   private boolean open(Path directory) {
     try {
       add(directory, opener.open(directory));
@@ -220,24 +227,25 @@ final class DiskStores implements AutoCloseable {
     return false;
   }
 
-  /** Whether an attempt has ended; false: its disk hangs. */
+  /** Waits for an attempt to finish; returns false if its disk hangs. */
   private boolean awaitEnd(CompletableFuture<Boolean> attempt, long begunAt) {
     while (!attempt.isDone()
         && nanoTime.getAsLong() - begunAt <= HangWatch.OPERATION_MAX.toNanos()) {
       try {
         attempt.get(LOOK_MILLIS, TimeUnit.MILLISECONDS);
       } catch (TimeoutException | ExecutionException e) {
-        // The time tells whether to go on; or no thread was to be had.
+        // The loop condition checks the timeout. An ExecutionException means that no thread could
+        // be started.
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-        return true; // nobody waits any more
+        return true; // stop waiting
       }
     }
     return attempt.isDone();
   }
 
   private synchronized void add(Path directory, DiskStore store) {
-    if (closed || missing.remove(directory) == null) { // or another attempt was faster
+    if (closed || missing.remove(directory) == null) { // or another attempt succeeded first
       store.close();
       return;
     }
@@ -265,12 +273,12 @@ final class DiskStores implements AutoCloseable {
     }
   }
 
-  /** Those that are open. */
+  /** Returns the open stores. */
   List<DiskStore> all() {
     return opened.stores;
   }
 
-  /** The same, that first where {@link Rendezvous} has the block. */
+  /** Returns the open stores in the block's {@link Rendezvous} order. */
   List<DiskStore> ranked(BlockId id) {
     Opened now = opened;
     return now.stores.size() < 2
@@ -278,7 +286,7 @@ final class DiskStores implements AutoCloseable {
         : now.placement.ranked(id).stream().map(now.stores::get).toList();
   }
 
-  /** Waits for what the stores still do, but not for a disk that hangs. */
+  /** Waits for the stores' pending work, but not for a hung disk. */
   @Override
   public void close() {
     synchronized (this) {
@@ -298,7 +306,10 @@ final class DiskStores implements AutoCloseable {
     }
   }
 
-  /** On a thread of its own: who interrupts one that is within a disk waits for that disk. */
+  /**
+   * Closes a store on a separate thread, because interrupting a thread that is in disk I/O blocks
+   * until the disk responds.
+   */
   private static CompletableFuture<Boolean> end(DiskStore store) {
     return OwnThread.begin(
         "curvefs-cache-end",

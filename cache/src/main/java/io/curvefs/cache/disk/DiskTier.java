@@ -28,22 +28,22 @@ import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Blocks as checksummed files in one or more directories, which may be shared with other processes
- * and survive a restart. Thread-safe. Every byte served was checked against its checksum; a damaged
- * file is deleted and counts as a miss. Nothing is synced to disk, for what a crash tears is found
- * out.
+ * The disk cache: stores blocks as checksummed files in one or more directories, which may be
+ * shared with other processes and survive restarts. Thread-safe. All data served is verified
+ * against its checksum; a damaged file is deleted and counts as a miss. Blocks are not fsynced,
+ * because files torn by a crash are detected.
  *
- * <p>Errors of a disk never reach the reader. After several in a row its directory is out of
- * service, for reading and for writing separately, and tried again after a while; its share of the
- * blocks goes to the others meanwhile. So is a directory whose disk does not answer: the threads
- * that are waiting for it then wait on, all others go past it. Processes that use a directory for
- * the same file system share its blocks and keep its limits together.
+ * <p>Disk errors never reach the reader. After several consecutive errors a directory is taken out
+ * of service, separately for reads and writes, and retried later; meanwhile its share of the blocks
+ * goes to the other directories. The same applies to a hung disk: threads already blocked on it
+ * stay blocked, and all others bypass it. Processes that use a directory for the same file system
+ * share its blocks and enforce its limits jointly.
  */
 public final class DiskTier implements AutoCloseable {
-  /** How long after the start {@link #room} waits to know what earlier processes left behind. */
+  /** How long after startup {@link #room} waits for the initial scan. */
   static final Duration COMPLETE_MAX = Duration.ofSeconds(30);
 
-  /** By then a directory that could not be opened at the start was tried again. */
+  /** Long enough for a directory that failed to open at startup to have been retried. */
   private static final Duration MISSING_MAX = Duration.ofSeconds(45);
 
   private final DiskStores stores;
@@ -52,7 +52,7 @@ public final class DiskTier implements AutoCloseable {
 
   private final TierCounters counters;
 
-  /** The spare room of the disk that a directory is on. */
+  /** Provides the free space of the disk that holds a directory. */
   @FunctionalInterface
   interface FreeSpaces {
     SpareRoom of(Path directory) throws IOException;
@@ -66,12 +66,12 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Opens the tier; blocks of earlier runs are served at once and counted as a look through the
-   * directories, in the background, finds them.
+   * Opens the tier. Blocks from earlier runs are served immediately, and are accounted for as the
+   * background scan finds them.
    *
-   * @param pool where the pages of what is read come from
-   * @param clock when to try a failed disk again, and to go on without a look that does not end
-   * @throws IOException with a message for the user, if a directory is a symbolic link, or belongs
+   * @param pool supplies the pages for reads
+   * @param clock clock for retrying failed disks and for timing out the wait for the initial scan
+   * @throws IOException with a user-facing message, if a directory is a symbolic link, or belongs
    *     to or is writable by another user; not if its disk fails
    */
   public static DiskTier open(DiskTierOptions options, PagePool pool, InstantSource clock)
@@ -87,7 +87,9 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * @param nanoTime what tells how long the disk takes
+   * Opens the tier with injectable dependencies.
+   *
+   * @param nanoTime clock for timing disk operations
    */
   static DiskTier open(
       DiskTierOptions options,
@@ -111,22 +113,24 @@ public final class DiskTier implements AutoCloseable {
     return new DiskTier(stores, counters, clock);
   }
 
-  /** Directories that cannot be used now, each with the reason; they are tried again. */
+  /**
+   * Returns the directories that are currently unusable and being retried, each with the reason.
+   */
   public Map<Path, String> leftOut() {
     return stores.leftOut();
   }
 
   /**
-   * Whether the thread has been waiting for a disk for so long that nobody should wait for it: the
-   * directory is out of service then.
+   * Returns whether the thread is hung in disk I/O, so that other threads should not wait for it.
+   * The directory is then out of service.
    */
   public boolean isStuck(Thread thread) {
     return stores.all().stream().anyMatch(store -> store.isStuck(thread));
   }
 
   /**
-   * The directories, the block's first choice first: the one that keeps its file whole, or else
-   * that of {@link Rendezvous}.
+   * Returns the directories in order of preference for the block: first the one with a whole-file
+   * copy that expects it, then {@link Rendezvous} order.
    */
   private List<DiskStore> ranked(BlockId id) {
     List<DiskStore> ranked = stores.ranked(id);
@@ -141,12 +145,12 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Keeps a file whole from now on, if it is worth that and there is room: what comes of its blocks
-   * goes into one plain file. Repeatable, also with more of its blocks.
+   * Starts caching a file as one plain file, if it qualifies and there is space. Its blocks are
+   * added as they arrive. Idempotent; may be called again with more of the file's blocks.
    *
-   * @param blocks that follow each other in the file from an offset on
-   * @param must whether all that is not held has to make room for it
-   * @return whether it is kept
+   * @param blocks consecutive blocks of the file, starting at {@code offset}
+   * @param must whether to bypass the admission policy and evict anything that is not held
+   * @return whether the file is cached whole
    */
   @CanIgnoreReturnValue
   public boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks, boolean must) {
@@ -165,10 +169,10 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Moves what is there of these blocks into the files that are kept whole and miss them. A file
-   * that gets a pinned block is pinned.
+   * Moves those of the blocks that are already cached into the whole-file copies that lack them. A
+   * copy that receives a pinned block becomes pinned.
    *
-   * @throws IOException if that fails; what is left stays where it is
+   * @throws IOException on failure; the remaining blocks stay where they are
    */
   public void moveIn(List<BlockId> blocks) throws IOException {
     for (BlockId id : blocks) {
@@ -179,7 +183,7 @@ public final class DiskTier implements AutoCloseable {
     }
   }
 
-  /** The directory that keeps the block's file whole and does not have the block there yet. */
+  /** Returns the directory whose whole-file copy lacks the block, or null. */
   private @Nullable DiskStore missing(BlockId id) {
     for (DiskStore store : stores.all()) {
       if (store.misses(id)) {
@@ -194,7 +198,7 @@ public final class DiskTier implements AutoCloseable {
     void store(PagedBytes content) throws IOException;
   }
 
-  /** Whether the block was there, and so was moved. */
+  /** Moves the block into a whole-file copy; returns false if it was not cached. */
   private boolean moveInto(DiskStore keeper, BlockId id, Storing storing) throws IOException {
     PagedBytes content = contains(id) ? load(id, 0, id.length()) : null;
     if (content == null) {
@@ -205,7 +209,7 @@ public final class DiskTier implements AutoCloseable {
     } finally {
       content.release();
     }
-    if (keeper.has(id)) { // else it was dropped
+    if (keeper.has(id)) { // otherwise the write was dropped
       for (DiskStore store : stores.all()) {
         if (store != keeper && (!store.isPinned(id) || keeper.writer().pin(id))) {
           store.evict(id);
@@ -216,9 +220,9 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * The plain file with the content of a file that is kept whole, once all of it is there, or of a
-   * block shorter than such files, once it was written or read here; null: there is none. It may be
-   * deleted at any moment; who has opened it reads on.
+   * Returns the plain file of a complete whole-file copy, or of a short block that this process has
+   * written or read; null if there is none. The file may be deleted at any time; open descriptors
+   * remain readable.
    */
   public @Nullable Path plain(CacheUnit unit) {
     for (DiskStore store : stores.all()) {
@@ -231,9 +235,9 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * The content with a reference for the caller, or null.
+   * Returns the content with a reference for the caller, or null on a miss.
    *
-   * @throws IOException only for want of pages, or when interrupted while waiting for them
+   * @throws IOException only if pages are exhausted, or the wait for them is interrupted
    */
   public @Nullable PagedBytes read(BlockId id) throws IOException {
     PagedBytes content = load(id, 0, id.length());
@@ -242,10 +246,10 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Fills {@code dst} with the bytes at {@code offset} of the block, or leaves it as it is and
-   * returns false. Reads little more from disk than these bytes.
+   * Fills {@code dst} with the block's data at {@code offset}, or leaves it unchanged and returns
+   * false. Reads little more from disk than the requested range.
    *
-   * @throws IOException only for want of pages, or when interrupted while waiting for them
+   * @throws IOException only if pages are exhausted, or the wait for them is interrupted
    */
   public boolean readRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
@@ -264,8 +268,8 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Asks the first directory in service, where other processes would put the block too, and those
-   * that have got it while others were out of service.
+   * Tries the first directory in service, where other processes would also put the block, then any
+   * that may have received it while others were out of service.
    */
   private @Nullable PagedBytes load(BlockId id, int from, int length) throws IOException {
     boolean first = true;
@@ -286,15 +290,15 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Takes a block to be written in the background, unless too much waits already, or the tier is
-   * full of blocks that are worth more. Never blocks.
+   * Queues a block for a background write. It is dropped if the queue is full or the admission
+   * policy rejects it. Never blocks.
    */
   public void offer(BlockId id, PagedBytes content) {
     List<DiskStore> ranked = ranked(id);
     ranked.stream()
         .filter(DiskStore::isWritable)
         .findFirst()
-        .or(() -> ranked.stream().findFirst()) // it counts what it drops
+        .or(() -> ranked.stream().findFirst()) // so that the drop is counted
         .ifPresent(store -> store.offer(id, content));
   }
 
@@ -308,17 +312,17 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Writes the block unless it is there, and holds it; returns when that is done. The caller keeps
-   * its own reference. A directory that is full or fails passes the block on to the next one.
+   * Synchronously writes the block unless it is already cached, and holds it. The caller keeps its
+   * own reference. If a directory is full or fails, the next one is tried.
    *
-   * @throws CacheFullException if only blocks that are held could make room
-   * @throws IOException if no disk takes it
+   * @throws CacheFullException if only held blocks remain to be evicted
+   * @throws IOException if no directory accepts the block
    */
   public void store(BlockId id, PagedBytes content, Hold hold) throws IOException {
     atFirstThatTakes(id, store -> store.store(id, content, hold));
   }
 
-  /** Refuses a block that {@link #store} would refuse, before it is loaded in vain. */
+  /** Fails early if {@link #store} would reject the block, to avoid loading it needlessly. */
   public void requireRoom(BlockId id) throws IOException {
     atFirstThatTakes(id, store -> store.requireRoom(id));
   }
@@ -328,7 +332,7 @@ public final class DiskTier implements AutoCloseable {
     void at(DiskStore store) throws IOException;
   }
 
-  /** A directory that fails keeps none of the others from its turn. */
+  /** Applies the operation to every directory, continuing after failures. */
   private void atEach(Attempt attempt) throws IOException {
     IOException failure = null;
     for (DiskStore store : stores.all()) {
@@ -350,7 +354,7 @@ public final class DiskTier implements AutoCloseable {
         attempt.at(store);
         return;
       } catch (CacheFullException e) {
-        failure = e; // the one that names the remedy
+        failure = e; // preferred, because its message names the fix
       } catch (IOException e) {
         failure = failure instanceof CacheFullException ? failure : e;
       }
@@ -359,9 +363,9 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Holds a block that is there.
+   * Holds a cached block.
    *
-   * @return whether it is, and so is held now
+   * @return whether the block is cached and now held
    */
   public boolean hold(BlockId id, Hold hold) {
     DiskStore keeper = missing(id);
@@ -369,21 +373,21 @@ public final class DiskTier implements AutoCloseable {
       try {
         return moveInto(keeper, id, content -> keeper.store(id, content, hold));
       } catch (IOException e) {
-        return false; // who then stores it is told why
+        return false; // the caller's subsequent store reports the reason
       }
     }
     return ranked(id).stream().anyMatch(store -> store.hold(id, hold));
   }
 
-  /** Whether the block is held or pinned in a directory that {@link #room} counts. */
+  /** Returns whether the block is held or pinned in a directory included in {@link #room}. */
   public boolean isHeld(BlockId id) {
     return stores.all().stream().anyMatch(store -> store.isHeld(id));
   }
 
   /**
-   * Ends what a warmup job holds of the block, or of the file that is kept whole and has it.
+   * Releases a warmup job's holds on the block, or on the whole-file copy that contains it.
    *
-   * @return whether others hold the block, or have it pinned
+   * @return whether the block is still held or pinned
    */
   public boolean keepsWithout(BlockId id, int job) throws IOException {
     boolean kept = false;
@@ -393,16 +397,16 @@ public final class DiskTier implements AutoCloseable {
     return kept;
   }
 
-  /** Ends the holds of a warmup job, but not its pins. */
+  /** Releases all holds of a warmup job, but not its pins. */
   public void release(int job) {
     stores.all().forEach(store -> store.release(job));
   }
 
   /**
-   * Deletes the block's file, held or not, from every directory that has it.
+   * Deletes the block from every directory, even if it is held.
    *
-   * @return whether there was one
-   * @throws IOException if one of them could not delete it or is out of service
+   * @return whether it was cached
+   * @throws IOException if a directory could not delete it or is out of service
    */
   public boolean evict(BlockId id) throws IOException {
     List<Boolean> were = new ArrayList<>();
@@ -411,8 +415,8 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * What the directories in service can take now. Waits until their blocks are known, but not
-   * longer than until {@link #COMPLETE_MAX} after the start, however often it is asked.
+   * Returns the total capacity and usage of the directories in service. Waits for their initial
+   * scans, but only until {@link #COMPLETE_MAX} after startup, however often it is called.
    */
   public TierRoom room() {
     TierRoom sum = TierRoom.NONE;
@@ -432,24 +436,27 @@ public final class DiskTier implements AutoCloseable {
     return sum;
   }
 
-  /** Most blocks that the directories in service hold. */
+  /** Returns the maximum number of blocks in the directories in service. */
   public long blocksMax() {
     return sum(DiskStore::filesMax);
   }
 
-  /** Whether the room of a file that is kept whole is held or pinned, also for blocks to come. */
+  /**
+   * Returns whether the space of a whole-file copy, including its missing blocks, is held or
+   * pinned.
+   */
   public boolean holdsWhole(WholeFile file) {
     return stores.all().stream().anyMatch(store -> store.holdsWhole(file));
   }
 
-  /** Of these, blocks that are held or pinned. */
+  /** Returns the number of blocks that are held or pinned. */
   public long blocksHeld() {
     return sum(DiskStore::heldFiles);
   }
 
   /**
-   * Whether all directories were looked through since the start. One that could not be opened then
-   * is waited for until it was tried again.
+   * Returns whether all directories have completed their initial scan. A directory that failed to
+   * open counts as incomplete until it has been retried.
    */
   public boolean isKnown() {
     boolean mayBeMissing = Duration.between(opened, clock.instant()).compareTo(MISSING_MAX) < 0;
@@ -463,13 +470,13 @@ public final class DiskTier implements AutoCloseable {
     return left.isNegative() || clockWentBack ? Duration.ZERO : left;
   }
 
-  /** Whether the block's file is there and whole, as far as can be told without reading it. */
+  /** Returns whether the block's file exists and appears complete, without reading it. */
   public boolean contains(BlockId id) {
     return ranked(id).stream().anyMatch(store -> store.has(id));
   }
 
   /**
-   * Waits until all blocks offered before are written or dropped.
+   * Waits until all previously offered blocks are written or dropped.
    *
    * @return false if that took longer than {@code waitMax}
    */
@@ -482,19 +489,20 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /**
-   * Deletes every block of the namespace, pinned or not, and forgets what waits to be written.
+   * Deletes every block of the namespace, even pinned ones, and discards queued writes.
    *
-   * @throws IOException if some could not be deleted
+   * @throws IOException if some blocks could not be deleted
    */
   public void dropAll() throws IOException {
     atEach(DiskStore::deleteAll);
   }
 
   /**
-   * Ends all pins, those of other processes included: what was pinned is the next to make room.
+   * Removes all pins, including those of other processes. The unpinned blocks are next in line for
+   * eviction.
    *
    * @return bytes that were pinned
-   * @throws IOException if some may still be pinned
+   * @throws IOException if some blocks may still be pinned
    */
   public long unpinAll() throws IOException {
     LongAdder bytes = new LongAdder();
@@ -502,7 +510,7 @@ public final class DiskTier implements AutoCloseable {
     return bytes.sum();
   }
 
-  /** A snapshot; blocks and bytes are what this process knows of. */
+  /** Returns a snapshot of the statistics; block and byte counts are from this process's index. */
   public TierStatistics statistics() {
     return counters.snapshot(sum(DiskStore::files), sum(DiskStore::bytes));
   }
@@ -511,13 +519,13 @@ public final class DiskTier implements AutoCloseable {
     return stores.all().stream().mapToLong(figure).sum();
   }
 
-  /** Stops the background work; what waits to be written is written if that is quickly done. */
+  /** Stops background work, after a short wait for queued writes. */
   @Override
   public void close() {
     stores.close();
   }
 
-  /** Its directories, for tests. */
+  /** Returns the directories. For tests. */
   DiskStores stores() {
     return stores;
   }

@@ -8,20 +8,22 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * How the disk tier uses its directories.
+ * Configuration of the disk tier.
  *
- * @param directories the cache directories, at least one; made if missing
- * @param namespace the file system whose blocks these are; several may share a directory, each with
- *     limits of its own
- * @param bytesMax room for this namespace in all directories together, in equal shares; 1 or more
- * @param filesMax most blocks to keep, in equal shares; 1 or more; each costs about 130 bytes of
- *     heap
- * @param freeRatioMin share of each disk that stays free whatever {@code bytesMax} says, 0 to 1
- * @param freeBytesMin bytes of each disk that stay free, 0 or more; the larger of both floors holds
- * @param queueBytesMax most bytes of pages that wait to be written, 4 MiB or more, in equal shares
- *     but with room for one block in each directory; what exceeds is dropped
+ * @param directories the cache directories, at least one; created if missing
+ * @param namespace the file system that the blocks belong to; several may share a directory, each
+ *     with its own limits
+ * @param bytesMax total capacity for this namespace, divided equally among the directories; 1 or
+ *     more
+ * @param filesMax maximum number of blocks, divided equally; 1 or more; each costs about 130 bytes
+ *     of heap
+ * @param freeRatioMin fraction of each disk that stays free regardless of {@code bytesMax}, 0 to 1
+ * @param freeBytesMin bytes of each disk that stay free, 0 or more; the larger of the two minimums
+ *     applies
+ * @param queueBytesMax maximum bytes of pages queued for writing, 4 MiB or more, divided equally
+ *     but at least one block per directory; excess blocks are dropped
  * @param pageWaitMax how long a read waits for pages
- * @param retryAfter how long the tier stays away from a failing disk before it tries again
+ * @param retryAfter how long a failing disk stays out of service before it is retried
  */
 public record DiskTierOptions(
     List<Path> directories,
@@ -61,19 +63,19 @@ public record DiskTierOptions(
     require(!retryAfter.isNegative(), "negative retry time: " + retryAfter);
   }
 
-  /** Room of one directory. */
+  /** Returns the capacity of one directory. */
   long bytesMaxEach() {
     return bytesMax / directories.size();
   }
 
-  /** Most files of one directory. */
+  /** Returns the file limit of one directory. */
   int filesMaxEach() {
     return filesMax / directories.size();
   }
 
   /**
-   * Most bytes of pages that wait to be written into one directory. All may be on one disk, which
-   * hangs, and reads need pages too.
+   * Returns the write queue limit of one directory. The total is divided because all directories
+   * may be on one hung disk, and reads need pages too.
    */
   long queueBytesMaxEach() {
     return Math.max(queueBytesMax / directories.size(), BlockId.BYTES_MAX);

@@ -20,22 +20,24 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files that one directory keeps whole ({@link FileCopy}), each in {@code
- * files/<id>_<version>_<length>/}, and which blocks belong into them. A belief, as the index is:
- * other processes add and delete some. Thread-safe.
+ * Tracks the whole-file copies ({@link FileCopy}) of one cache directory, each in {@code
+ * files/<id>_<version>_<length>/}, and the blocks that belong to them. Like the index, it may be
+ * stale, because other processes add and delete copies. Thread-safe.
  */
 final class FileCopies {
   private final Path root;
   private final FileCopy.Home home;
 
-  /** A name in a directory that no other thread or process gives to a file. */
+  /** Generates a path in the given directory that is unique across threads and processes. */
   private final UnaryOperator<Path> temporary;
 
   private final ConcurrentMap<WholeFile, FileCopy> copies = new ConcurrentHashMap<>();
   private final ConcurrentMap<BlockId, FileCopy> byBlock = new ConcurrentHashMap<>();
 
   /**
-   * @param root the directory {@code files/}, which may not be there
+   * Creates an empty registry.
+   *
+   * @param root the directory {@code files/}, which may not exist
    */
   FileCopies(Path root, UUID namespace, NewFile newFile, UnaryOperator<Path> temporary) {
     this.root = root;
@@ -47,7 +49,7 @@ final class FileCopies {
     return root;
   }
 
-  /** Those that are known. */
+  /** Returns all known copies. */
   List<FileCopy> all() {
     return List.copyOf(copies.values());
   }
@@ -56,23 +58,25 @@ final class FileCopies {
     return copies.get(file);
   }
 
-  /** The copy that the block belongs into, be it there or not; null: none. */
+  /**
+   * Returns the copy that the block belongs to, whether or not it has been written; null if none.
+   */
   @Nullable FileCopy expecting(BlockId id) {
     return byBlock.get(id);
   }
 
-  /** The copy that has the block; null: none. */
+  /** Returns the copy that contains the block; null if none. */
   @Nullable FileCopy having(BlockId id) {
     FileCopy copy = byBlock.get(id);
     return copy != null && copy.has(id) ? copy : null;
   }
 
-  /** Bytes that are set aside for blocks which are not there. */
+  /** Returns the bytes reserved for blocks that have not been written yet. */
   long missingBytes() {
     return home.missing().sum();
   }
 
-  /** Makes an empty copy, unless there is one. Its room is the caller's to see to. */
+  /** Creates an empty copy unless one exists. The caller must reserve its space. */
   FileCopy create(WholeFile file) throws IOException {
     Path directory = root.resolve(file.toString());
     while (true) {
@@ -89,12 +93,12 @@ final class FileCopies {
         clear(made);
         if (!Files.exists(directory, NOFOLLOW_LINKS)) {
           throw e;
-        } // else another process was faster
+        } // otherwise another process created it first
       }
     }
   }
 
-  /** Learns of a copy that somebody has made; null: there is none. */
+  /** Loads or refreshes a copy from disk; returns null if there is none. */
   synchronized @Nullable FileCopy open(WholeFile file) throws IOException {
     FileCopy copy = copies.get(file);
     if (copy == null || !copy.look()) {
@@ -113,7 +117,7 @@ final class FileCopies {
     return copy;
   }
 
-  /** From now on these blocks, which follow each other from an offset on, belong into the copy. */
+  /** Assigns consecutive blocks, starting at {@code offset}, to the copy. */
   void expect(FileCopy copy, long offset, List<BlockId> blocks) {
     long at = offset;
     for (BlockId id : blocks) {
@@ -123,7 +127,7 @@ final class FileCopies {
     }
   }
 
-  /** Notes that a copy is gone. */
+  /** Unregisters a copy that no longer exists. */
   void forget(FileCopy copy) {
     copies.remove(copy.file(), copy);
     copy.forgotten();
@@ -131,9 +135,9 @@ final class FileCopies {
   }
 
   /**
-   * Deletes a copy, known or not. Who reads the plain file goes on reading it.
+   * Deletes a copy, even an unregistered one. Open descriptors of its plain file remain readable.
    *
-   * @return whether there was one
+   * @return whether it existed
    */
   boolean delete(WholeFile file) throws IOException {
     FileCopy known = copies.get(file);
@@ -149,16 +153,16 @@ final class FileCopies {
     return clear(aside);
   }
 
-  /** Ends the pin of a copy, known or not; whether it was pinned. */
+  /** Unpins a copy, even an unregistered one; returns whether it was pinned. */
   boolean unpin(WholeFile file) throws IOException {
     FileCopy copy = open(file);
     return copy != null && copy.unpin();
   }
 
   /**
-   * Deletes a directory of temporary files.
+   * Deletes a temporary directory and its files.
    *
-   * @return whether it was there
+   * @return whether it existed
    */
   @CanIgnoreReturnValue
   static boolean clear(Path directory) throws IOException {
@@ -168,7 +172,7 @@ final class FileCopies {
     return Files.deleteIfExists(directory);
   }
 
-  /** The file that a directory is named after; null for any other. */
+  /** Parses a file id from a directory name; returns null if it is not a copy's name. */
   static @Nullable WholeFile named(String name) {
     String[] parts = name.split("_", -1);
     try {

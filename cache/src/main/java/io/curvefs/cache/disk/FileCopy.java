@@ -31,18 +31,18 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The content of a file as one plain local file, which a kernel can read by itself. It is put
- * together from the file's blocks as they come, in a directory of its own:
+ * A file's contents cached as one plain local file, which the kernel can read directly. It is
+ * assembled from the file's blocks as they arrive, in its own directory:
  *
  * <ul>
- *   <li>{@code <uuid>.part}: the content, as long as the file, with holes for what is missing. Once
- *       all is there and on the device it loses its {@code .part}.
- *   <li>{@code <slice>_<index>_<length>@<offset>}: a block that is there, and where. Has the
- *       block's tail, see {@link BlockFormat}.
+ *   <li>{@code <uuid>.part}: the content, at full length, with holes for missing blocks. The {@code
+ *       .part} suffix is removed once all blocks are written and synced.
+ *   <li>{@code <slice>_<index>_<length>@<offset>}: marks a block as present at that offset.
+ *       Contains the block's tail, see {@link BlockFormat}.
  * </ul>
  *
- * Bytes never change, so what a kernel has opened stays right whatever happens here. Other
- * processes may add blocks, complete the file or delete it at any time. Thread-safe.
+ * Written data never changes, so a file that the kernel has opened always stays correct. Other
+ * processes may add blocks, complete the copy or delete it at any time. Thread-safe.
  */
 final class FileCopy {
   private static final String PART = ".part";
@@ -53,26 +53,27 @@ final class FileCopy {
 
   private static final Pattern TAIL_NAME = Pattern.compile("([0-9_]+)@(0|[1-9][0-9]{0,17})");
 
-  /** What its directory and the files of its blocks take, about. */
+  /** Approximate disk overhead of the copy's directory and block marker files. */
   private static final int DIRECTORY_BYTES = 8192;
 
   private final WholeFile file;
   private final Home home;
 
   /**
-   * What all copies of a cache directory share.
+   * State shared by all copies of a cache directory.
    *
-   * @param root the directory {@code files/}, which may not be there
-   * @param missing gets the bytes that a copy misses, until it is {@link #forgotten}
+   * @param root the directory {@code files/}, which may not exist
+   * @param missing total bytes missing from the copies; a copy counts until {@link #forgotten} is
+   *     called
    */
   record Home(Path root, UUID namespace, NewFile newFile, LongAdder missing) {}
 
-  /** A block of which is known where it belongs. */
+  /** The offset and state of one block within the copy. */
   private static final class Place {
     final long offset;
     volatile boolean there;
 
-    /** This process has written it, or found it whole: nothing can have torn it. */
+    /** Whether this process wrote or verified the block, so that it cannot be torn. */
     volatile boolean sound;
 
     Place(long offset) {
@@ -80,26 +81,29 @@ final class FileCopy {
     }
   }
 
-  /** There may be hundreds of thousands of copies, most of them of one block. */
+  /**
+   * Minimal initial capacity: there may be hundreds of thousands of copies, most with a single
+   * block.
+   */
   private final Map<BlockId, Place> places = new ConcurrentHashMap<>(1);
 
-  /** Blocks that are there. */
+  /** Number of blocks present. */
   private final AtomicInteger count = new AtomicInteger();
 
   /**
-   * Bytes of the file that are not there; below 0: some are there in two blocks. What changes is
-   * passed on to the sum of all copies.
+   * Bytes of the file not yet present; negative if blocks overlap. Changes are propagated to the
+   * total over all copies.
    */
   private volatile long missing;
 
   @GuardedBy("this")
   private boolean forgotten;
 
-  /** Grows with every block that comes or goes. */
+  /** Incremented whenever a block is added or removed. */
   @GuardedBy("this")
   private long changes;
 
-  /** The name of the file that has the content. */
+  /** The name of the content file. */
   private volatile String content;
 
   private FileCopy(WholeFile file, Home home, String content) {
@@ -108,17 +112,17 @@ final class FileCopy {
     this.content = content;
   }
 
-  /** Disk space of a copy, complete or not: all of it is set aside. */
+  /** Returns the disk space of a copy, which is reserved in full even while it is incomplete. */
   static long diskBytes(WholeFile file) {
     return file.length() + file.length() / 1024 + DIRECTORY_BYTES;
   }
 
-  /** Fills an empty directory, which is to be renamed then. */
+  /** Creates the content file in an empty directory, which the caller then renames. */
   static void prepare(WholeFile file, Path directory, NewFile newFile) throws IOException {
     newFile.reserve(directory.resolve(UUID.randomUUID() + PART), file.length());
   }
 
-  /** What is there; null: nothing, or it is just being deleted. */
+  /** Loads a copy from disk; returns null if it does not exist or is being deleted. */
   static @Nullable FileCopy find(WholeFile file, Home home) throws IOException {
     String content = contentOf(CacheDirectory.filesOf(home.root.resolve(file.toString())));
     if (content == null) {
@@ -140,9 +144,9 @@ final class FileCopy {
   }
 
   /**
-   * Learns what others have added, completed or deleted.
+   * Rereads the directory to pick up changes by other processes.
    *
-   * @return whether it is still there
+   * @return whether the copy still exists
    */
   @CanIgnoreReturnValue
   synchronized boolean look() throws IOException {
@@ -176,7 +180,7 @@ final class FileCopy {
     if (now == null) {
       return false;
     }
-    if (!now.equals(content)) { // made anew: what was written went into the other one
+    if (!now.equals(content)) { // recreated: this process's writes went to the old file
       places.values().forEach(place -> place.sound = false);
     }
     content = now;
@@ -190,7 +194,7 @@ final class FileCopy {
         .toList();
   }
 
-  /** Whether it was not known to be there. */
+  /** Marks the block as present; returns whether it was absent before. */
   @GuardedBy("this")
   private boolean noteThere(BlockId id) {
     Place place = placeOf(id);
@@ -200,7 +204,7 @@ final class FileCopy {
     return isNew;
   }
 
-  /** Whether it was known to be there. */
+  /** Marks the block as absent; returns whether it was present before. */
   @GuardedBy("this")
   private boolean noteGone(BlockId id) {
     Place place = placeOf(id);
@@ -220,7 +224,7 @@ final class FileCopy {
     }
   }
 
-  /** Others have taken its place, or nothing: what is missing counts no more. */
+  /** Excludes this copy from the total of missing bytes, after it was replaced or deleted. */
   synchronized void forgotten() {
     if (!forgotten) {
       forgotten = true;
@@ -240,7 +244,7 @@ final class FileCopy {
     return directory().resolve(name);
   }
 
-  /** Says where blocks belong that are to come. */
+  /** Registers the offset of an expected block. */
   synchronized void expect(BlockId id, long offset) {
     if (offset + id.length() > file.length()) {
       throw new IllegalArgumentException(id + " at " + offset + " is not within " + file);
@@ -255,9 +259,9 @@ final class FileCopy {
   }
 
   /**
-   * The blocks there that have bytes of these, which follow each other from an offset on: a
-   * compaction has made these of them. None if these are known, or if the file is complete, which
-   * is right as it is.
+   * Returns the present blocks that overlap the given consecutive blocks, which replaced them
+   * through compaction. Empty if the given blocks are already known, or if the copy is complete and
+   * therefore still correct.
    */
   List<BlockId> replacedBy(long offset, List<BlockId> blocks) {
     if (plain() != null || places.keySet().containsAll(blocks)) {
@@ -279,7 +283,7 @@ final class FileCopy {
     return place != null && place.there;
   }
 
-  /** All blocks of which is known where they belong. */
+  /** Returns all blocks with a known offset. */
   Set<BlockId> blocks() {
     return places.keySet();
   }
@@ -288,7 +292,7 @@ final class FileCopy {
     return count.get() == 0;
   }
 
-  /** The plain file; null as long as something is missing. */
+  /** Returns the plain file, or null while the copy is incomplete. */
   @Nullable Path plain() {
     String now = content;
     return now.endsWith(PART) ? null : pathOf(now);
@@ -299,9 +303,9 @@ final class FileCopy {
   }
 
   /**
-   * Opens a block that is there.
+   * Opens a present block.
    *
-   * @throws NoSuchFileException if it is not any more
+   * @throws NoSuchFileException if it has since been removed
    */
   BlockFile open(BlockId id) throws IOException {
     long offset = offsetOf(id);
@@ -350,7 +354,7 @@ final class FileCopy {
         out.write(tail);
       }
     } catch (FileAlreadyExistsException e) {
-      // Another process was faster; the bytes are the same.
+      // Another process wrote it first; the data is identical.
     }
     placeOf(id).sound = true;
     changes++;
@@ -359,7 +363,7 @@ final class FileCopy {
     }
   }
 
-  /** Takes a block out. Whoever has the plain file open goes on reading it. */
+  /** Removes a block. Open descriptors of the plain file remain readable. */
   synchronized void remove(BlockId id) throws IOException {
     Path whole = plain();
     if (whole != null) {
@@ -369,7 +373,7 @@ final class FileCopy {
     }
     boolean twice = missing < 0;
     drop(id);
-    if (twice) { // it was complete before a compaction, whose blocks were added all the same
+    if (twice) { // the copy was complete before a compaction, whose blocks were added on top
       for (BlockId other : there()) {
         if (overlaps(other, offsetOf(id), id.length())) {
           drop(other);
@@ -387,14 +391,14 @@ final class FileCopy {
     Files.deleteIfExists(tailOf(id, offsetOf(id)));
   }
 
-  /** Whether nothing but {@link #complete} is left to do. */
+  /** Returns whether all data is present and only {@link #complete} remains to be done. */
   boolean isAllThere() {
     return content.endsWith(PART) && missing == 0 && count.get() > 0;
   }
 
   /**
-   * Whether each byte is in one block. A compaction makes other blocks of the same bytes: with some
-   * of both, the sum of their lengths may be right and a part of the file missing.
+   * Returns whether every byte is in exactly one block. With blocks from before and after a
+   * compaction, the lengths may add up although part of the file is missing.
    */
   private boolean isCovered() {
     long end = 0;
@@ -407,15 +411,15 @@ final class FileCopy {
     return end == file.length();
   }
 
-  /** Whether all of it was written by this process. */
+  /** Returns whether this process wrote or verified all present blocks. */
   boolean isOwn() {
     return places.values().stream().allMatch(place -> place.sound || !place.there);
   }
 
   /**
-   * Makes it a plain file, if all is there: checks what this process has not written, for a power
-   * cut may have torn it, and brings the bytes to the device. That may take minutes, in which
-   * others use the copy; what they change is for a later call.
+   * Finalizes the plain file if all data is present: verifies blocks that this process did not
+   * write, which a power loss may have torn, and syncs the file. This may take minutes, during
+   * which the copy stays in use; if it changes meanwhile, a later call must finalize it.
    */
   void complete() throws IOException {
     long before;
@@ -466,25 +470,27 @@ final class FileCopy {
     }
   }
 
-  /** Whether its content is there, be it in a copy that another process has made anew. */
+  /**
+   * Returns whether the content file exists, possibly in a copy that another process has recreated.
+   */
   boolean isThere() throws IOException {
     return Files.exists(pathOf(content), NOFOLLOW_LINKS) || look();
   }
 
-  /** Whether no process evicts it. */
+  /** Returns whether the copy is pinned against eviction by any process. */
   boolean isPinned() throws IOException {
     return isThere() && CacheDirectory.isPinned(pathOf(content));
   }
 
   /**
-   * Keeps it from being evicted by any process, complete or not. Only root has the kernel read
-   * files by itself, and writes to them all the same.
+   * Protects the copy, complete or not, from eviction by any process. The pin makes it read-only,
+   * but only root uses passthrough, and root can still write to it.
    */
   synchronized void pin() throws IOException {
     CacheDirectory.makePinned(pathOf(content));
   }
 
-  /** Takes {@link #pin} back, also that of another process; whether it was pinned. */
+  /** Reverts {@link #pin}, even another process's; returns whether the copy was pinned. */
   synchronized boolean unpin() throws IOException {
     return CacheDirectory.unpin(pathOf(content));
   }

@@ -14,21 +14,22 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Notices a disk that does not answer, as NFS and dying devices do. A thread within a system call
- * cannot be called back; but when one has been there for too long the directory is <em>hanging</em>
- * for all others, until a probe on a thread of its own is answered. Who asks notices; no thread
- * looks on. Thread-safe.
+ * Detects an unresponsive disk, such as a hung NFS mount or a failing device. A thread in a system
+ * call cannot be cancelled, but once one has been blocked too long, the directory is marked
+ * <em>hanging</em> and other threads avoid it until a probe on a separate thread returns. Detection
+ * runs in the callers; there is no monitoring thread. Thread-safe.
  */
 final class HangWatch {
-  /** An operation on one file that takes longer does not count as one that will end. */
+  /** An operation on one file that takes longer than this is considered hung. */
   static final Duration OPERATION_MAX = Duration.ofSeconds(5);
 
   /**
-   * Probes that may be waiting for the disk at once: one could be stuck for a reason of its own.
+   * Maximum number of concurrent probes; more than one, because a single probe could hang for an
+   * unrelated reason.
    */
   static final int PROBES_MAX = 4;
 
-  /** So often the operations under way are looked at, however many ask. */
+  /** Minimum interval between checks of the in-flight operations, however many threads call. */
   private static final long LOOK_NANOS = Duration.ofMillis(100).toNanos();
 
   private static final Logger log = LoggerFactory.getLogger(HangWatch.class);
@@ -44,7 +45,7 @@ final class HangWatch {
   /** Written under the lock. */
   private volatile boolean hanging;
 
-  /** Whether something may have been under way for too long; false only when nothing was. */
+  /** Whether an operation may be hung; false only if the last check found none. */
   private volatile boolean someStuck;
 
   @GuardedBy("this")
@@ -53,13 +54,13 @@ final class HangWatch {
   @GuardedBy("this")
   private int probes;
 
-  /** What is done on the disk. */
+  /** A disk operation without a result. */
   @FunctionalInterface
   interface Step<E extends Exception> {
     void run() throws E;
   }
 
-  /** What is asked of the disk. */
+  /** A disk operation with a result. */
   @FunctionalInterface
   interface Question<T, E extends Exception> {
     T ask() throws E;
@@ -70,7 +71,10 @@ final class HangWatch {
     final long beganAt;
     final Thread thread = Thread.currentThread();
 
-    /** It has closed the directory once, and does not again. Guarded by the watch. */
+    /**
+     * Whether it has already taken the directory out of service, which it does only once. Guarded
+     * by the detector.
+     */
     boolean writtenOff;
 
     Operation(@Nullable BlockId id, long beganAt) {
@@ -80,9 +84,11 @@ final class HangWatch {
   }
 
   /**
-   * @param what what is watched, for the log
-   * @param retryAfter how long after one probe the next one is sent
-   * @param probe uses the disk, as all that is watched does; a failure is an answer too
+   * Creates a detector.
+   *
+   * @param what name of the monitored disk, for the log
+   * @param retryAfter interval between probes
+   * @param probe a typical disk operation; a failure also counts as a response
    */
   HangWatch(String what, Duration retryAfter, LongSupplier nanoTime, Step<IOException> probe) {
     this.what = what;
@@ -92,12 +98,15 @@ final class HangWatch {
     this.lookedAt = nanoTime.getAsLong();
   }
 
-  /** Asks the disk something that takes no longer than one file does. */
+  /** Runs and monitors an operation that should take no longer than one file access. */
   <T, E extends Exception> T call(Question<T, E> question) throws E {
     return call(null, question);
   }
 
-  /** Asks something of the block's file; null: of no block's. */
+  /**
+   * Runs and monitors an operation on a block's file; {@code id} is null if it concerns no
+   * particular block.
+   */
   <T, E extends Exception> T call(@Nullable BlockId id, Question<T, E> question) throws E {
     Operation operation = new Operation(id, nanoTime.getAsLong());
     underWay.add(operation);
@@ -108,7 +117,7 @@ final class HangWatch {
     }
   }
 
-  /** As {@link #call}, without an answer. */
+  /** Like {@link #call}, without a result. */
   <E extends Exception> void run(@Nullable BlockId id, Step<E> step) throws E {
     call(
         id,
@@ -118,7 +127,7 @@ final class HangWatch {
         });
   }
 
-  /** Whether to keep away from the disk. Sends a probe when it is time to. */
+  /** Returns whether the disk must be avoided. Starts a probe if one is due. */
   boolean isHanging() {
     if (hanging) {
       probeIfDue();
@@ -133,14 +142,14 @@ final class HangWatch {
   }
 
   /**
-   * Whether to keep away from the block's file: also when a thread got stuck there and stayed so
-   * although the disk answers others again. So a file takes one thread at most.
+   * Returns whether the block's file must be avoided, which includes the case that a thread is
+   * still hung on it although the disk has recovered. One file thus blocks at most one thread.
    */
   boolean isHanging(BlockId id) {
     return isHanging() || (someStuck && anyTooLong(operation -> id.equals(operation.id)));
   }
 
-  /** Whether the thread does not come back from the disk. */
+  /** Returns whether the thread is hung in a disk operation. */
   boolean isStuck(Thread thread) {
     boolean stuck = anyTooLong(operation -> operation.thread == thread);
     if (stuck) {
@@ -184,7 +193,7 @@ final class HangWatch {
     }
   }
 
-  /** Whether there is more that takes too long than before. */
+  /** Marks overdue operations as hung; returns whether any were newly marked. */
   @GuardedBy("this")
   private boolean writeOff(long now) {
     boolean more = false;
@@ -206,12 +215,15 @@ final class HangWatch {
     try {
       OwnThread.daemon("curvefs-cache-probe", this::probe).start();
       probes++;
-    } catch (OutOfMemoryError e) { // no thread to be had: later
+    } catch (OutOfMemoryError e) { // cannot start a thread; retry later
       log.debug("cannot start a thread to probe {}", what, e);
     }
   }
 
-  /** An answer that was long in coming says that the disk is back, the next one how fast it is. */
+  /**
+   * Probes until a response is fast: a slow response only shows that the disk is back, so its speed
+   * is measured again.
+   */
   private void probe() {
     try {
       long beganAt;
@@ -229,7 +241,7 @@ final class HangWatch {
     try {
       probe.run();
     } catch (IOException e) {
-      // The disk has answered; what else is wrong with it the gates find out.
+      // The disk responded; the circuit breakers handle any errors.
     }
   }
 
@@ -237,7 +249,10 @@ final class HangWatch {
     probes--;
   }
 
-  /** What has not come back with the disk has closed the directory for the last time. */
+  /**
+   * Puts the directory back in service. Operations that are still hung cannot take it out of
+   * service again.
+   */
   private synchronized void open() {
     if (hanging) {
       writeOff(nanoTime.getAsLong());

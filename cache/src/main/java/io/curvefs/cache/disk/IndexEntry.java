@@ -4,8 +4,8 @@ import io.curvefs.cache.CacheUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A block, or a file that is kept whole, in a {@link DiskIndex}; its place in the queue of those
- * that may be evicted. Guarded by the index.
+ * The entry of a block or whole-file copy in a {@link DiskIndex}, and its node in the LRU queue.
+ * Guarded by the index.
  */
 final class IndexEntry {
   final @Nullable CacheUnit id;
@@ -15,13 +15,13 @@ final class IndexEntry {
   boolean plain;
   boolean gone;
 
-  /** Whether its file is being deleted; it is in no queue then. */
+  /** Whether its file is being deleted; it is then not in the queue. */
   boolean leaving;
 
-  /** The last look at the directory that came after this block or found it. */
+  /** Number of the last scan that saw this block, or that was current when it was added. */
   int seen;
 
-  /** Neighbours in the queue; itself when it is in none. */
+  /** Neighbours in the queue; the entry itself when it is not queued. */
   IndexEntry newer = this;
 
   IndexEntry older = this;
@@ -52,7 +52,7 @@ final class IndexEntry {
     older = this;
   }
 
-  /** Puts this next to {@code other}, on its older side. */
+  /** Inserts this entry next to {@code other}, on its older side. */
   void linkBehind(IndexEntry other) {
     older = other.older;
     newer = other;

@@ -4,9 +4,9 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * What a job holds; a block is there as often as the job held it. A job that runs ahead of its
- * reader gives up what was read, so what is gone is thrown out whenever it may be half of all.
- * Guarded by the index.
+ * The blocks that a warmup job holds, with one element per hold. A job that runs ahead of a reader
+ * evicts blocks once they are read, so removed entries are purged whenever they may make up half of
+ * the list. Guarded by the index.
  */
 final class JobHolds {
   private static final int TIDY_MIN = 1024;

@@ -17,20 +17,20 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Writes files that were not there, at once or in parts. Large ones bypass the page cache ({@code
- * O_DIRECT}, open(2)): to copy a block there costs several times the CPU of having the device fetch
- * it, and takes room from what the kernel should keep. Thread-safe.
+ * Writes new files, at once or in parts. Large writes bypass the page cache ({@code O_DIRECT},
+ * open(2)): copying a block there costs several times the CPU time of DMA, and displaces more
+ * useful pages. Thread-safe.
  */
 final class NewFile {
-  /** A multiple of what any device asks for. */
+  /** A multiple of any device's required alignment. */
   private static final int ALIGNMENT = 4096;
 
-  /** Below this a copy costs less than waiting for the device. */
+  /** Below this size, a copy to the page cache costs less than waiting for the device. */
   private static final int DIRECT_BYTES_MIN = 1 << 20;
 
   private final FileAttribute<?> permissions;
 
-  /** Not every file system can; tmpfs of old kernels for one. */
+  /** Whether O_DIRECT works. Some file systems lack it, such as tmpfs on old kernels. */
   private volatile boolean direct = true;
 
   NewFile(FileAttribute<?> permissions) {
@@ -41,7 +41,7 @@ final class NewFile {
     return permissions;
   }
 
-  /** Makes a file that is all hole. */
+  /** Creates a sparse file of the given length. */
   void reserve(Path file, long length) throws IOException {
     try (FileChannel channel = FileChannel.open(file, Set.of(CREATE_NEW, WRITE), permissions)) {
       channel.write(ByteBuffer.allocate(1), length - 1);
@@ -49,7 +49,7 @@ final class NewFile {
   }
 
   /**
-   * Writes into a file that is there.
+   * Writes into an existing file.
    *
    * @param content as for {@link #write}
    */
@@ -65,7 +65,7 @@ final class NewFile {
       } catch (NoSuchFileException e) {
         throw e;
       } catch (IOException | UnsupportedOperationException e) {
-        writeAt(file, Set.of(WRITE), offset, content); // says so if the device is what fails
+        writeAt(file, Set.of(WRITE), offset, content); // throws if the device itself is failing
         direct = false;
         return;
       }
@@ -83,7 +83,7 @@ final class NewFile {
     }
   }
 
-  /** The bytes of some buffers from one place up to another, counted through all of them. */
+  /** Returns views of a byte range of the concatenated buffers. */
   private static List<ByteBuffer> between(List<ByteBuffer> content, long from, long to) {
     List<ByteBuffer> some = new ArrayList<>();
     long at = 0;
@@ -97,9 +97,9 @@ final class NewFile {
   }
 
   /**
-   * Makes the file. What a failure leaves behind is the caller's to delete.
+   * Creates the file. After a failure, the caller must delete any partial file.
    *
-   * @param content whole pages of direct memory but the last
+   * @param content full pages of direct memory, except for the last
    */
   void write(Path file, List<ByteBuffer> content, ByteBuffer tail) throws IOException {
     long bytes = remaining(content);
@@ -109,7 +109,7 @@ final class NewFile {
         return;
       } catch (IOException | UnsupportedOperationException e) {
         Files.deleteIfExists(file);
-        writeThroughPageCache(file, content, tail); // says so if the device is what fails
+        writeThroughPageCache(file, content, tail); // throws if the device itself is failing
         direct = false;
         return;
       }
@@ -135,7 +135,7 @@ final class NewFile {
     }
   }
 
-  /** The end, which is not aligned, goes with padding that is cut off again. */
+  /** Writes with O_DIRECT; the unaligned end is padded and the padding then truncated. */
   private void writeDirect(Path file, List<ByteBuffer> content, ByteBuffer tail)
       throws IOException {
     long length = remaining(content) + tail.remaining();

@@ -13,21 +13,21 @@ import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 
 /**
- * Tells the processes that use a directory of each other: each has a file that it touches now and
- * then, and that says what it allows the directory to hold. All times are of the directory's own
- * file system, so no clock is compared with another. A wrong answer costs work or accuracy, never
- * bytes. Thread-safe.
+ * Lets the processes that share a cache directory detect each other. Each one periodically touches
+ * its own file, which contains its size limit for the directory. All timestamps come from the
+ * directory's file system, so different clocks are never compared. A wrong result costs work or
+ * accuracy, but never corrupts data. Thread-safe.
  */
 final class Presence {
-  /** Who has not touched its file for so long is gone. */
+  /** A process that has not touched its file for this long is considered gone. */
   static final Duration SILENCE_MAX = Duration.ofSeconds(20);
 
-  /** When the file of one that is gone is deleted. */
+  /** Age at which the file of a departed process is deleted. */
   private static final Duration KEPT = Duration.ofHours(1);
 
   /**
-   * For so long what another one allows still counts after it has left: it may be mounted anew, and
-   * what it has cached is not to be evicted meanwhile.
+   * How long a departed process's size limit still applies, so that its cached data is not evicted
+   * during a remount.
    */
   private static final Duration RETURN_MAX = Duration.ofMinutes(10);
 
@@ -38,16 +38,21 @@ final class Presence {
   private final RecentMaximum allowed = new RecentMaximum(RETURN_MAX);
 
   /**
-   * Nobody is gone for having been silent before: this process was too. The host has slept, or the
-   * disk has hung, and some go on later than others.
+   * Heartbeat timeouts are measured from this time at the earliest, because this process was
+   * stalled too. After a host suspend or disk hang, some processes resume later than others.
    */
   private volatile long judgedFrom;
 
-  /** Who had fallen silent before that is gone all the same. */
+  /**
+   * Processes whose last heartbeat predates this time had timed out before the stall, and still
+   * count as gone.
+   */
   private volatile long presentFrom;
 
   /**
-   * @param self unique among all processes
+   * Creates the heartbeat file's handle.
+   *
+   * @param self an id that is unique among all processes
    */
   Presence(Path directory, String self) {
     this.directory = directory;
@@ -55,24 +60,24 @@ final class Presence {
   }
 
   /**
-   * Who else is there.
+   * The other processes that use the directory.
    *
-   * @param count other processes that have touched their files lately
-   * @param nowMillis the time of the directory's file system
-   * @param bytesMax the most that one of them allows the directory to hold; 0: there are none
-   * @param bytesMaxLately the same with those that have left a while ago
+   * @param count number of other processes with a recent heartbeat
+   * @param nowMillis current time according to the directory's file system
+   * @param bytesMax the largest size limit among them; 0 if there are none
+   * @param bytesMaxLately the same, including processes that left recently
    */
   record Others(int count, long nowMillis, long bytesMax, long bytesMaxLately) {}
 
   /**
-   * Says that this process is here, and looks for others that have said so lately.
+   * Writes this process's heartbeat and reads those of the others.
    *
-   * @param bytesMax that it allows the directory to hold
+   * @param bytesMax this process's size limit for the directory
    */
   Others announce(long bytesMax) throws IOException {
     byte[] said = ByteBuffer.allocate(Long.BYTES).putLong(bytesMax).array();
     long before = touchedMillis(own, Long.MAX_VALUE);
-    Files.write(own, said, CREATE, WRITE); // over itself: a full disk has the space
+    Files.write(own, said, CREATE, WRITE); // overwrite in place, which works on a full disk
     long now = Files.getLastModifiedTime(own).toMillis();
     if (now - before > SILENCE_MAX.toMillis()) {
       judgedFrom = now;
@@ -102,7 +107,7 @@ final class Presence {
     try {
       byte[] said = Files.readAllBytes(file);
       return said.length < Long.BYTES ? 0 : ByteBuffer.wrap(said).getLong();
-    } catch (NoSuchFileException e) { // as below
+    } catch (NoSuchFileException e) { // the process has just left
       return 0;
     }
   }
@@ -111,12 +116,13 @@ final class Presence {
     try {
       FileTime touched = Files.getLastModifiedTime(file);
       return touched.toMillis();
-    } catch (NoSuchFileException e) { // it has just left, or not said anything yet
+    } catch (NoSuchFileException e) {
+      // the process has just left, or has not written a heartbeat yet
       return otherwise;
     }
   }
 
-  /** Takes the file of this process away. */
+  /** Deletes this process's heartbeat file. */
   void leave() throws IOException {
     Files.deleteIfExists(own);
   }

@@ -2,7 +2,7 @@ package io.curvefs.cache.disk;
 
 import java.time.Duration;
 
-/** The largest of the values that were seen lately. One thread at a time. */
+/** Tracks the largest recently seen value. Not thread-safe. */
 final class RecentMaximum {
   private final long millis;
   private long value;
@@ -13,7 +13,9 @@ final class RecentMaximum {
   }
 
   /**
-   * @param now a time in milliseconds, no earlier than the last one
+   * Records a value and returns the recent maximum.
+   *
+   * @param now time in milliseconds, no earlier than in the previous call
    */
   long with(long seen, long now) {
     if (seen >= value || now - seenAt > millis) {

@@ -7,10 +7,10 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Which directory a block belongs into, by rendezvous hashing: each directory has a score for each
- * block, and the one with the highest score takes it. So when a directory comes or goes, only its
- * share of the blocks moves, and every process that names the same directories, in any order,
- * chooses alike. Pure.
+ * Assigns blocks to cache directories by rendezvous hashing: a block goes to the directory with the
+ * highest score for it. Adding or removing a directory moves only that directory's share of the
+ * blocks, and all processes that list the same directories, in any order, make the same choice.
+ * Immutable.
  */
 final class Rendezvous {
   private final long[] seeds;
@@ -19,7 +19,7 @@ final class Rendezvous {
     this.seeds = directories.stream().mapToLong(Rendezvous::seed).toArray();
   }
 
-  /** FNV-1a of the path: the same in every process and version. */
+  /** Returns the FNV-1a hash of the path, which is stable across processes and versions. */
   private static long seed(Path directory) {
     long hash = 0xcbf29ce484222325L;
     for (byte b : directory.toString().getBytes(StandardCharsets.UTF_8)) {
@@ -28,7 +28,7 @@ final class Rendezvous {
     return hash;
   }
 
-  /** Positions of the directories, the block's first choice first. */
+  /** Returns the directory indexes in order of preference for the block. */
   List<Integer> ranked(BlockId id) {
     long block = mix(id.slice() * 31 + id.index());
     List<Integer> ranked = new ArrayList<>(seeds.length);

@@ -3,13 +3,13 @@ package io.curvefs.cache.disk;
 import java.io.IOException;
 import java.nio.file.FileStore;
 
-/** The part of the disk that the cache must leave to others. */
+/** Reports a disk's free space beyond the reserve that the cache must leave to other programs. */
 @FunctionalInterface
 interface SpareRoom {
-  /** Bytes that may still be written; negative when as many must go. */
+  /** Returns the bytes that may still be written; if negative, that many must be evicted. */
   long spareBytes() throws IOException;
 
-  /** Keeps a share of the whole disk free, or a number of bytes, whichever is more. */
+  /** Reserves a fraction of the disk or a fixed number of bytes, whichever is larger. */
   static SpareRoom of(FileStore disk, double ratioMin, long bytesMin) {
     return () -> {
       long floor = Math.max((long) (disk.getTotalSpace() * ratioMin), bytesMin);

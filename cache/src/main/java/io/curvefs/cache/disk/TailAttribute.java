@@ -10,7 +10,9 @@ import java.nio.file.Path;
 import java.nio.file.attribute.UserDefinedFileAttributeView;
 import java.util.UUID;
 
-/** The tail of a short block as an extended attribute of its file, see {@link BlockFormat}. */
+/**
+ * Stores the tail of a short block in an extended attribute of its file, see {@link BlockFormat}.
+ */
 final class TailAttribute {
   private TailAttribute() {}
 
@@ -18,7 +20,10 @@ final class TailAttribute {
     return Files.getFileAttributeView(file, UserDefinedFileAttributeView.class, NOFOLLOW_LINKS);
   }
 
-  /** Whether the file has it now: not every file system knows attributes, or has room for them. */
+  /**
+   * Writes the attribute; returns false if the file system does not support xattrs or has no space
+   * for it.
+   */
   static boolean write(Path file, BlockId id, ByteBuffer tail) {
     try {
       attributes(file).write(BlockFormat.ATTRIBUTE, BlockFormat.attribute(id, tail));
@@ -29,9 +34,9 @@ final class TailAttribute {
   }
 
   /**
-   * The tail.
+   * Reads the tail.
    *
-   * @throws CorruptBlockException if the file has none, or that of another block
+   * @throws CorruptBlockException if the attribute is missing or belongs to another block
    */
   static ByteBuffer read(Path file, UUID namespace, BlockId id) throws IOException {
     UserDefinedFileAttributeView attributes = attributes(file);
@@ -41,7 +46,7 @@ final class TailAttribute {
     } catch (IOException e) {
       if (attributes.list().contains(BlockFormat.ATTRIBUTE)
           && attributes.size(BlockFormat.ATTRIBUTE) == attribute.capacity()) {
-        throw e; // the disk is what fails
+        throw e; // the attribute is valid, so the disk is failing
       }
     }
     return BlockFormat.tailOf(namespace, id, attribute.flip());

@@ -1,7 +1,7 @@
 /**
- * The disk tier: blocks as checksummed files in one or more directories that survive a restart and
- * may be shared with other processes. Knows nothing of the memory tier or of the object store; its
- * errors never reach a reader.
+ * The disk tier: stores blocks as checksummed files in one or more directories, which survive
+ * restarts and may be shared with other processes. Independent of the memory tier and the object
+ * store. Its errors never reach a reader.
  */
 @NullMarked
 package io.curvefs.cache.disk;

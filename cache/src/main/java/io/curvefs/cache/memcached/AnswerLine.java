@@ -5,14 +5,17 @@ import java.nio.charset.StandardCharsets;
 import net.rubyeye.xmemcached.exception.MemcachedDecodeException;
 import org.jspecify.annotations.Nullable;
 
-/** Lines of memcached's text protocol. */
+/** Parses response lines of memcached's text protocol. */
 final class AnswerLine {
-  /** Longer ones are no answer of memcached: a key has at most 250 bytes. */
+  /** Longer lines are not valid responses, because a key has at most 250 bytes. */
   private static final int BYTES_MAX = 1024;
 
   private AnswerLine() {}
 
-  /** Takes the next line without its end out of {@code buffer}, or null if it is not all there. */
+  /**
+   * Consumes the next line from {@code buffer} and returns it without its CRLF, or returns null if
+   * it is incomplete.
+   */
   static @Nullable String next(ByteBuffer buffer) {
     int start = buffer.position();
     int end = Math.min(buffer.limit(), start + BYTES_MAX);

@@ -4,10 +4,10 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 
 /**
- * How long a lost server is left alone before it is tried again: twice as long each time it is lost
- * soon after its return, and as at first once it has served for as long as the longest pause. So
- * one that returns only to fail again takes no more than a small share of the readers' time. Times
- * are those of {@link System#nanoTime}. Thread-safe.
+ * Computes the delay before reconnecting to a failed server. The delay doubles each time the server
+ * fails soon after recovering, and resets once it has stayed up for the maximum delay. A flapping
+ * server thus costs readers only a small fraction of their time. Times are from {@link
+ * System#nanoTime}. Thread-safe.
  */
 final class Backoff {
   private static final int DOUBLED_MAX = 6;
@@ -15,7 +15,7 @@ final class Backoff {
   private final Duration first;
   private final Duration longest;
 
-  /** Losses, each soon after the return from the one before. */
+  /** Number of consecutive failures that each came soon after a recovery. */
   @GuardedBy("this")
   private int losses;
 
@@ -26,20 +26,22 @@ final class Backoff {
   private long backAt;
 
   /**
-   * @param first the shortest pause
+   * Creates a backoff.
+   *
+   * @param first the initial and shortest delay
    */
   Backoff(Duration first) {
     this.first = first;
     this.longest = first.multipliedBy(1L << DOUBLED_MAX);
   }
 
-  /** The server answers, be it for the first time. */
+  /** Records that the server is responding, for the first time or again. */
   synchronized void returned(long now) {
     back = true;
     backAt = now;
   }
 
-  /** The server is lost; nothing new if it has not returned since it was last lost. */
+  /** Records a failure. No effect unless the server has recovered since its previous failure. */
   synchronized void lost(long now) {
     if (back) {
       back = false;
@@ -48,7 +50,7 @@ final class Backoff {
     }
   }
 
-  /** Before the next try. */
+  /** Returns the delay before the next attempt. */
   synchronized Duration pause() {
     return first.multipliedBy(1L << Math.max(0, losses - 1));
   }

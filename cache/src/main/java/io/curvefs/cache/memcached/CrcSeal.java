@@ -5,7 +5,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.zip.CRC32C;
 
-/** CRC32C (int) of identity and content. Pure. */
+/** An integrity tag that is the CRC32C (int) of identity and content. Stateless. */
 final class CrcSeal implements PartSeal {
   @Override
   public int bytes() {

@@ -15,9 +15,9 @@ import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One {@code get} of several parts, whose bytes go from the connection's buffer straight to where
- * they are wanted. (xmemcached's own command makes an array of whatever length a server states.)
- * Written to by the connection's thread until {@link #abandon}.
+ * A {@code get} of several parts that copies their data from the connection's buffer directly to
+ * the destination. (xmemcached's own command allocates an array of whatever length the server
+ * announces.) The connection's thread writes to the parts until {@link #abandon}.
  */
 final class GetPartsCommand extends Command {
   private static final int CRLF_BYTES = 2;
@@ -27,16 +27,18 @@ final class GetPartsCommand extends Command {
   @GuardedBy("this")
   private final Map<String, IncomingPart> parts = new HashMap<>();
 
-  /** Bytes of the current value and its line end that have not come yet. */
+  /** Bytes of the current value and its CRLF that have not been received yet. */
   @GuardedBy("this")
   private long valueBytesLeft;
 
-  /** The part that wants the current value. */
+  /** The part that receives the current value; null if the value is skipped. */
   @GuardedBy("this")
   private @Nullable IncomingPart taker;
 
   /**
-   * @param onBytes called whenever something has come
+   * Creates the request.
+   *
+   * @param onBytes called whenever data is received
    */
   GetPartsCommand(List<IncomingPart> wanted, Runnable onBytes) {
     super(wanted.get(0).key(), CommandType.GET_MANY, new CountDownLatch(1));
@@ -55,7 +57,7 @@ final class GetPartsCommand extends Command {
     // Done by the constructor.
   }
 
-  /** When it returns, no part is written to any more; what still comes is skipped. */
+  /** Stops writing to the parts; any remaining response data is skipped. */
   synchronized void abandon() {
     parts.clear();
     taker = null;
@@ -81,7 +83,7 @@ final class GetPartsCommand extends Command {
     return false;
   }
 
-  /** Whether the current value is at its end. */
+  /** Consumes data of the current value; returns whether the value is complete. */
   @GuardedBy("this")
   private boolean skipOrTakeValue(ByteBuffer buffer) {
     int count = (int) Math.min(valueBytesLeft, buffer.remaining());
@@ -94,7 +96,7 @@ final class GetPartsCommand extends Command {
     return valueBytesLeft == 0;
   }
 
-  /** {@code VALUE <key> <flags> <bytes>}. */
+  /** Parses {@code VALUE <key> <flags> <bytes>}. */
   @GuardedBy("this")
   private void beginValue(String line) {
     String[] words = line.split(" ", -1);

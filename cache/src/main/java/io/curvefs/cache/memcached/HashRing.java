@@ -52,12 +52,12 @@ final class HashRing<S> {
         points.add(new Point<>(digest.getLong(), name, server));
       }
     }
-    // By name where two coincide, so that all hosts agree.
+    // Break ties by name, so that all hosts agree.
     points.sort(Comparator.<Point<S>>comparingLong(Point::place).thenComparing(Point::name));
     return new HashRing<>(List.copyOf(points));
   }
 
-  /** The nearest usable server at {@code hash} or behind it; null if none is usable. */
+  /** Returns the first usable server at or after {@code hash}; null if none is usable. */
   @Nullable S find(long hash, Predicate<S> usable) {
     int start = firstAtOrBehind(hash);
     S unusable = null;

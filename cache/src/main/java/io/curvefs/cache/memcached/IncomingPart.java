@@ -6,8 +6,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * One part that a server is asked for, and what came of it. Filled by one thread, examined by
- * another once the first is done.
+ * One part requested from a server, and the data received for it. Filled by one thread, then
+ * examined by another after the first has finished.
  */
 final class IncomingPart {
   private final PartFormat format;
@@ -19,8 +19,9 @@ final class IncomingPart {
   private boolean present;
 
   /**
-   * @param content where the content goes: as many bytes as the part has, from position to limit of
-   *     each buffer
+   * Creates the receiver for a part.
+   *
+   * @param content destination buffers, whose remaining bytes add up to the part's length
    */
   IncomingPart(PartFormat format, BlockId id, int part, List<ByteBuffer> content) {
     this.format = format;
@@ -36,9 +37,9 @@ final class IncomingPart {
   }
 
   /**
-   * Notes that the server has a value.
+   * Records that the server has a value.
    *
-   * @return whether its bytes are wanted; a value of another length cannot be right
+   * @return whether to receive its data; false if its length is wrong
    */
   boolean begin(long valueBytes) {
     boolean first = !present;
@@ -46,7 +47,7 @@ final class IncomingPart {
     return first && valueBytes == format.valueBytes(id, part);
   }
 
-  /** Takes the next bytes of the value, as many as {@code bytes} has. */
+  /** Consumes the next bytes of the value from {@code bytes}. */
   void take(ByteBuffer bytes) {
     move(bytes, header);
     for (ByteBuffer piece : content) {
@@ -61,12 +62,12 @@ final class IncomingPart {
     to.position(to.position() + count);
   }
 
-  /** Whether the server had a value, right or wrong. */
+  /** Returns whether the server had a value, valid or not. */
   boolean isPresent() {
     return present;
   }
 
-  /** Whether all bytes came, and are those of the part. */
+  /** Returns whether the value was fully received and passes verification. */
   boolean isGood() {
     boolean whole = !header.hasRemaining();
     List<ByteBuffer> taken = new ArrayList<>();

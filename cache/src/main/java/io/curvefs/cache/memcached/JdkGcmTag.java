@@ -13,7 +13,7 @@ public final class JdkGcmTag implements GcmTag {
   private static final GCMParameterSpec NONCE =
       new GCMParameterSpec(BYTES * 8, new byte[NONCE_BYTES]);
 
-  /** Bytes for one call of the cipher. Few, so that it is called often and compiled soon. */
+  /** Bytes per cipher call. Small, so that the call is frequent and JIT-compiled early. */
   private static final int STEP_BYTES = 4 << 10;
 
   @Override
@@ -21,7 +21,7 @@ public final class JdkGcmTag implements GcmTag {
     byte[] plain = new byte[STEP_BYTES];
     byte[] unused = new byte[STEP_BYTES + 2 * BYTES];
     try {
-      // A new one each time: one that is used again refuses the key and nonce that it had last.
+      // A new instance each time, because a reused one rejects its previous key and nonce.
       Cipher cipher = Cipher.getInstance("AES/GCM/NoPadding");
       cipher.init(Cipher.ENCRYPT_MODE, new SecretKeySpec(key, "AES"), NONCE);
       for (ByteBuffer piece : content) {

@@ -12,20 +12,20 @@ import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * A message authentication code:
+ * An integrity tag that is a message authentication code:
  *
  * <pre>
- *   salt    16 random bytes
- *   tag     16 bytes: that of AES-256-GCM over the content, with a nonce of 12 zeros and the key
- *           HMAC-SHA256(key of the file system, identity + salt)
+ * salt    16 random bytes
+ * tag     16 bytes: the AES-256-GCM tag over the content, with a nonce of 12 zeros and the key
+ *         HMAC-SHA256(key of the file system, identity + salt)
  * </pre>
  *
- * GCM must never seal two contents with one key and nonce, and many hosts seal without knowing of
- * each other: so each value has a key of its own.
+ * GCM must never process two messages with the same key and nonce, and many hosts sign without
+ * coordination, so each value gets its own key.
  *
- * <p>The content is encrypted and the result thrown away. GMAC, which takes it as associated data,
- * would do as well; but the JDK gathers such data on the heap, and takes it in one call, which is
- * not compiled to the processor's instructions before gigabytes have passed.
+ * <p>The content is encrypted and the ciphertext discarded. GMAC, which treats it as associated
+ * data, would be equivalent, but the JDK buffers such data on the heap and processes it in one
+ * call, which is not compiled to CPU intrinsics until gigabytes have passed.
  */
 final class KeyedSeal implements PartSeal {
   static final int KEY_BYTES = 32;
@@ -43,7 +43,9 @@ final class KeyedSeal implements PartSeal {
   }
 
   /**
-   * @param key of {@link #KEY_BYTES}
+   * Creates a signer.
+   *
+   * @param key the secret key, {@link #KEY_BYTES} long
    */
   KeyedSeal(byte[] key, GcmTag tag) {
     if (key.length != KEY_BYTES) {
@@ -54,7 +56,7 @@ final class KeyedSeal implements PartSeal {
     this.key = new SecretKeySpec(key, HMAC);
   }
 
-  /** 16 hex digits that tell keys apart, and nothing of them. */
+  /** Returns 16 hex digits that identify the key without revealing it. */
   String fingerprint() {
     ByteBuffer purpose = StandardCharsets.US_ASCII.encode("fingerprint");
     return HexFormat.of().formatHex(derived(purpose, new byte[0]), 0, FINGERPRINT_BYTES);

@@ -11,9 +11,9 @@ import net.rubyeye.xmemcached.command.CommandType;
 import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
 
 /**
- * A request that is answered by one line, whatever it says. (xmemcached's own {@code set} copies a
- * value twice.) Several share a latch, which is open once all are answered; {@code onBytes} is
- * called when an answer has come.
+ * A request with a single-line response of any content. (xmemcached's own {@code set} copies the
+ * value twice.) Several commands share a latch, which opens when all have their response; {@code
+ * onBytes} is called when response data arrives.
  */
 final class LineCommand extends Command {
   private final Runnable onBytes;
@@ -26,7 +26,7 @@ final class LineCommand extends Command {
     setIoBuffer(IoBuffer.wrap(request));
   }
 
-  /** {@code set} of a part that never expires; answered by STORED. */
+  /** Creates a {@code set} of a part without expiry; the expected response is STORED. */
   static LineCommand set(
       PartFormat format,
       BlockId id,
@@ -46,13 +46,13 @@ final class LineCommand extends Command {
     return new LineCommand(key, CommandType.SET, request, answered, onBytes);
   }
 
-  /** {@code touch}, which keeps the value for ever; answered by TOUCHED or NOT_FOUND. */
+  /** Creates a {@code touch} without expiry; the expected response is TOUCHED or NOT_FOUND. */
   static LineCommand touch(String key, CountDownLatch answered, Runnable onBytes) {
     ByteBuffer request = ByteBuffer.wrap(ascii("touch " + key + " 0\r\n"));
     return new LineCommand(key, CommandType.TOUCH, request, answered, onBytes);
   }
 
-  /** {@code delete}; answered by DELETED or NOT_FOUND. */
+  /** Creates a {@code delete}; the expected response is DELETED or NOT_FOUND. */
   static LineCommand delete(String key, CountDownLatch answered, Runnable onBytes) {
     ByteBuffer request = ByteBuffer.wrap(ascii("delete " + key + "\r\n"));
     return new LineCommand(key, CommandType.DELETE, request, answered, onBytes);
@@ -68,7 +68,7 @@ final class LineCommand extends Command {
     return text.getBytes(StandardCharsets.US_ASCII);
   }
 
-  /** What the server said; empty before the latch is open. */
+  /** Returns the server's response; empty until it has arrived. */
   String answer() {
     return answer;
   }

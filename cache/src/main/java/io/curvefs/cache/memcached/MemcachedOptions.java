@@ -5,23 +5,22 @@ import java.time.Duration;
 import java.util.UUID;
 
 /**
- * How the memcached tier uses its servers.
+ * Configuration of the memcached tier.
  *
- * @param namespace the file system whose blocks these are; several may share the servers
- * @param silenceMax how long a server that was asked may send nothing before it is left alone
- * @param requestMax how long one request may take in all, before the same
- * @param connectMax how long a connection may take to come about
- * @param retryAfter how long a server that failed is left alone at first before it is tried again,
- *     in the background
- * @param connections to each server, 1 or more
- * @param readBytesMax most bytes on their way from one server, 4 MiB or more; who exceeds them
- *     waits
- * @param storeBytesMax most bytes of blocks on their way to the servers, which are on the heap
- *     meanwhile; 4 MiB or more
- * @param fillBytesMax most bytes of pages that wait to be stored in the background, 4 MiB or more;
- *     what exceeds is dropped
- * @param storeWaitMax how long storing for a warmup waits for its turn
- * @param readWaitMax how long a read waits for its turn, and for pages
+ * @param namespace the file system that the blocks belong to; several may share the servers
+ * @param silenceMax how long a server may send no data during a request before it is taken out of
+ *     service
+ * @param requestMax total timeout of a request, with the same consequence
+ * @param connectMax connect timeout
+ * @param retryAfter initial delay before a failed server is retried in the background
+ * @param connections number of connections per server, 1 or more
+ * @param readBytesMax maximum bytes in flight from one server, 4 MiB or more; further reads wait
+ * @param storeBytesMax maximum bytes in flight to the servers, which occupy heap meanwhile; 4 MiB
+ *     or more
+ * @param fillBytesMax maximum bytes of pages queued for background stores, 4 MiB or more; excess
+ *     blocks are dropped
+ * @param storeWaitMax how long a warmup's store waits for the in-flight limit
+ * @param readWaitMax how long a read waits for the in-flight limit, and for pages
  */
 public record MemcachedOptions(
     UUID namespace,
@@ -56,8 +55,9 @@ public record MemcachedOptions(
   }
 
   /**
-   * One connection; 1 s for the next byte, for a connection and until the next try, 5 s for a
-   * request; 16 MiB on their way and as many waiting; 30 s to store, 10 s for pages.
+   * Returns the defaults: one connection; 1 s for the idle timeout, connect timeout and retry
+   * delay; 5 s per request; 16 MiB in flight and 16 MiB queued; waits of 30 s to store and 10 s for
+   * pages.
    */
   public static MemcachedOptions defaults(UUID namespace) {
     return new MemcachedOptions(
@@ -94,12 +94,14 @@ public record MemcachedOptions(
         readWaitMax);
   }
 
-  /** How long an answer may take besides its transfer: a server that is slower is left alone. */
+  /** Returns the latency, excluding transfer time, above which a response counts as slow. */
   Duration quickMax() {
     return silenceMax.dividedBy(QUICK_SHARE);
   }
 
-  /** How much time slow answers may cost, on balance, before the server is left alone. */
+  /**
+   * Returns the net time that slow responses may cost before the server is taken out of service.
+   */
   Duration slowMax() {
     return silenceMax.multipliedBy(2);
   }

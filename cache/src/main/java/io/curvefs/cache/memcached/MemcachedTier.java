@@ -29,24 +29,24 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Blocks on memcached servers that all hosts of a file system share. Thread-safe. A block is kept
- * in {@linkplain PartLayout parts}, all of them on one server; each part says whose it is and
- * carries a checksum, so that a wrong, damaged or missing one is a miss; {@linkplain #signWith with
- * a key} a forged one too.
+ * Caches blocks on memcached servers shared by all hosts of a file system. Thread-safe. A block is
+ * stored in {@linkplain PartLayout parts}, all on one server. Each part carries its identity and a
+ * checksum, so a wrong, damaged or missing part is a miss; {@linkplain #signWith with a key}, so is
+ * a forged one.
  *
- * <p>Without servers the tier is off and answers at once. A server that does not answer costs
- * whoever waits for it one bounded wait; then its blocks are looked for on, and go to, the next one
- * on the {@linkplain HashRing ring} until it answers again. Blocks never change, so what it still
- * has then is right.
+ * <p>Without servers the tier is disabled and returns immediately. An unresponsive server costs
+ * each waiting caller one timeout; its blocks are then read from and written to the next server on
+ * the {@linkplain HashRing ring} until it recovers. Blocks are immutable, so the data it still has
+ * then is valid.
  */
 public final class MemcachedTier implements AutoCloseable {
   /**
-   * The smallest item limit ({@code -I}) with which a server can be used: it counts a part's key
-   * and headers too.
+   * The smallest usable item size limit ({@code -I}) of a server, which also covers a part's key
+   * and headers.
    */
   public static final int ITEM_BYTES_MIN = PartLayout.BYTES + (1 << 10);
 
-  /** While one block's answers are waited for, another one is sent. */
+  /** Two threads, so that one block is sent while another awaits its responses. */
   private static final int FILL_THREADS = 2;
 
   /**
@@ -61,10 +61,10 @@ public final class MemcachedTier implements AutoCloseable {
   private final WorkQueue fill;
   private final DownloadLeases leases;
 
-  /** Blocks that are in {@link #fill}: each is stored once at a time. */
+  /** Blocks queued in {@link #fill}, to avoid queuing one twice. */
   private final Set<BlockId> offered = ConcurrentHashMap.newKeySet();
 
-  /** Bytes of blocks that may still be copied to the heap to be stored. */
+  /** Limits the bytes copied to the heap for in-flight stores. */
   private final Semaphore storeBytes;
 
   private volatile PartFormat format;
@@ -74,9 +74,9 @@ public final class MemcachedTier implements AutoCloseable {
   private final WriteThrough writeThrough;
 
   /**
-   * A tier without servers, for now.
+   * Creates a tier that initially has no servers.
    *
-   * @param pool where the pages of what is read come from
+   * @param pool supplies the pages for reads
    */
   public MemcachedTier(MemcachedOptions options, PagePool pool) {
     this(options, pool, DownloadLeases.Timeouts.DEFAULTS);
@@ -103,21 +103,20 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * Uses these servers from now on, and no others; what is under way with others fails, which is a
-   * miss. Returns when each new one has been tried once, a few seconds later at most. The order of
-   * the servers does not matter.
+   * Replaces the set of servers; their order does not matter. Reads in flight to removed servers
+   * fail as misses. Returns after one connection attempt to each new server, within a few seconds.
    *
-   * @param wanted none: the tier is off
+   * @param wanted the servers; empty disables the tier
    */
   public void use(Collection<MemcachedServer> wanted) {
     servers.use(Set.copyOf(wanted));
   }
 
   /**
-   * From now on signs what it stores, and takes only what was signed with this key. What the
-   * servers have without it is not looked at any more. There is no way back.
+   * Signs stored values with this key from now on, and accepts only values signed with it. Other
+   * values on the servers are ignored. Signing cannot be disabled again.
    *
-   * @param key 32 bytes that all hosts of the file system have, and no stranger
+   * @param key a 32-byte secret shared by all hosts of the file system
    */
   public void signWith(byte[] key, GcmTag tag) {
     PartFormat signed = PartFormat.signed(namespace, new KeyedSeal(key, tag));
@@ -130,7 +129,7 @@ public final class MemcachedTier implements AutoCloseable {
     return leases;
   }
 
-  /** Whether there are servers, be they in service or not. */
+  /** Returns whether any servers are configured, in service or not. */
   public boolean isOn() {
     return !servers.all().isEmpty();
   }
@@ -140,7 +139,7 @@ public final class MemcachedTier implements AutoCloseable {
     return servers.isLocal(PartLayout.hash(namespace, id));
   }
 
-  /** Servers that answer now, as far as is known. */
+  /** Returns the number of servers currently believed to be responsive. */
   public int serversInService() {
     return (int) servers.all().stream().filter(ServerNode::isInService).count();
   }
@@ -154,7 +153,7 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * The content with a reference for the caller, or null.
+   * Returns the content with a reference for the caller, or null on a miss.
    *
    * @throws IOException only when interrupted
    */
@@ -165,10 +164,10 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * Fills {@code dst} with the bytes at {@code offset} of the block, or leaves it as it is. Whole
-   * parts travel, for only they can be checked.
+   * Fills {@code dst} with the block's data at {@code offset}, or leaves it unchanged on a miss.
+   * Whole parts are transferred, because only they can be verified.
    *
-   * @return bytes that travelled, 0 if the block cannot be had
+   * @return bytes transferred, 0 on a miss
    * @throws IOException only when interrupted
    */
   public int readRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
@@ -195,7 +194,9 @@ public final class MemcachedTier implements AutoCloseable {
     }
   }
 
-  /** Checked content of parts {@code first} to {@code last}; null if it cannot be had. */
+  /**
+   * Returns the verified content of parts {@code first} to {@code last}; null if it is unavailable.
+   */
   private @Nullable PagedBytes load(BlockId id, int first, int last) throws IOException {
     ServerNode node = nodeOf(id);
     if (node == null) {
@@ -212,9 +213,9 @@ public final class MemcachedTier implements AutoCloseable {
                   options.readWaitMax(),
                   pages -> fetch(node, id, first, last, pages)));
     } catch (PartsMissingException | PagesExhaustedException e) {
-      return null; // no fault of the server; who then asks the object store waits longer for pages
+      return null; // not a server fault; the fallback to the object store waits longer for pages
     } catch (InterruptedIOException e) {
-      throw e; // nor is this
+      throw e; // not a server fault either
     } catch (IOException e) {
       counters.errors.increment();
       return null;
@@ -249,8 +250,8 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * Takes a block to be stored in the background, unless no server answers or too much waits
-   * already. Never blocks. The caller keeps its own reference.
+   * Queues a block for a background store, or drops it if no server is in service or the queue is
+   * full. Never blocks. The caller keeps its own reference.
    */
   public void offer(BlockId id, PagedBytes content) {
     if (nodeOf(id) == null) {
@@ -323,8 +324,9 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * What a warmup asks is asked again, once, if the server is lost meanwhile: of the next one, or
-   * of the same when it is back. So a pause of a second costs a second, and no block twice.
+   * Runs a warmup request and retries it once if the server fails, on the next server or on the
+   * same one after it recovers. A brief stall then only delays the warmup, and no block is loaded
+   * twice.
    */
   private <T> T patiently(BlockId id, Asking<T> asking) throws IOException {
     long hash = PartLayout.hash(namespace, id);
@@ -336,25 +338,25 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * Finds out, before the block is loaded for {@link #store}, whether there is a server for it and
-   * room on it. Waits for a server if all were lost a moment ago.
+   * Checks that a server is available and has space, before the block is loaded for {@link #store}.
+   * Waits for a server if all have just failed.
    *
-   * @param job of the warmup that is to store it
-   * @throws CacheFullException if the job would push out what it has stored before
-   * @throws IOException if no server answers
+   * @param job id of the warmup job that will store the block
+   * @throws CacheFullException if the job would evict blocks that it stored earlier
+   * @throws IOException if no server responds
    */
   public void requireRoom(BlockId id, int job) throws IOException {
     warmed.requireRoom(job, servers.await(PartLayout.hash(namespace, id)), id.length());
   }
 
   /**
-   * Stores the block; when it returns, the server has said that it has all of it. Waits while too
-   * much is on its way already. The caller keeps its own reference.
+   * Stores the block and returns once the server has acknowledged all parts. Waits while too much
+   * data is in flight. The caller keeps its own reference.
    *
-   * @param job of the warmup that stores it
-   * @throws CacheFullException if the job would push out what it has stored before
-   * @throws IOException if no server answers, or one refuses the block; the message names it and
-   *     what it said
+   * @param job id of the warmup job
+   * @throws CacheFullException if the job would evict blocks that it stored earlier
+   * @throws IOException if no server responds, or one rejects the block; the message includes the
+   *     server and its response
    */
   public void store(BlockId id, PagedBytes content, int job) throws IOException {
     patiently(
@@ -371,7 +373,7 @@ public final class MemcachedTier implements AutoCloseable {
         });
   }
 
-  /** Counts a block that is there to what a warmup has put on its server. */
+  /** Charges an already cached block to a warmup job's usage of its server. */
   public void found(BlockId id, int job) {
     ServerNode node = nodeOf(id);
     if (node != null) {
@@ -380,15 +382,15 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * Another number once a server was lost or has returned, which is when blocks belong on others,
-   * or once others are used, or a key.
+   * Returns a number that changes when a server fails or recovers, which moves blocks, and when the
+   * server list or the key changes.
    */
   public long generation() {
     List<ServerNode> all = servers.all();
     return 31L * Objects.hash(all, format) + all.stream().mapToLong(ServerNode::changes).sum();
   }
 
-  /** Ends a warmup job. */
+  /** Discards the usage accounting of a warmup job. */
   public void release(int job) {
     warmed.release(job);
   }
@@ -420,16 +422,18 @@ public final class MemcachedTier implements AutoCloseable {
     }
   }
 
-  /** Whether a server has every part of the block, for a warmup. The content does not travel. */
+  /**
+   * Returns whether a server has every part of the block, for a warmup. No content is transferred.
+   */
   public boolean contains(BlockId id) throws IOException {
     return isOn() && !patiently(id, node -> BlockPresence.on(node, format, List.of(id))).isEmpty();
   }
 
   /**
-   * Those of the blocks of which a server has every part. The content does not travel; that a part
-   * is undamaged is not known before it is read. None when the tier is off.
+   * Returns the given blocks whose parts are all cached; none if the tier is disabled. No content
+   * is transferred, so damaged parts are not detected.
    *
-   * @throws IOException if a server does not answer
+   * @throws IOException if a server does not respond
    */
   public Set<BlockId> present(Collection<BlockId> ids) throws IOException {
     if (!isOn()) {
@@ -447,9 +451,9 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * Takes the block off its server.
+   * Deletes the block from its server.
    *
-   * @return whether any of it was there
+   * @return whether any part of it was cached
    */
   public boolean evict(BlockId id) throws IOException {
     return serverOf(id).use(connection -> connection.delete(format.keys(id))).contains(true);
@@ -464,7 +468,8 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /**
-   * What a job can fill of the servers that answer, whoever uses it. Nothing is ever held there.
+   * Returns the capacity that a job can fill on the responsive servers, regardless of other users.
+   * Memcached has no holds.
    */
   public TierRoom room() {
     long bytesMax = 0;
@@ -474,28 +479,31 @@ public final class MemcachedTier implements AutoCloseable {
         bytesUsed += node.use(connection -> connection.counter("bytes"));
         bytesMax += WarmedBytes.usable(node);
       } catch (IOException e) {
-        // A server that does not answer has no room.
+        // An unresponsive server contributes no capacity.
       }
     }
     return new TierRoom(bytesMax, bytesUsed, 0);
   }
 
-  /** Whether nothing that was offered still waits to be stored. */
+  /** Returns whether all offered blocks have been processed. */
   public boolean isIdle() {
     return fill.isIdle();
   }
 
-  /** A snapshot. What the servers hold is not known without asking them: blocks and bytes are 0. */
+  /**
+   * Returns a snapshot of the statistics. Block and byte counts are 0, because they would require
+   * querying the servers.
+   */
   public TierStatistics statistics() {
     return counters.snapshot(0, 0);
   }
 
-  /** How often the servers in service were waited for, for tests. */
+  /** Returns the number of round trips to the servers in service. For tests. */
   public long exchanges() {
     return servers.all().stream().mapToLong(ServerNode::exchanges).sum();
   }
 
-  /** Stores what waits if that is quickly done, and lets go of the servers. */
+  /** Waits briefly for queued stores, then disconnects from the servers. */
   @Override
   public void close() {
     writeThrough.close();

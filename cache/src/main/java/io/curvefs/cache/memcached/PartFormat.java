@@ -7,20 +7,20 @@ import java.util.UUID;
 import java.util.stream.IntStream;
 
 /**
- * The name and the bytes of a part on a server, all integers big-endian:
+ * The key and value format of a block part in memcached, all integers big-endian:
  *
  * <pre>
- *   magic                   8 bytes "CurvePrt"
- *   version                 int, 1 or 2
- *   namespace               2 longs, the UUID of the file system
- *   slice, index, length    long, int, int: the block
- *   part, bytes             int, int: which part, and the bytes of content that follow the header
- *   seal                    of all of the above and the content; 1: {@link CrcSeal}, 2: {@link KeyedSeal}
- *   content
+ * magic                   8 bytes "CurvePrt"
+ * version                 int, 1 or 2
+ * namespace               2 longs, the UUID of the file system
+ * slice, index, length    long, int, int: the block
+ * part, bytes             int, int: the part number, and the content length after the header
+ * integrity tag           over all of the above and the content; 1: {@link CrcSeal}, 2: {@link KeyedSeal}
+ * content
  * </pre>
  *
- * The header proves whose bytes these are, so that what stands under a wrong key is as bad as a
- * flipped bit. Immutable.
+ * The header identifies the part, so a value under the wrong key is detected like a flipped bit.
+ * Immutable.
  */
 final class PartFormat {
   private static final long MAGIC = 0x4375727665507274L; // CurvePrt
@@ -44,23 +44,24 @@ final class PartFormat {
                 ofKey);
   }
 
-  /** Version 1, which shows damage; anybody can make such values. */
+  /** Returns format version 1, which detects corruption but not forgery. */
   static PartFormat unsigned(UUID namespace) {
     return new PartFormat(1, namespace, new CrcSeal(), "");
   }
 
   /**
-   * Version 2, which only holders of the key can make. Its names tell the key, so that mounts with
-   * another one, or none, do not delete these values as damaged.
+   * Returns format version 2, whose values only holders of the secret key can create. Its memcached
+   * keys include the secret's fingerprint, so that mounts with another secret, or none, do not
+   * delete these values as damaged.
    */
   static PartFormat signed(UUID namespace, KeyedSeal seal) {
     return new PartFormat(2, namespace, seal, seal.fingerprint() + ":");
   }
 
   /**
-   * The name of one part: {@code cfs1:<file system, 32 hex digits>:<block>:<part>}, or {@code
-   * cfs2:<file system>:<fingerprint>:<block>:<part>}; at most 250 bytes of ASCII without blanks, as
-   * memcached wants.
+   * Returns the memcached key of a part: {@code cfs1:<file system, 32 hex digits>:<block>:<part>},
+   * or {@code cfs2:<file system>:<fingerprint>:<block>:<part>}. At most 250 ASCII bytes without
+   * spaces, as memcached requires.
    */
   String key(BlockId id, int part) {
     return keyPrefix + id + ":" + part;
@@ -76,17 +77,17 @@ final class PartFormat {
     return keyPrefix + id + ":lease";
   }
 
-  /** Whether both give parts the same names. */
+  /** Returns whether both formats produce the same keys. */
   boolean namesAs(PartFormat other) {
     return keyPrefix.equals(other.keyPrefix);
   }
 
-  /** Bytes before the content. */
+  /** Returns the size of the header that precedes the content. */
   int headerBytes() {
     return IDENTITY_BYTES + seal.bytes();
   }
 
-  /** Bytes of the whole value. */
+  /** Returns the size of the whole value. */
   int valueBytes(BlockId id, int part) {
     return headerBytes() + PartLayout.length(id, part);
   }
@@ -98,10 +99,10 @@ final class PartFormat {
   }
 
   /**
-   * Whether header and content are those of the part.
+   * Returns whether header and content are valid for the part.
    *
-   * @param header of {@link #headerBytes}
-   * @param content as long as the part, from position to limit of each buffer
+   * @param header a buffer of {@link #headerBytes} bytes
+   * @param content buffers whose remaining bytes add up to the part's length
    */
   boolean isPart(BlockId id, int part, ByteBuffer header, List<ByteBuffer> content) {
     ByteBuffer identity = identity(id, part);

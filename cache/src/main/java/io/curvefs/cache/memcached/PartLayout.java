@@ -8,18 +8,20 @@ import java.util.List;
 import java.util.UUID;
 
 /**
- * How a block is cut into parts, and on which server they belong. All parts are {@link #BYTES} long
- * but the last. Pure.
+ * Splits a block into parts and computes their position on the hash ring. All parts except the last
+ * are {@link #BYTES} long. Stateless.
  */
 final class PartLayout {
-  /** Content bytes of a part. Whole pages, so that a part starts where a page starts. */
+  /**
+   * Content size of a part. A multiple of the page size, so that parts start on page boundaries.
+   */
   static final int BYTES = 512 << 10;
 
   private static final int PAGES = BYTES / PagePool.PAGE_BYTES;
 
   private PartLayout() {}
 
-  /** Parts of the block, 1 or more. */
+  /** Returns the number of parts of the block, 1 or more. */
   static int count(BlockId id) {
     return partAt(id.length() - 1) + 1;
   }
@@ -29,7 +31,7 @@ final class PartLayout {
     return offset / BYTES;
   }
 
-  /** Content bytes of one part. */
+  /** Returns the content size of one part. */
   static int length(BlockId id, int part) {
     return Math.min(BYTES, id.length() - part * BYTES);
   }
@@ -50,17 +52,20 @@ final class PartLayout {
   }
 
   /**
-   * Those of a block's pages that hold one part.
+   * Returns the pages that hold one part.
    *
-   * @param pages of the block from the beginning of a part on
-   * @param part counted from there
+   * @param pages the block's pages, starting at a part boundary
+   * @param part part number relative to that boundary
    */
   static <T> List<T> pagesOf(List<T> pages, int part) {
     int from = part * PAGES;
     return pages.subList(from, Math.min(pages.size(), from + PAGES));
   }
 
-  /** Where on the {@linkplain HashRing ring} the block, with all its parts, belongs. */
+  /**
+   * Returns the position of the block, and thus of all its parts, on the {@linkplain HashRing
+   * ring}.
+   */
   static long hash(UUID namespace, BlockId id) {
     long hash = mix(namespace.getMostSignificantBits());
     hash = mix(hash ^ namespace.getLeastSignificantBits());

@@ -4,16 +4,16 @@ import java.nio.ByteBuffer;
 import java.util.List;
 
 /**
- * What ties the content of a part to its identity. Concurrent: yes. Buffers are read from position
- * to limit, and left as they are.
+ * Computes and verifies the tag that binds a part's content to its identity. Thread-safe. Buffers
+ * are read from position to limit and are not modified.
  */
 sealed interface PartSeal permits CrcSeal, KeyedSeal {
-  /** The length of a seal. */
+  /** Returns the length of a tag. */
   int bytes();
 
-  /** A seal for these bytes; not always the same one. */
+  /** Computes a tag for this data; not necessarily deterministic. */
   byte[] of(ByteBuffer identity, List<ByteBuffer> content);
 
-  /** Whether {@link #of} has made the seal for these bytes. */
+  /** Returns whether the tag was produced by {@link #of} for this data. */
   boolean fits(byte[] seal, ByteBuffer identity, List<ByteBuffer> content);
 }

@@ -2,7 +2,10 @@ package io.curvefs.cache.memcached;
 
 import java.io.IOException;
 
-/** A server does not have all the parts asked for: a miss. Made often, so without a stack trace. */
+/**
+ * Signals a miss: a server lacks some of the requested parts. Thrown often, so it has no stack
+ * trace.
+ */
 final class PartsMissingException extends IOException {
   private static final long serialVersionUID = 1;
 

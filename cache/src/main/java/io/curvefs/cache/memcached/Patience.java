@@ -3,18 +3,19 @@ package io.curvefs.cache.memcached;
 import java.time.Duration;
 
 /**
- * How long an answer is waited for. A busy line shared by many takes its time, but goes on sending;
- * a server that hangs sends nothing. Times are those of {@link System#nanoTime}. Pure.
+ * The idle and total timeouts of a response. They distinguish a congested link, which is slow but
+ * keeps delivering data, from a hung server, which sends nothing. Times are from {@link
+ * System#nanoTime}. Immutable.
  *
- * @param silenceMax longest time without a byte
- * @param requestMax longest time in all
+ * @param silenceMax maximum time without receiving a byte
+ * @param requestMax maximum total time
  */
 record Patience(Duration silenceMax, Duration requestMax) {
   /**
-   * How long to wait on; 0 or less: no longer.
+   * Returns the remaining wait time; 0 or less means timed out.
    *
    * @param asked when the request was sent
-   * @param lastByte when the connection last brought something, for whomever
+   * @param lastByte when the connection last received data, for any request
    */
   long nanosLeft(long asked, long lastByte, long now) {
     long heardOf = lastByte - asked > 0 ? lastByte : asked;

@@ -5,28 +5,30 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Whether a server is quick enough to be read from. One that takes most of a second each time fails
- * no request, and makes every read slower than the bucket does. Times are those of {@link
+ * Detects a server that is too slow to read from. A server that takes almost a second per response
+ * never times out, but makes every read slower than the bucket. Times are from {@link
  * System#nanoTime}. Thread-safe.
  */
 final class ReadPace {
-  /** A line that carries less is no better than a bucket. */
+  /** A link with less bandwidth is no faster than a bucket. */
   private static final long BYTES_PER_SECOND_MIN = 8 << 20;
 
   private final long quickNanos;
   private final long lostNanosMax;
 
-  /** What slow answers have cost, less what quick ones have saved since. */
+  /** Time lost to slow responses, minus the time that fast ones have saved since. */
   @GuardedBy("this")
   private long lostNanos;
 
-  /** When the last slow answer came. */
+  /** When the last slow response arrived. */
   @GuardedBy("this")
   private long slowAt;
 
   /**
-   * @param quick how long an answer of no length may take
-   * @param lostMax how much time slow answers may cost, on balance
+   * Creates a detector.
+   *
+   * @param quick acceptable latency, excluding transfer time
+   * @param lostMax net time that slow responses may cost
    */
   ReadPace(Duration quick, Duration lostMax) {
     this.quickNanos = quick.toNanos();
@@ -34,10 +36,11 @@ final class ReadPace {
   }
 
   /**
-   * Whether an answer came in time.
+   * Returns whether a response was fast enough.
    *
-   * @param nanos that it took
-   * @param bytes on their way to and from the server when it was asked for, its own included
+   * @param nanos its latency
+   * @param bytes bytes in flight to and from the server when the request was sent, including its
+   *     own
    */
   boolean isQuick(long nanos, long bytes) {
     return lateness(nanos, bytes) <= 0;
@@ -48,18 +51,18 @@ final class ReadPace {
   }
 
   /**
-   * An answer has come.
+   * Records a response.
    *
    * @param bytes as in {@link #isQuick}
-   * @param hit whether it brought anything: what a server lacks, it says at once, however slow its
-   *     values are
+   * @param hit whether it contained data; a fast miss is ignored, because even a slow server
+   *     reports misses immediately
    * @return whether the server is too slow
    */
   synchronized boolean answered(long asked, long now, long bytes, boolean hit) {
     long late = lateness(now - asked, bytes);
     if (late > 0) {
       if (lostNanos > 0 && asked - slowAt < 0) {
-        return false; // a pause of the server counts once, however many wait in it
+        return false; // count a server stall once, however many requests it delays
       }
       slowAt = now;
     } else if (!hit) {

@@ -40,17 +40,16 @@ import net.rubyeye.xmemcached.transcoders.SerializingTranscoder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The connections to one server, through which requests go out without waiting for the answers to
- * earlier ones. Thread-safe. It never connects again: {@link ServerNode} opens another one.
+ * The pipelined connections to one server. Thread-safe. Never reconnects: {@link ServerNode}
+ * creates a new instance instead.
  *
- * <p>All methods wait as long as {@link Patience} says and throw {@link ServerLostException} when
- * there was no answer.
+ * <p>All methods time out according to {@link Patience} and then throw {@link ServerLostException}.
  */
 final class ServerConnection extends XMemcachedClient {
   private static final int SOCKET_BUFFER_BYTES = 1 << 20;
   private static final int READ_BUFFER_BYTES = 256 << 10;
 
-  /** Requests that go out before the first of their answers is waited for. */
+  /** Maximum number of requests sent before waiting for their responses. */
   private static final int BATCH_MAX = 512;
 
   private static final String TOO_LARGE = "SERVER_ERROR object too large for cache";
@@ -62,7 +61,7 @@ final class ServerConnection extends XMemcachedClient {
   /** Null unless the server uses extstore. */
   private volatile @Nullable FlushPacer pacer;
 
-  /** Latches of those who wait for answers now. */
+  /** Latches of the threads currently waiting for responses. */
   private final Set<CountDownLatch> waiting = ConcurrentHashMap.newKeySet();
 
   private final LongAdder exchanges = new LongAdder();
@@ -98,7 +97,7 @@ final class ServerConnection extends XMemcachedClient {
     this.options = options;
     this.lastByte = System.nanoTime();
     this.patience = new Patience(options.silenceMax(), options.requestMax());
-    setEnableHealSession(false); // a server that failed is tried by ServerNode
+    setEnableHealSession(false); // ServerNode handles reconnects
     setEnableHeartBeat(false);
     setOptimizeGet(false); // merging costs more than it saves with parts of this size
     setOptimizeMergeBuffer(false);
@@ -113,7 +112,7 @@ final class ServerConnection extends XMemcachedClient {
         });
   }
 
-  /** Of what xmemcached tells, only the loss of a connection matters. */
+  /** Ignores all xmemcached events except disconnects. */
   private interface Listener extends MemcachedClientStateListener {
     @Override
     default void onStarted(MemcachedClient client) {}
@@ -129,8 +128,10 @@ final class ServerConnection extends XMemcachedClient {
   }
 
   /**
-   * @param onLost told when the connection has ended, by whomever, at any time
-   * @throws IOException if no connection came about in time
+   * Connects to a server.
+   *
+   * @param onLost called, possibly at any time, when either side closes the connection
+   * @throws IOException if the connection times out
    */
   static ServerConnection open(
       MemcachedServer server,
@@ -158,7 +159,7 @@ final class ServerConnection extends XMemcachedClient {
     return configuration;
   }
 
-  @SuppressWarnings("rawtypes") // of xmemcached
+  @SuppressWarnings("rawtypes") // required by xmemcached's API
   private static Map<SocketOption, Object> socketOptions() {
     Map<SocketOption, Object> options = new HashMap<>();
     options.put(StandardSocketOption.TCP_NODELAY, true);
@@ -192,20 +193,20 @@ final class ServerConnection extends XMemcachedClient {
     return command.values();
   }
 
-  /** Asks for all the parts in one request; each then tells what came of it. */
+  /** Fetches all the parts in one request; each part records its own outcome. */
   void get(List<IncomingPart> parts) throws IOException {
     GetPartsCommand command = new GetPartsCommand(parts, this::heard);
     try {
       exchange(List.of(command), command.getLatch());
     } finally {
-      command.abandon(); // the caller may give the pages back now
+      command.abandon(); // the caller may now release the pages
     }
   }
 
   /**
-   * Stores all parts of a block, each request sent before the answers to those before it.
+   * Stores all parts of a block with pipelined requests.
    *
-   * @throws IOException if the server refuses one, with what it said
+   * @throws IOException if the server rejects a part; the message includes its response
    */
   void store(PartFormat format, BlockId id, List<ByteBuffer> content) throws IOException {
     int count = PartLayout.count(id);
@@ -224,20 +225,21 @@ final class ServerConnection extends XMemcachedClient {
   }
 
   /**
-   * Has the server take a part of no block, and give it back: one that answers small requests at
-   * once may be slow for values, or refuse them.
+   * Stores and reads back a dummy part, because a server that responds quickly to small requests
+   * may still be slow for large values, or reject them.
    *
-   * @return nanoseconds that the answer with the part took
-   * @throws ServerLostException also if parts are too large for the server
+   * @return latency of the read in nanoseconds
+   * @throws ServerLostException if the server fails or parts exceed its item size limit
    */
   long tryPart(UUID namespace) throws IOException {
-    PartFormat format = PartFormat.unsigned(namespace); // nobody looks at what comes back
-    int any = ThreadLocalRandom.current().nextInt(Integer.MAX_VALUE); // others try it too
+    PartFormat format = PartFormat.unsigned(namespace); // the returned data is not verified
+    int any = ThreadLocalRandom.current().nextInt(Integer.MAX_VALUE); // other mounts probe too
     BlockId id = new BlockId(0, any, PartLayout.BYTES);
     List<ByteBuffer> content = List.of(ByteBuffer.allocate(PartLayout.BYTES));
     CountDownLatch answered = new CountDownLatch(1);
     LineCommand set = LineCommand.set(format, id, 0, content, answered, this::heard);
-    // A full server that evicts nothing refuses it too, and is as good as before.
+    // Other errors are ignored: a full server with eviction disabled also rejects the part, but is
+    // still usable.
     if (ask(List.of(set), answered).contains(TOO_LARGE)) {
       throw new ServerLostException(
           server, "its item size limit is too small: start it with '-I 1m' or more");
@@ -250,12 +252,12 @@ final class ServerConnection extends XMemcachedClient {
     return nanos;
   }
 
-  /** Whether the server has each of the values. Uses them, so that they are evicted later. */
+  /** Returns whether the server has each value, and refreshes their LRU position. */
   List<Boolean> touch(List<String> keys) throws IOException {
     return askEach(keys, LineCommand::touch, "TOUCHED");
   }
 
-  /** Whether the server had each of the values, which it has no more. */
+  /** Deletes the values; returns whether each existed. */
   List<Boolean> delete(List<String> keys) throws IOException {
     return askEach(keys, LineCommand::delete, "DELETED");
   }
@@ -300,14 +302,14 @@ final class ServerConnection extends XMemcachedClient {
     return commands.stream().map(LineCommand::answer).toList();
   }
 
-  /** Sends all the commands and waits until all are answered. */
+  /** Sends all commands and waits for all responses. */
   private void exchange(List<? extends Command> commands, CountDownLatch answered)
       throws IOException {
     waiting.add(answered);
     exchanges.increment();
     try {
       send(commands);
-      // Of a connection that was lost before our latch was there nobody would tell us.
+      // If the connection was lost before the latch was registered, the latch would never open.
       if (!lost) {
         await(answered);
       }
@@ -353,14 +355,14 @@ final class ServerConnection extends XMemcachedClient {
     }
   }
 
-  /** How often answers were waited for, be it to many requests at once. */
+  /** Returns the number of round trips; a pipelined batch counts as one. */
   long exchanges() {
     return exchanges.sum();
   }
 
   /**
-   * Whether it ended while nobody waited for an answer: a server with an idle_timeout closes such
-   * connections, and is none the worse.
+   * Returns whether the connection closed with no request in flight. A healthy server with an
+   * idle_timeout closes such connections.
    */
   boolean endedIdle() {
     return endedIdle;
@@ -370,7 +372,7 @@ final class ServerConnection extends XMemcachedClient {
     lastByte = System.nanoTime();
   }
 
-  /** Lets all who wait for an answer fail now. */
+  /** Immediately fails all requests that are waiting for a response. */
   void lose() {
     lost = true;
     for (CountDownLatch answered : waiting) {
@@ -386,9 +388,9 @@ final class ServerConnection extends XMemcachedClient {
   }
 
   /**
-   * One of the server's own counters.
+   * Returns one of the server's statistics.
    *
-   * @throws ServerLostException also if it has no such counter
+   * @throws ServerLostException if the server fails or has no such statistic
    */
   long counter(String name) throws IOException {
     try {
@@ -398,7 +400,7 @@ final class ServerConnection extends XMemcachedClient {
     }
   }
 
-  /** Ends what is under way, as failed. May take seconds when the server hangs. */
+  /** Closes the connections and fails requests in flight. May take seconds if the server hangs. */
   void close() {
     for (Session session : connector.getSessionSet()) {
       ((MemcachedSession) session).setAllowReconnect(false);
@@ -407,7 +409,7 @@ final class ServerConnection extends XMemcachedClient {
     try {
       shutdown();
     } catch (IOException e) {
-      // Nothing is left to be closed.
+      // Nothing is left to close.
     }
   }
 }

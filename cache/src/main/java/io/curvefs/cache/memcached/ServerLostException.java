@@ -2,7 +2,10 @@ package io.curvefs.cache.memcached;
 
 import java.io.IOException;
 
-/** A server does not answer, or not as memcached does. The message names it. */
+/**
+ * Thrown when a server does not respond, or violates the memcached protocol. The message names the
+ * server.
+ */
 final class ServerLostException extends IOException {
   private static final long serialVersionUID = 1;
 

@@ -22,21 +22,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One server as this process sees it: <em>in service</em> with a connection, or left alone and
- * tried again in the background until it answers. The first request without an answer takes it out
- * of service, so nobody pays for that twice; so do slow reads ({@link ReadPace}). Before it is used
- * again a value has gone there and back, quickly; and one that is soon lost again is left alone for
- * longer ({@link Backoff}). A connection that ends while nobody uses it is opened again, and only
- * if that fails the server is lost. Thread-safe.
+ * This process's state for one memcached server: either <em>in service</em> with a connection, or
+ * out of service and retried in the background. A single timeout takes it out of service, so that
+ * later requests do not wait for it; so do persistently slow reads ({@link ReadPace}). It returns
+ * to service only after a fast round trip of a test value, and is retried later if it keeps failing
+ * ({@link Backoff}). A connection that closes while idle is reopened, and the server counts as
+ * failed only if that fails. Thread-safe.
  */
 final class ServerNode {
-  /** What is done with a server that is in service. */
+  /** An operation on the connection of a server in service. */
   @FunctionalInterface
   interface Work<T> {
     T on(ServerConnection connection) throws IOException;
   }
 
-  /** What brings bytes from the server. */
+  /** An operation that reads data from the server. */
   @FunctionalInterface
   interface Reading<T> {
     T read() throws IOException;
@@ -50,27 +50,30 @@ final class ServerNode {
   private final ScheduledExecutorService background;
   private final CompletableFuture<@Nullable Void> tried = new CompletableFuture<>();
 
-  /** Bytes that may still be asked of the server: a line that many share must not seem dead. */
+  /**
+   * Limits the bytes in flight from the server, so that a congested link is not mistaken for a dead
+   * one.
+   */
   private final Semaphore readBytes;
 
   private volatile ReadPace pace;
   private final Backoff backoff;
 
-  /** Bytes of blocks that are on their way to the server: reads share the connection with them. */
+  /** Bytes in flight to the server, which share the connection with reads. */
   private final AtomicLong storing = new AtomicLong();
 
-  /** Null: out of service. Written under the lock. */
+  /** Null while out of service. Written under the lock. */
   private volatile @Nullable ServerConnection connection;
 
   /** As the server reported it when it was last connected to. */
   private volatile ServerCapacity capacity = ServerCapacity.NONE;
 
-  /** When it was last lost, in nanoseconds of this process; meaningful while out of service. */
+  /** {@link System#nanoTime} of the last failure; meaningful only while out of service. */
   private volatile long lostAt;
 
   private final AtomicLong changes = new AtomicLong();
 
-  /** Whether it has been in service at all. */
+  /** Whether the server has ever been in service. */
   private volatile boolean known;
 
   @GuardedBy("this")
@@ -83,7 +86,9 @@ final class ServerNode {
   private boolean toldOfFailure;
 
   /**
-   * @param background where connections are made, waited for and closed
+   * Creates a node that is not yet connected.
+   *
+   * @param background executor that opens and closes connections
    */
   ServerNode(
       MemcachedServer server, MemcachedOptions options, ScheduledExecutorService background) {
@@ -95,15 +100,13 @@ final class ServerNode {
     this.backoff = new Backoff(options.retryAfter());
   }
 
-  /**
-   * Begins to connect; the future is complete once that has worked or failed for the first time.
-   */
+  /** Starts connecting. The future completes when the first attempt has succeeded or failed. */
   synchronized CompletableFuture<@Nullable Void> start() {
     tryLater(0);
     return tried;
   }
 
-  /** How often it has gone out of service or come back. */
+  /** Returns how often the server has gone out of service or come back. */
   long changes() {
     return changes.get();
   }
@@ -112,7 +115,10 @@ final class ServerNode {
     return connection != null;
   }
 
-  /** Whether it was lost so short a time ago that it is likely to be back after a few tries. */
+  /**
+   * Returns whether the server failed so recently that it is likely to recover within a few
+   * retries.
+   */
   boolean isLikelyBackSoon(long now) {
     return known && now - lostAt < options.retryAfter().toNanos() * TRIES_AWAITED;
   }
@@ -123,9 +129,9 @@ final class ServerNode {
   }
 
   /**
-   * Does something with the server.
+   * Runs an operation on the server's connection.
    *
-   * @throws ServerLostException if it is out of service, or is now
+   * @throws ServerLostException if the server is out of service or fails during the call
    */
   <T> T use(Work<T> work) throws IOException {
     ServerConnection current = connection;
@@ -140,7 +146,7 @@ final class ServerNode {
     } catch (ServerLostException e) {
       leaveAlone(current, e);
       throw e;
-    } catch (RuntimeException e) { // of xmemcached; what its connection is good for nobody knows
+    } catch (RuntimeException e) { // from xmemcached; the connection's state is unknown
       ServerLostException lost = new ServerLostException(server, e);
       leaveAlone(current, lost);
       throw lost;
@@ -148,9 +154,9 @@ final class ServerNode {
   }
 
   /**
-   * Does something that brings {@code bytes} bytes from the server, when it is its turn.
+   * Runs a read of {@code bytes} bytes once the in-flight limit allows it.
    *
-   * @throws IOException if its turn did not come in time, which is not the server's fault
+   * @throws IOException if that wait times out, which is not a server fault
    */
   <T> T useToRead(int bytes, Reading<T> work) throws IOException {
     try {
@@ -169,9 +175,10 @@ final class ServerNode {
   }
 
   /**
-   * Asks for parts of a block, in {@link #useToRead}; each then tells what came of it.
+   * Fetches parts of a block; each part records its own outcome. Must be called within {@link
+   * #useToRead}.
    *
-   * @throws ServerLostException if it is out of service, or is now
+   * @throws ServerLostException if the server is out of service or fails during the call
    */
   void get(List<IncomingPart> parts) throws IOException {
     long underWay = storing.get() + options.readBytesMax() - readBytes.availablePermits();
@@ -191,8 +198,8 @@ final class ServerNode {
   /**
    * Stores a block.
    *
-   * @throws ServerLostException if it is out of service, or is now
-   * @throws IOException if the server refuses it, with what it said
+   * @throws ServerLostException if the server is out of service or fails during the call
+   * @throws IOException if the server rejects the block; the message includes its response
    */
   void store(PartFormat format, BlockId id, List<ByteBuffer> content) throws IOException {
     storing.addAndGet(id.length());
@@ -213,7 +220,7 @@ final class ServerNode {
       backoff.lost(lostAt);
       changes.incrementAndGet();
       connection = null;
-      failed.lose(); // those who wait for it too
+      failed.lose(); // fail the other waiting requests too
       close(failed);
       tellOnce(why);
       tryLater();
@@ -233,15 +240,15 @@ final class ServerNode {
   }
 
   /**
-   * The connection in the place of one that ended while nobody used it; null: the server is out of
-   * service. Whoever needs it meanwhile waits for it.
+   * Replaces a connection that closed while idle; returns null if the server is out of service.
+   * Concurrent callers wait for the new connection.
    */
   private synchronized @Nullable ServerConnection reopened(ServerConnection ended) {
     if (connection == ended) {
       try {
         connection = connectTo(probed());
         close(ended);
-      } catch (IOException | RuntimeException e) { // also of xmemcached
+      } catch (IOException | RuntimeException e) { // including those from xmemcached
         leaveAlone(ended, new ServerLostException(server, e));
       }
     }
@@ -251,7 +258,7 @@ final class ServerNode {
   @GuardedBy("this")
   private void tryLater() {
     long pause = backoff.pause().toMillis();
-    // Hosts that have lost a server together must not go on to try it together.
+    // Add jitter, so that hosts that saw the same failure do not retry in lockstep.
     tryLater(pause + ThreadLocalRandom.current().nextLong(pause / 2 + 1));
   }
 
@@ -269,14 +276,15 @@ final class ServerNode {
       connected(open());
     } catch (IOException e) {
       stillLost(e);
-    } catch (Throwable e) { // of xmemcached, or no thread was to be had; the next try must come
+    } catch (Throwable e) {
+      // from xmemcached, or thread creation failed; a retry must still be scheduled
       stillLost(new ServerLostException(server, e));
     } finally {
       tried.complete(null);
     }
   }
 
-  /** A connection over which a value has gone there and back. */
+  /** Opens a connection and verifies it with a round trip of a test value. */
   private ServerConnection open() throws IOException {
     InetSocketAddress address = probed();
     backoff.returned(System.nanoTime());
@@ -284,8 +292,8 @@ final class ServerNode {
   }
 
   /**
-   * The server's address, at which it answers. Asked on a connection of its own: a server that
-   * hangs accepts connections too, and xmemcached would log each attempt that fails.
+   * Resolves the server's address and checks that it responds. Uses a separate socket, because a
+   * hung server still accepts connections and xmemcached would log every failed attempt.
    */
   private InetSocketAddress probed() throws IOException {
     InetSocketAddress address = new InetSocketAddress(server.host(), server.port());
@@ -357,7 +365,7 @@ final class ServerNode {
     }
   }
 
-  /** Ends the use of the server; what is under way fails. */
+  /** Stops using the server permanently; requests in flight fail. */
   synchronized void retire() {
     retired = true;
     tried.complete(null);
@@ -380,7 +388,7 @@ final class ServerNode {
     }
   }
 
-  /** {@link ServerConnection#exchanges} of the connection that there is now. */
+  /** Returns {@link ServerConnection#exchanges} of the current connection. */
   long exchanges() {
     ServerConnection current = connection;
     return current == null ? 0 : current.exchanges();

@@ -22,7 +22,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
-/** The servers in use, which of them a block belongs to, and the threads that look after them. */
+/**
+ * The configured memcached servers, the hash ring that maps blocks to them, and the threads that
+ * manage their connections.
+ */
 final class Servers implements AutoCloseable {
   private static final int THREADS = 4;
   private static final long CLOSE_SECONDS_MAX = 5;
@@ -50,14 +53,15 @@ final class Servers implements AutoCloseable {
     background.setRemoveOnCancelPolicy(true);
   }
 
-  /** Uses these servers and no others. Returns when each new one has been tried once. */
+  /** Replaces the set of servers. Returns after one connection attempt to each new server. */
   void use(Set<MemcachedServer> servers) {
     CompletableFuture<?>[] tried = change(servers).toArray(CompletableFuture[]::new);
     Duration waitMax = options.connectMax().plus(options.silenceMax()).multipliedBy(2);
     try {
       CompletableFuture.allOf(tried).get(waitMax.toMillis(), TimeUnit.MILLISECONDS);
     } catch (TimeoutException e) {
-      // Still tried in the background; out of service until that has worked.
+      // The attempts continue in the background; each server stays out of service until one
+      // succeeds.
     } catch (ExecutionException e) {
       throw new AssertionError("a first try does not fail", e);
     } catch (InterruptedException e) {
@@ -72,7 +76,8 @@ final class Servers implements AutoCloseable {
       return started;
     }
     if (!servers.isEmpty()) {
-      background.prestartAllCoreThreads(); // a reader who finds a server lost needs none then
+      // so that a reader that detects a failure need not start a thread
+      background.prestartAllCoreThreads();
     }
     for (MemcachedServer server : servers) {
       if (!nodes.containsKey(server)) {
@@ -111,20 +116,22 @@ final class Servers implements AutoCloseable {
     return node != null && local.contains(node);
   }
 
-  /** All of them, in service or not. */
+  /** Returns all servers, in service or not. */
   List<ServerNode> all() {
     return all;
   }
 
-  /** The server in service that is nearest to a place on the ring; null if none is. */
+  /**
+   * Returns the first server in service at or after a ring position; null if none is in service.
+   */
   @Nullable ServerNode find(long hash) {
     return ring.find(hash, ServerNode::isInService);
   }
 
   /**
-   * As {@link #find}, but says why there is none.
+   * Like {@link #find}, but throws an explanatory exception instead of returning null.
    *
-   * @throws IOException if none is in service
+   * @throws IOException if no server is in service
    */
   ServerNode require(long hash) throws IOException {
     ServerNode node = find(hash);
@@ -140,8 +147,8 @@ final class Servers implements AutoCloseable {
   }
 
   /**
-   * As {@link #require}, but while none is in service waits for those that were lost a moment ago.
-   * The wait counts from their loss, so that an outage is paid for once.
+   * Like {@link #require}, but if no server is in service, waits for those that failed recently.
+   * The timeout runs from the failure, so an outage causes only one wait.
    */
   ServerNode await(long hash) throws IOException {
     ServerNode node = find(hash);
@@ -162,7 +169,7 @@ final class Servers implements AutoCloseable {
     return all.stream().anyMatch(node -> node.isLikelyBackSoon(now));
   }
 
-  /** Lets go of all, for good. */
+  /** Disconnects from all servers permanently. */
   @Override
   public void close() {
     synchronized (this) {

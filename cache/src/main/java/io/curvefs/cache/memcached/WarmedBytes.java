@@ -5,22 +5,22 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentMap;
 
 /**
- * What each warmup job has put on each server. A server evicts what was used longest ago and cannot
- * be told to keep anything; so a job stops before it would push out its own blocks. Thread-safe.
+ * Tracks how much each warmup job has stored on each server. Memcached evicts by LRU and cannot pin
+ * items, so a job must stop before it evicts its own blocks. Thread-safe.
  */
 final class WarmedBytes {
   private final ConcurrentMap<Integer, ConcurrentMap<ServerNode, Long>> jobs =
       new ConcurrentHashMap<>();
 
-  /** What a job can put on a server at most. */
+  /** Returns the maximum bytes that a job may store on a server. */
   static long usable(ServerNode server) {
     return server.capacity().usableBytes();
   }
 
   /**
-   * Looks whether a job may put so many more bytes on a server.
+   * Checks that a job may store this many more bytes on a server.
    *
-   * @throws CacheFullException if it has filled that server
+   * @throws CacheFullException if the job has filled that server
    */
   void requireRoom(int job, ServerNode server, int bytes) throws CacheFullException {
     ConcurrentMap<ServerNode, Long> servers = jobs.get(job);
@@ -30,9 +30,9 @@ final class WarmedBytes {
   }
 
   /**
-   * Notes that a job is about to put bytes on a server.
+   * Records that a job is about to store bytes on a server.
    *
-   * @throws CacheFullException if the job has filled that server already
+   * @throws CacheFullException if the job has already filled that server
    */
   void add(int job, ServerNode server, int bytes) throws CacheFullException {
     long sum =
@@ -44,7 +44,7 @@ final class WarmedBytes {
     }
   }
 
-  /** Notes that a job counts on bytes that were on a server before, however many. */
+  /** Charges a job for data that was already on a server, without checking the limit. */
   void found(int job, ServerNode server, int bytes) {
     jobs.computeIfAbsent(job, key -> new ConcurrentHashMap<>())
         .merge(server, (long) bytes, Long::sum);
@@ -56,7 +56,7 @@ final class WarmedBytes {
             .formatted(server, server.capacity().totalBytes(), usable(server)));
   }
 
-  /** Takes {@link #add} back. */
+  /** Reverts {@link #add}. */
   void subtract(int job, ServerNode server, int bytes) {
     ConcurrentMap<ServerNode, Long> servers = jobs.get(job);
     if (servers != null) {
@@ -64,7 +64,7 @@ final class WarmedBytes {
     }
   }
 
-  /** Forgets a job that has ended. */
+  /** Discards the accounting of a finished job. */
   void release(int job) {
     jobs.remove(job);
   }

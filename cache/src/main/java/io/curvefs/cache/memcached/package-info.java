@@ -1,7 +1,7 @@
 /**
- * The memcached tier: blocks in parts on servers that many hosts share. Knows nothing of the other
- * tiers, of the object store, or of where the list of servers comes from; its errors never reach a
- * reader. What xmemcached is, only this package knows.
+ * The memcached tier: stores blocks in parts on servers shared by many hosts. Independent of the
+ * other tiers, the object store and the source of the server list. Its errors never reach a reader.
+ * Only this package depends on xmemcached.
  */
 @NullMarked
 package io.curvefs.cache.memcached;

@@ -19,15 +19,15 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Blocks held in pages of the pool. Thread-safe, never blocks for pages or I/O.
+ * Caches blocks in pages from the pool. Thread-safe; never blocks for pages or I/O.
  *
- * <p>A block that is fetched for a stream stays in the {@link ReadAheadBuffer} until it has been
- * read. Other blocks, and those that leave the buffer, are cached: half of the cache holds the most
- * <em>recent</em> ones, and the <em>lasting</em> half admits by frequency (Caffeine's W-TinyLFU),
- * so that one pass over a large dataset does not evict what every epoch reads.
+ * <p>A block fetched for a stream stays in the {@link ReadAheadBuffer} until it has been read.
+ * Other blocks, and those that leave the buffer, go to the cache. Its <em>recent</em> half is an
+ * LRU, and its <em>frequent</em> half admits by frequency (Caffeine's W-TinyLFU), so that one pass
+ * over a large dataset does not evict blocks that every epoch reads.
  *
- * <p>The tier's own reference to a content ends with eviction; readers keep theirs. When the pool
- * runs dry the tier gives pages back at once, in the thread that lacks them.
+ * <p>Eviction releases only the tier's own reference; readers keep theirs. When the pool is
+ * exhausted, the tier frees pages synchronously on the allocating thread.
  */
 public final class MemoryTier implements AutoCloseable {
   private final PagePool pool;
@@ -47,8 +47,10 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /**
-   * @param pool where the pages come from and go; should be larger than both limits by what readers
-   *     and writers need at the same time
+   * Creates a tier.
+   *
+   * @param pool supplies the pages; should exceed the sum of both limits by the working memory of
+   *     concurrent readers and writers
    * @param bytesMax size of the cache, 0 or more; briefly exceeded by blocks being added
    * @param aheadBytesMax size of the read-ahead buffer
    */
@@ -61,7 +63,8 @@ public final class MemoryTier implements AutoCloseable {
         Caffeine.newBuilder()
             .maximumWeight(bytesMax - bytesMax / 2)
             .weigher((BlockId id, PagedBytes content) -> content.heldBytes())
-            .executor(Runnable::run) // pages are free when the call that evicts them returns
+            // synchronous, so that pages are free when the evicting call returns
+            .executor(Runnable::run)
             .removalListener(this::onRemoval)
             .build();
     this.lastingOrder = lasting.policy().eviction().orElseThrow();
@@ -71,9 +74,9 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /**
-   * The content with a reference for the caller, or null.
+   * Returns the content with a reference for the caller, or null on a miss.
    *
-   * @param bytesWanted how much of it the reader is about to use, for the statistics
+   * @param bytesWanted how many bytes the reader will use, for the statistics
    */
   public @Nullable PagedBytes read(BlockId id, int bytesWanted) {
     PagedBytes content = find(id);
@@ -84,7 +87,7 @@ public final class MemoryTier implements AutoCloseable {
     return content;
   }
 
-  /** As {@link #read}, but not counted: for a second look after a miss. */
+  /** Like {@link #read}, but not counted; for rechecking after a miss. */
   public @Nullable PagedBytes find(BlockId id) {
     PagedBytes content = ahead.find(id);
     if (content == null) {
@@ -121,17 +124,17 @@ public final class MemoryTier implements AutoCloseable {
     return ahead.bytesMax();
   }
 
-  /** Keeps reservations from expiring: their stream is slow, but alive. */
+  /** Keeps the reservations of a slow but active stream from expiring. */
   public void renewAhead(Collection<BlockId> ids) {
     ahead.renew(ids);
   }
 
-  /** Ends a reservation, if there is one. The block moves on to the cache. */
+  /** Releases a reservation, if there is one, and moves its block to the cache. */
   public void releaseAhead(BlockId id) {
     ahead.release(id);
   }
 
-  /** Ends the reservations that have not been used for a long time. */
+  /** Releases reservations that have been idle for too long. */
   public void expireAhead() {
     while (ahead.releaseOldest(ReadAheadBuffer.EXPIRED)) {}
   }
@@ -141,7 +144,7 @@ public final class MemoryTier implements AutoCloseable {
     ahead.consumed(id, bytes);
   }
 
-  /** Keeps a block. The tier takes a reference of its own. */
+  /** Caches a block. The tier takes its own reference. */
   public void put(BlockId id, PagedBytes content) {
     heldBytes.add(content.heldBytes());
     if (!ahead.fill(id, content)) {
@@ -163,15 +166,17 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   private void keepLasting(BlockId id, PagedBytes content) {
-    // Not put: replacing a value by itself would not tell the listener, and a reference would leak.
+    // Not put(): replacing a value with itself would not notify the listener, which would leak a
+    // reference.
     if (lasting.asMap().putIfAbsent(id, content) != null) {
       letGo(content);
     }
   }
 
   /**
-   * Evicts until {@code bytes} bytes of pages are free or nothing is left, least useful first.
-   * Blocks that readers still hold go too but do not count, for their pages come back later.
+   * Evicts the least useful blocks until {@code bytes} bytes of pages are freed or the tier is
+   * empty. Blocks still referenced by readers are evicted too but do not count, because their pages
+   * are freed later.
    */
   public void shed(long bytes) {
     long freed = shedCached(bytes);
@@ -180,7 +185,7 @@ public final class MemoryTier implements AutoCloseable {
     }
   }
 
-  /** Returns the bytes that have become free. */
+  /** Evicts from the cache and returns the bytes freed. */
   private long shedCached(long bytes) {
     long freed = 0;
     while (freed < bytes) {
@@ -221,10 +226,9 @@ public final class MemoryTier implements AutoCloseable {
         });
   }
 
-  /** Bytes of pages that became free now. */
+  /** Evicts one block and returns the bytes of pages freed immediately. */
   private int evict(BlockId id, PagedBytes content) {
-    // Held for a moment, so that this thread and not the removal listener sees the last reference
-    // go.
+    // Retain briefly, so that the last reference is released here and not in the removal listener.
     if (!content.tryRetain()) {
       return 0;
     }
@@ -234,7 +238,7 @@ public final class MemoryTier implements AutoCloseable {
     return content.release() ? content.heldBytes() : 0;
   }
 
-  /** Forgets one block. */
+  /** Removes one block. */
   public void forget(BlockId id) {
     ahead.release(id);
     PagedBytes content = recent.remove(id);
@@ -244,7 +248,7 @@ public final class MemoryTier implements AutoCloseable {
     lasting.invalidate(id);
   }
 
-  /** Forgets every block. */
+  /** Removes all blocks. */
   public void clear() {
     while (ahead.releaseOldest(Duration.ZERO)) {}
     lasting.invalidateAll();
@@ -252,17 +256,17 @@ public final class MemoryTier implements AutoCloseable {
     while (more) {
       more = recent.passOnOldest((id, content) -> letGo(content));
     }
-    lasting.invalidateAll(); // what passed from recent to lasting in between
+    lasting.invalidateAll(); // blocks that moved from the recent to the frequent half meanwhile
   }
 
-  /** A snapshot; blocks and bytes may stem from slightly different moments. */
+  /** Returns a snapshot of the statistics, which is not taken atomically. */
   public TierStatistics statistics() {
     lasting.cleanUp();
     return counters.snapshot(
         (long) ahead.size() + recent.size() + lasting.estimatedSize(), heldBytes.sum());
   }
 
-  /** Gives every page back and keeps nothing from now on. */
+  /** Releases all pages and stops caching. */
   @Override
   public void close() {
     closed = true;

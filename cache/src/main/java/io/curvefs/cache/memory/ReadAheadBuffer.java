@@ -19,10 +19,10 @@ import org.jspecify.annotations.Nullable;
  * blocks; when the space is taken, further reservations are rejected instead. Thread-safe.
  */
 final class ReadAheadBuffer {
-  /** A block that no reader has renewed for this long yields its space to another. */
+  /** A block that no reader has renewed for this long may be displaced by a new reservation. */
   static final Duration ABANDONED = Duration.ofSeconds(10);
 
-  /** After this time it is released in any case. */
+  /** A block that has been idle for this long is released even if space is available. */
   static final Duration EXPIRED = Duration.ofMinutes(1);
 
   private static final class Entry {
@@ -39,7 +39,7 @@ final class ReadAheadBuffer {
   private final long bytesMax;
   private final LongSupplier nanoTime;
 
-  /** Takes over a released block and the reference to it. Called under this lock. */
+  /** Receives a released block and ownership of its reference. Called under this lock. */
   private final BiConsumer<BlockId, PagedBytes> successor;
 
   /** Least recently used first. */
@@ -99,7 +99,7 @@ final class ReadAheadBuffer {
     return blocks.containsKey(id);
   }
 
-  /** Keeps a block, with a reference of its own, if it has a reservation and is not here yet. */
+  /** Stores a block and retains it, if it has a reservation that is not yet filled. */
   synchronized boolean fill(BlockId id, PagedBytes content) {
     Entry entry = use(id);
     if (entry == null || entry.content != null) {
@@ -115,13 +115,13 @@ final class ReadAheadBuffer {
     return entry != null && entry.content != null;
   }
 
-  /** The content with a reference for the caller, or null. */
+  /** Returns the content with a reference for the caller, or null. */
   synchronized @Nullable PagedBytes find(BlockId id) {
     Entry entry = use(id);
     return entry == null || entry.content == null ? null : entry.content.retain();
   }
 
-  /** Counts bytes as read, and releases the block after its last one. */
+  /** Counts bytes as read, and releases the block once all have been read. */
   synchronized void consumed(BlockId id, int bytes) {
     Entry entry = use(id);
     if (entry != null) {
@@ -156,7 +156,7 @@ final class ReadAheadBuffer {
     return true;
   }
 
-  /** Blocks that have arrived. */
+  /** Returns the number of filled reservations. */
   synchronized int size() {
     return filled;
   }

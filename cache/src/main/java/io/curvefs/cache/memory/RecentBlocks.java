@@ -9,14 +9,14 @@ import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The blocks that were read last, least recently used first. Thread-safe; the lock is held while a
- * block moves to its successor, so that it can always be found. Lock order: this, then whatever the
- * successor takes.
+ * An LRU cache of blocks. Thread-safe. The lock is held while an evicted block moves to the next
+ * segment, so that lookups never miss it. Lock order: this, then any lock that the next segment
+ * takes.
  */
 final class RecentBlocks {
   private final long bytesMax;
 
-  /** Takes over a block and the reference to it. */
+  /** Receives an evicted block and ownership of its reference. */
   private final BiConsumer<BlockId, PagedBytes> successor;
 
   @GuardedBy("this")
@@ -30,7 +30,7 @@ final class RecentBlocks {
     this.successor = successor;
   }
 
-  /** The content with a reference for the caller, or null. */
+  /** Returns the content with a reference for the caller, or null. */
   synchronized @Nullable PagedBytes read(BlockId id) {
     PagedBytes content = blocks.get(id);
     return content == null ? null : content.retain();
@@ -44,7 +44,10 @@ final class RecentBlocks {
     return blocks.size();
   }
 
-  /** Takes over a block and the caller's reference, unless the block is here already. */
+  /**
+   * Adds a block and takes ownership of the caller's reference; returns false if the block is
+   * already present.
+   */
   synchronized boolean add(BlockId id, PagedBytes content) {
     if (blocks.putIfAbsent(id, content) != null) {
       return false;
@@ -56,7 +59,7 @@ final class RecentBlocks {
     return true;
   }
 
-  /** Takes a block out; its content with the reference that was kept here, or null. */
+  /** Removes a block and returns its content with this cache's reference, or null if absent. */
   synchronized @Nullable PagedBytes remove(BlockId id) {
     PagedBytes content = blocks.remove(id);
     if (content != null) {
@@ -65,7 +68,7 @@ final class RecentBlocks {
     return content;
   }
 
-  /** Passes the least recently used block on; false when there is none. */
+  /** Evicts the least recently used block to {@code to}; returns false if the cache is empty. */
   synchronized boolean passOnOldest(BiConsumer<BlockId, PagedBytes> to) {
     if (blocks.isEmpty()) {
       return false;

@@ -1,6 +1,6 @@
 /**
- * The memory tier: which blocks stay in pages, and which go when pages run out. Knows nothing of
- * disks or of the object store.
+ * The memory tier: decides which blocks stay in memory and which are evicted when pages run out.
+ * Independent of disks and the object store.
  */
 @NullMarked
 package io.curvefs.cache.memory;

@@ -5,9 +5,9 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One loan of {@link PagePool#PAGE_BYTES} bytes of direct memory. The memory is reused after the
- * release, the {@code Page} object is not: a stale reference to it is found out however often the
- * memory changed hands since. Thread-safe; the bytes themselves are not guarded.
+ * A handle for one allocation of {@link PagePool#PAGE_BYTES} bytes of direct memory. The memory is
+ * reused after release but the handle is not, so use after release is always detected. Thread-safe,
+ * but access to the bytes is not synchronized.
  */
 public final class Page {
   final PagePool pool;
@@ -21,8 +21,8 @@ public final class Page {
   }
 
   /**
-   * The page's bytes as a new writable buffer, position 0 to {@link PagePool#PAGE_BYTES}. They hold
-   * whatever the previous owner left. Must not be touched after the release.
+   * Returns a new writable view of the page, from position 0 to {@link PagePool#PAGE_BYTES}. It
+   * contains whatever the previous owner left, and must not be used after release.
    *
    * @throws IllegalStateException if the page was released
    */

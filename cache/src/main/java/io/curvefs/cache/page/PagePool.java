@@ -12,19 +12,19 @@ import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The process's buffer memory: pages of direct memory under one hard budget. Memory is taken from
- * the system slab by slab when first needed, and returned by {@link #trim}. Thread-safe.
+ * The process's buffer memory: pages of direct memory under one hard budget. Memory is allocated
+ * from the OS in slabs on demand, and returned by {@link #trim}. Thread-safe.
  *
- * <p>Whoever finds the pool empty first asks the {@linkplain #onShortage reclaimers} to give back
- * what they keep only for speed, then waits in order of arrival. A keeper of pages that looks at
- * {@link #shortage} after each page it keeps cannot starve such a waiter: either the keeper sees
- * the waiter, or the waiter's call finds what was kept.
+ * <p>A thread that finds the pool empty first calls the {@linkplain #onShortage reclaimers} to free
+ * cached pages, then waits in FIFO order. A cache that checks {@link #shortage} after each page it
+ * retains cannot starve a waiter: either the cache sees the waiter, or the waiter's reclaim call
+ * finds the retained page.
  */
 public final class PagePool {
   /** Bytes of one page: 64 KiB. */
   public static final int PAGE_BYTES = 64 << 10;
 
-  /** Gives back pages that are kept only for speed. Called by threads that are about to wait. */
+  /** Frees pages that are only used for caching. Called by threads that are about to wait. */
   @FunctionalInterface
   public interface Reclaimer {
     /** Frees at least {@code pages} pages if it can, before it returns. Must not wait for pages. */
@@ -33,7 +33,9 @@ public final class PagePool {
 
   private final int capacity;
 
-  /** One permit per page not in use. Invariant: who holds an unspent permit finds a page. */
+  /**
+   * One permit per free page. Invariant: a thread that holds an unspent permit always finds a page.
+   */
   private final Semaphore budget;
 
   private final Slabs slabs;
@@ -42,7 +44,9 @@ public final class PagePool {
   private final List<Reclaimer> reclaimers = new CopyOnWriteArrayList<>();
 
   /**
-   * @param budgetBytes the most that the pool ever takes, at least one page, rounded down to pages
+   * Creates a pool.
+   *
+   * @param budgetBytes maximum memory of the pool, at least one page; rounded down to whole pages
    */
   public PagePool(long budgetBytes) {
     this(budgetBytes, SlabSource.JVM);
@@ -64,7 +68,7 @@ public final class PagePool {
   }
 
   /**
-   * A page, waiting at most {@code waitMax} for one.
+   * Acquires a page, waiting at most {@code waitMax}.
    *
    * @throws PagesExhaustedException if none became free in time
    * @throws InterruptedIOException if interrupted while waiting; the interrupt status stays set
@@ -73,7 +77,7 @@ public final class PagePool {
     return acquire(1, waitMax)[0];
   }
 
-  /** A page if one is free and nobody waits for it, else null. */
+  /** Acquires a page if one is free and no thread is waiting; otherwise returns null. */
   public @Nullable Page tryAcquire() {
     try {
       return take(1) ? lend(1)[0] : null;
@@ -83,9 +87,10 @@ public final class PagePool {
   }
 
   /**
-   * All pages or none: two who each hold half of what they need would wait for each other.
+   * Acquires all pages or none, because two threads that each held half of what they need would
+   * deadlock.
    *
-   * @throws PagesExhaustedException also if the pool is smaller than {@code count}
+   * @throws PagesExhaustedException on timeout, or if the pool is smaller than {@code count}
    */
   Page[] acquire(int count, Duration waitMax) throws IOException {
     if (count > capacity) {
@@ -99,9 +104,9 @@ public final class PagePool {
   }
 
   /**
-   * Takes a page back.
+   * Returns a page to the pool.
    *
-   * @throws IllegalStateException if it was released before or belongs to another pool
+   * @throws IllegalStateException if it was already released or belongs to another pool
    */
   public void release(Page page) {
     release(new Page[] {page});
@@ -117,28 +122,28 @@ public final class PagePool {
     budget.release(pages.length);
   }
 
-  /** Returns the memory that has not been used since the last call to the system. */
+  /** Returns memory that has been unused since the previous call to the OS. */
   public void trim() {
     slabs.trim();
   }
 
-  /** Registers someone who can give pages back, until {@link #forget}. */
+  /** Registers a reclaimer until {@link #forget} is called. */
   public void onShortage(Reclaimer reclaimer) {
     reclaimers.add(reclaimer);
   }
 
-  /** Ends {@link #onShortage}. */
+  /** Unregisters a reclaimer added by {@link #onShortage}. */
   public void forget(Reclaimer reclaimer) {
     reclaimers.remove(reclaimer);
   }
 
-  /** Pages that waiting threads lack now; 0 when nobody waits. */
+  /** Returns the number of pages that waiting threads lack; 0 if none are waiting. */
   public int shortage() {
     int waitedFor = wanted.get();
     return waitedFor == 0 ? 0 : Math.max(0, waitedFor - budget.availablePermits());
   }
 
-  /** All pages of the budget. */
+  /** Returns the total number of pages in the budget. */
   public int capacity() {
     return capacity;
   }
@@ -153,12 +158,15 @@ public final class PagePool {
     return capacity - available();
   }
 
-  /** How often someone found too few pages free and had to wait. */
+  /** Returns how many acquisitions had to wait for free pages. */
   public long waits() {
     return waits.sum();
   }
 
-  /** Who comes while others wait waits too: a large request would never be met otherwise. */
+  /**
+   * Takes permits without waiting. Fails while other threads are waiting, because barging would
+   * starve large requests.
+   */
   private boolean take(int count) {
     return !hasWaiters() && budget.tryAcquire(count);
   }
@@ -187,7 +195,7 @@ public final class PagePool {
     }
   }
 
-  /** Turns {@code count} permits, which the caller has, into pages. */
+  /** Converts {@code count} permits held by the caller into pages. */
   private Page[] lend(int count) throws PagesExhaustedException {
     try {
       return slabs.take(this, count);

@@ -10,18 +10,18 @@ import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Bytes that never change, held in pages and counted by reference: born with one reference, and the
- * pages go back to the pool with the last. Thread-safe. Who holds a reference may read; reading
- * without one throws {@link IllegalStateException} once the pages are gone.
+ * Immutable, reference-counted data stored in pages. Created with one reference; releasing the last
+ * one returns the pages to the pool. Thread-safe. Reading requires a reference, and throws {@link
+ * IllegalStateException} after the pages have been freed.
  */
 public final class PagedBytes {
-  /** Writes the content, once, before anyone else sees it. */
+  /** Writes the content once, before it is published. */
   @FunctionalInterface
   public interface Filler {
     /**
      * Fills each buffer from its position to its limit and advances its position to the limit.
      *
-     * @throws IOException if the bytes cannot be had; the pages go back
+     * @throws IOException if the data cannot be read; the pages are then released
      */
     void fill(List<ByteBuffer> into) throws IOException;
   }
@@ -29,7 +29,7 @@ public final class PagedBytes {
   private final PagePool pool;
   private final Page[] pages;
 
-  /** One per page, the last one limited to what it holds. Only ever read by absolute index. */
+  /** One per page, the last one limited to its data. Accessed only by absolute index. */
   private final ByteBuffer[] contents;
 
   private final int length;
@@ -47,11 +47,11 @@ public final class PagedBytes {
   }
 
   /**
-   * New content of {@code length} bytes.
+   * Allocates and fills new content of {@code length} bytes.
    *
    * @param length 1 or more
    * @param waitMax how long to wait for pages
-   * @throws IOException of the filler, or if it left a buffer unfilled
+   * @throws IOException if the filler fails or leaves a buffer unfilled
    * @throws PagesExhaustedException if the pages did not become free in time
    */
   public static PagedBytes fill(PagePool pool, int length, Duration waitMax, Filler filler)
@@ -80,9 +80,10 @@ public final class PagedBytes {
   }
 
   /**
-   * Content that was written page by page. The pages belong to the content from now on.
+   * Wraps pages that are already filled, and takes ownership of them.
    *
-   * @param pages all of one pool, each full but the last, exactly as many as {@code length} needs
+   * @param pages pages of one pool, all full except the last, exactly as many as {@code length}
+   *     needs
    */
   public static PagedBytes adopt(List<Page> pages, int length) {
     if (length < 1 || pages.size() != PagePool.pagesFor(length)) {
@@ -97,17 +98,17 @@ public final class PagedBytes {
     return length;
   }
 
-  /** Bytes of memory that the content keeps from others: whole pages. */
+  /** Returns the memory that the content occupies, in bytes, rounded up to whole pages. */
   public int heldBytes() {
     return pages.length * PagePool.PAGE_BYTES;
   }
 
-  /** The content as new read-only buffers, in order. Must not be touched after the release. */
+  /** Returns new read-only views of the content, in order. They must not be used after release. */
   public List<ByteBuffer> buffers() {
     return buffers(0, length);
   }
 
-  /** The same for a range. Each buffer starts at its position 0. */
+  /** Returns new read-only views of a range, each starting at position 0. */
   List<ByteBuffer> buffers(int offset, int count) {
     Objects.checkFromIndexSize(offset, count, length);
     checkHeld();
@@ -143,10 +144,10 @@ public final class PagedBytes {
   }
 
   /**
-   * Adds a reference, for a holder of one.
+   * Adds a reference. The caller must already hold one.
    *
    * @return this
-   * @throws IllegalStateException if the content is gone
+   * @throws IllegalStateException if the content has been freed
    */
   @CanIgnoreReturnValue
   public PagedBytes retain() {
@@ -156,16 +157,16 @@ public final class PagedBytes {
     return this;
   }
 
-  /** Adds a reference unless the content is already gone, for those who hold none. */
+  /** Adds a reference unless the content has been freed. For callers that hold no reference. */
   public boolean tryRetain() {
     return references.getAndUpdate(held -> held > 0 ? held + 1 : held) > 0;
   }
 
   /**
-   * Gives one reference up.
+   * Releases one reference.
    *
-   * @return whether it was the last, so that the pages are free now
-   * @throws IllegalStateException if there was none left
+   * @return whether it was the last one, so that the pages are now free
+   * @throws IllegalStateException if no reference was left
    */
   @CanIgnoreReturnValue
   public boolean release() {

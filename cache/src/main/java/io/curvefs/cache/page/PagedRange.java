@@ -3,9 +3,9 @@ package io.curvefs.cache.page;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/** A part of some content, which it holds a reference to until it is closed. */
+/** A range of paged content. Holds a reference to the content until it is closed. */
 public record PagedRange(PagedBytes content, int offset, int length) implements AutoCloseable {
-  /** The bytes as new read-only buffers, in order. Must not be touched after the close. */
+  /** Returns new read-only views of the range, in order. They must not be used after close. */
   public List<ByteBuffer> buffers() {
     return content.buffers(offset, length);
   }

@@ -2,7 +2,10 @@ package io.curvefs.cache.page;
 
 import java.io.IOException;
 
-/** The memory budget is used up, and nothing was given back within the time that the caller had. */
+/**
+ * Thrown when the memory budget is exhausted and not enough pages were freed before the caller's
+ * timeout.
+ */
 public final class PagesExhaustedException extends IOException {
   PagesExhaustedException(String message) {
     super(message);

@@ -2,12 +2,12 @@ package io.curvefs.cache.page;
 
 import java.nio.ByteBuffer;
 
-/** Where a {@link PagePool} gets its memory. Called under the pool's lock. */
+/** Allocates memory for a {@link PagePool}. Called under the pool's lock. */
 public interface SlabSource {
   /** Direct buffers of the JVM, which are never returned to the system. */
   SlabSource JVM =
       new SlabSource() {
-        /** So that devices can transfer to and from it, see open(2) on O_DIRECT. */
+        /** Alignment required for direct device transfers, see O_DIRECT in open(2). */
         private static final int ALIGNMENT = 4096;
 
         @Override
@@ -20,9 +20,9 @@ public interface SlabSource {
       };
 
   /**
-   * Direct memory of at least this size, aligned to 4 KiB.
+   * Allocates direct memory of at least this size, aligned to 4 KiB.
    *
-   * @throws OutOfMemoryError if there is none
+   * @throws OutOfMemoryError if none is available
    */
   ByteBuffer allocate(int bytes);
 

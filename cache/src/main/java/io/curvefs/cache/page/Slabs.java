@@ -7,8 +7,8 @@ import java.util.BitSet;
 import java.util.List;
 
 /**
- * The memory of a {@link PagePool}. Pages with the lowest numbers are handed out first, so that the
- * same memory is reused and the slabs at the end fall idle. Thread-safe.
+ * Allocates the pages of a {@link PagePool} from slabs. The lowest-numbered free pages are used
+ * first, so that the same memory is reused and the last slabs become idle. Thread-safe.
  */
 final class Slabs {
   private static final int SLAB_PAGES = 64;
@@ -22,7 +22,7 @@ final class Slabs {
   @GuardedBy("this")
   private final BitSet used = new BitSet();
 
-  /** Slabs that hold memory of the system. */
+  /** Slabs that are backed by physical memory. */
   @GuardedBy("this")
   private final BitSet resident = new BitSet();
 
@@ -39,7 +39,9 @@ final class Slabs {
     this.source = source;
   }
 
-  /** Takes pages, all or none. The caller has made sure that they are within the capacity. */
+  /**
+   * Allocates all pages or none. The caller must have ensured that they fit within the capacity.
+   */
   synchronized Page[] take(PagePool pool, int count) {
     Page[] pages = new Page[count];
     int number = lowestFree - 1;

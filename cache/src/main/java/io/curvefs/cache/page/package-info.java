@@ -1,6 +1,6 @@
 /**
- * The one memory budget: direct memory in pages of 64 KiB, and reference-counted content held in
- * them. Knows nothing of blocks, caches or files.
+ * The process's single memory budget: direct memory in pages of 64 KiB, and reference-counted
+ * content stored in them. Independent of blocks, caches and files.
  */
 @NullMarked
 package io.curvefs.cache.page;

@@ -12,18 +12,18 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /**
- * Threads for work that may never end, as a system call on a disk that hangs: nobody can call it
- * back. Whoever needs it waits within a bound, and leaves the thread behind then.
+ * Runs work that may hang and cannot be cancelled, such as a system call on a hung disk, on daemon
+ * threads. The caller waits with a timeout and then abandons the thread.
  */
 public final class OwnThread {
-  /** What takes longer, and is no more than a look at some files, hangs. */
+  /** Timeout after which a simple file system operation is considered hung. */
   public static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
   private static final int IDLE_SECONDS_MAX = 10;
 
   private OwnThread() {}
 
-  /** The work has not ended in time, and goes on. */
+  /** Thrown when the work timed out; it is still running. */
   public static final class NoAnswerException extends IOException {
     private static final long serialVersionUID = 1;
 
@@ -32,14 +32,14 @@ public final class OwnThread {
     }
   }
 
-  /** A thread, not started yet, that does not keep the process alive. */
+  /** Creates an unstarted daemon thread. */
   public static Thread daemon(String name, Runnable work) {
     Thread thread = new Thread(work, name);
     thread.setDaemon(true);
     return thread;
   }
 
-  /** Up to so many such threads while there is work; none are kept for long without. */
+  /** Creates a pool of at most {@code most} daemon threads, which exit when idle. */
   public static ThreadPoolExecutor pool(String name, int most, BlockingQueue<Runnable> queue) {
     ThreadPoolExecutor threads =
         new ThreadPoolExecutor(
@@ -48,7 +48,7 @@ public final class OwnThread {
     return threads;
   }
 
-  /** Begins the work on a thread of that name. */
+  /** Starts the work on a new thread with the given name. */
   public static <T> CompletableFuture<T> begin(String threadName, Callable<T> work) {
     CompletableFuture<T> outcome = new CompletableFuture<>();
     try {
@@ -68,11 +68,11 @@ public final class OwnThread {
   }
 
   /**
-   * Waits for work that was begun.
+   * Waits for started work.
    *
-   * @param what is asked to do it, for messages
+   * @param what name of the resource that does the work, for messages
    * @throws NoAnswerException if it takes longer than {@code waitMax}
-   * @throws IOException of the work, or with what else it has thrown as its cause
+   * @throws IOException if the work fails; other exceptions are wrapped as the cause
    */
   public static <T> T await(String what, CompletableFuture<T> work, Duration waitMax)
       throws IOException {

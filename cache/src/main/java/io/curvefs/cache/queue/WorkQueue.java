@@ -18,8 +18,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The threads that bring content to one slower place. What nobody waits for is bounded in bytes;
- * what exceeds the bound is dropped, for a cache may forget. Thread-safe.
+ * A queue and thread pool that write content to one slower tier. Asynchronous writes are bounded in
+ * bytes, and the excess is dropped, which is acceptable for a cache. Thread-safe.
  */
 public final class WorkQueue implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(WorkQueue.class);
@@ -41,19 +41,21 @@ public final class WorkQueue implements AutoCloseable {
   private int pending;
 
   /**
-   * @param what the place, for messages
-   * @param threadName of each of the threads
-   * @param threadsMax while there is work; none are kept for long without
-   * @param bytesMax most bytes of pages that wait
+   * Creates a queue.
+   *
+   * @param what name of the destination, for messages
+   * @param threadName name of each thread
+   * @param threadsMax maximum number of threads; idle ones exit
+   * @param bytesMax maximum bytes of queued pages
    */
   public WorkQueue(String what, String threadName, int threadsMax, long bytesMax) {
     this.what = what;
     this.bytesMax = bytesMax;
-    // The queue is bounded by bytesMax, and by the threads that wait.
+    // The queue is bounded by bytesMax and by the number of synchronous callers.
     this.threads = OwnThread.pool(threadName, threadsMax, new LinkedBlockingQueue<>());
   }
 
-  /** Work, and what is to be done in any case once it was done or dropped. */
+  /** Work, and a cleanup action that runs whether the work was executed or dropped. */
   private class Task implements Runnable {
     private final Runnable work;
     private final Runnable after;
@@ -67,7 +69,7 @@ public final class WorkQueue implements AutoCloseable {
     public void run() {
       try {
         work.run();
-      } catch (Throwable e) { // the thread goes on, for others wait
+      } catch (Throwable e) { // keep the thread alive for the other tasks
         log.error("internal error in {}", what, e);
       } finally {
         end();
@@ -80,7 +82,7 @@ public final class WorkQueue implements AutoCloseable {
     }
   }
 
-  /** Work that nobody waits for. */
+  /** An asynchronous task, which may be dropped. */
   private final class Offer extends Task {
     final int heldBytes;
 
@@ -91,7 +93,7 @@ public final class WorkQueue implements AutoCloseable {
   }
 
   /**
-   * Queues work on content, which is kept until that is done.
+   * Queues asynchronous work and retains the content until it has finished.
    *
    * @return false if the queue is full or closed
    */
@@ -117,9 +119,9 @@ public final class WorkQueue implements AutoCloseable {
   }
 
   /**
-   * Drops offers that wait for a thread, until this many bytes of content are given up.
+   * Drops queued asynchronous tasks until this many bytes of content have been released.
    *
-   * @return how many
+   * @return the number of tasks dropped
    */
   public int dropOffers(long bytes) {
     int dropped = 0;
@@ -138,12 +140,13 @@ public final class WorkQueue implements AutoCloseable {
   }
 
   /**
-   * Does the work on one of the threads, and waits for it. Of a caller that does not wait to the
-   * end nothing is left: what has not begun is never done.
+   * Runs the work on a pool thread and waits for it. If the caller stops waiting, the call has no
+   * effect: work that has not started never runs.
    *
-   * @param content kept until the work is done, however long the caller waits; null for none
-   * @param undo takes the work back, when it had begun and was done after the caller had given up
-   * @throws IOException of the work, or if it takes longer than {@code waitMax}
+   * @param content retained until the work has finished, even if the caller stops waiting; null for
+   *     none
+   * @param undo reverts work that finished after the caller stopped waiting
+   * @throws IOException if the work fails or takes longer than {@code waitMax}
    */
   public void call(@Nullable PagedBytes content, Duration waitMax, Work work, Runnable undo)
       throws IOException {
@@ -173,7 +176,7 @@ public final class WorkQueue implements AutoCloseable {
 
   private static void run(Work work, CompletableFuture<@Nullable Void> done, Runnable undo) {
     if (done.isDone()) {
-      return; // the caller has given up
+      return; // the caller stopped waiting
     }
     try {
       work.run();
@@ -198,7 +201,7 @@ public final class WorkQueue implements AutoCloseable {
       if (done.cancel(false)) {
         throw new IOException(what + " did not respond within " + waitMax.toSeconds() + " s", e);
       }
-      await(done, waitMax); // it has just been done
+      await(done, waitMax); // it completed just now
     } catch (InterruptedException e) {
       done.cancel(false);
       Thread.currentThread().interrupt();
@@ -211,7 +214,8 @@ public final class WorkQueue implements AutoCloseable {
     try {
       threads.execute(task);
       return true;
-    } catch (RejectedExecutionException | OutOfMemoryError e) { // closed, or no thread to be had
+    } catch (RejectedExecutionException | OutOfMemoryError e) {
+      // closed, or no thread could be started
       threads.remove(task);
       task.end();
       return false;
@@ -223,12 +227,12 @@ public final class WorkQueue implements AutoCloseable {
     notifyAll();
   }
 
-  /** Whether nothing is queued or being done. */
+  /** Returns whether no task is queued or running. */
   public synchronized boolean isIdle() {
     return pending == 0;
   }
 
-  /** Waits until nothing is queued or being done; false if that took too long. */
+  /** Waits until no task is queued or running; returns false on timeout. */
   public synchronized boolean awaitIdle(Duration waitMax) throws InterruptedException {
     long end = System.nanoTime() + waitMax.toNanos();
     while (pending > 0) {
@@ -241,7 +245,7 @@ public final class WorkQueue implements AutoCloseable {
     return true;
   }
 
-  /** Does what is queued, as far as that is quickly done; the rest is dropped. */
+  /** Waits briefly for queued tasks and drops the rest. */
   @Override
   public void close() {
     threads.shutdown();

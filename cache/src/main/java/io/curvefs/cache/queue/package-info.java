@@ -1,6 +1,6 @@
 /**
- * Work on content that slower places are to take: threads and a bound for what waits. Knows nothing
- * of blocks, tiers or files.
+ * Threads and bounded queues for writing content to slower tiers. Independent of blocks, tier
+ * implementations and files.
  */
 @NullMarked
 package io.curvefs.cache.queue;

@@ -1,7 +1,7 @@
 package io.curvefs.cache.readahead;
 
 /**
- * Bytes of a file.
+ * A byte range of a file.
  *
  * @param offset 0 or more
  * @param length 1 or more
@@ -14,7 +14,7 @@ public record FileRange(long offset, long length) {
     Math.addExact(offset, length); // the end must be addressable too
   }
 
-  /** The first byte behind the range. */
+  /** Returns the exclusive end offset. */
   public long end() {
     return offset + length;
   }

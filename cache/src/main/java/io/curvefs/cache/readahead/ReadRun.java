@@ -8,13 +8,13 @@ final class ReadRun {
   /** A read this close to an end continues the run: the kernel's requests arrive out of order. */
   static final long NEAR_BYTES = 512L << 10;
 
-  /** Reading this much from the start of a file is more than a look at a header. */
+  /** Reading this much from the start of a file indicates more than a header read. */
   static final long FROM_START_BYTES = 128L << 10;
 
   /** Anything shorter may be a record in a large file. */
   static final long LONG_BYTES = 1L << 20;
 
-  /** Fewer reads may be one large record, or neighbours by chance. */
+  /** Fewer reads may be one large record, or adjacent by chance. */
   private static final int READS_MIN = 3;
 
   long start;
@@ -23,7 +23,7 @@ final class ReadRun {
   /** Bytes between start and end that were read. */
   long covered;
 
-  /** Read-ahead has been requested down to here, and up to {@link #requestedEnd}. */
+  /** Read-ahead has been requested from this offset to {@link #requestedEnd}. */
   long requestedStart;
 
   long requestedEnd;
@@ -33,7 +33,7 @@ final class ReadRun {
   /** Whether it has been counted as a long run. */
   boolean isCounted;
 
-  /** The number of the file's read that last continued it, and when that was. */
+  /** Sequence number and time of the last read that continued the run. */
   long lastRead;
 
   long lastNanos;
@@ -47,12 +47,14 @@ final class ReadRun {
     this.requestedEnd = end;
   }
 
-  /** How far a range is from continuing the run at one of its ends. */
+  /** Returns the gap between a range and the end of the run that it would continue. */
   long distance(long from, long to) {
     return Math.min(Math.abs(from - end), Math.abs(to - start));
   }
 
-  /** Adds another run or a single read, and heads in the direction in which that lies. */
+  /**
+   * Merges another run or a single read, and sets the direction to the side on which the run grew.
+   */
   void absorb(ReadRun other) {
     boolean grows = other.start < start || other.end > end;
     if (grows) {
@@ -68,7 +70,7 @@ final class ReadRun {
     isCounted |= other.isCounted;
   }
 
-  /** Whether whole blocks are worth fetching for it. */
+  /** Returns whether fetching whole blocks is worthwhile for this run. */
   boolean isSequential() {
     return isDense() && (start == 0 ? covered >= FROM_START_BYTES : isLong());
   }
@@ -82,7 +84,9 @@ final class ReadRun {
     return covered >= (end - start) / 2;
   }
 
-  /** Whether a range lies where the run is reading, or was requested ahead of it. */
+  /**
+   * Returns whether a range is near the run's current position or within its requested read-ahead.
+   */
   boolean needs(long from, long to) {
     return (from <= Math.max(end, requestedEnd) && to > end - LONG_BYTES)
         || (wasEverBackward && to >= Math.min(start, requestedStart) && from - LONG_BYTES < start);

@@ -6,15 +6,15 @@ import java.util.List;
 import java.util.function.BiPredicate;
 
 /**
- * Recognises how a file is being read, and says what to fetch ahead.
+ * Detects the access pattern of a file and decides what to read ahead.
  *
- * <p>Each read continues the {@link ReadRun} whose end is nearest, or starts a new one, so that
- * many streams, requests that arrive out of order and backward copies out of a mapping are all
- * followed. Runs that meet are merged. A sequential run is prefetched by a window that grows
- * whenever a reader had to wait for data. When long runs jump back and forth, as when the tensors
- * of a checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
+ * <p>Each read continues the {@link ReadRun} whose end is nearest, or starts a new one. This
+ * handles many concurrent streams, out-of-order requests and backward copies from a memory mapping.
+ * Runs that meet are merged. A sequential run is prefetched by a window that grows whenever a
+ * reader has to wait for data. When long runs jump back and forth, as when the tensors of a
+ * checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
  *
- * <p>Not thread-safe: the owner of the open file guards it.
+ * <p>Not thread-safe: the owner of the open file must synchronize access.
  */
 public final class ReadStreams {
   static final long WINDOW_INITIAL = 4L << 20;
@@ -25,7 +25,10 @@ public final class ReadStreams {
 
   static final int SHORT_LENGTHS_AHEAD_MAX = 4;
 
-  /** Runs that are tracked: sequential ones, and others, which cannot displace those. */
+  /**
+   * Limits on tracked runs: sequential ones, and separately candidates, so that candidates cannot
+   * displace them.
+   */
   static final int STREAMS_MAX = 1024;
 
   private static final int CANDIDATES_MAX = 1024;
@@ -38,7 +41,10 @@ public final class ReadStreams {
 
   private static final long ACTIVE_NANOS = 1_000_000_000;
 
-  /** The rest of a file is fetched after this many long runs have covered this part of it. */
+  /**
+   * The rest of a file is fetched once this many long runs have covered the fraction of it given by
+   * the next constant.
+   */
   private static final int SHUFFLED_RUNS = 3;
 
   private static final int SHUFFLED_PART = 64;
@@ -52,7 +58,7 @@ public final class ReadStreams {
   private long reads;
   private long nowNanos;
 
-  /** The most reads of the file that have come between two reads of one stream. */
+  /** The largest number of reads of the file seen between two reads of one stream. */
   private long longestPause;
 
   private int longRuns;
@@ -62,21 +68,22 @@ public final class ReadStreams {
   private boolean fetchesWholeFile;
 
   /**
-   * What to do about a read.
+   * The read-ahead decision for one read.
    *
    * @param ahead ranges to fetch in the background
-   * @param sequential whether whole blocks are worth fetching from far away
-   * @param goesOn whether the run is so long that whole blocks are worth reading from a local disk
+   * @param sequential whether whole blocks are worth fetching from a remote tier
+   * @param goesOn whether the run is long enough that whole blocks are worth reading from a local
+   *     disk
    */
   public record Advice(List<FileRange> ahead, boolean sequential, boolean goesOn) {
     static final Advice NONE = new Advice(List.of(), false, false);
   }
 
   /**
-   * What read-ahead may use now.
+   * The current limits on read-ahead.
    *
-   * @param windowBytes the farthest that one stream is worth prefetching; 0 turns read-ahead off
-   * @param memoryBytes for all streams of the file together
+   * @param windowBytes the largest useful prefetch distance for one stream; 0 disables read-ahead
+   * @param memoryBytes total memory for all streams of the file
    * @param streamBytes memory that each stream needs besides its window
    * @param wholeFileBytes the longest file that may be fetched whole
    */
@@ -118,9 +125,9 @@ public final class ReadStreams {
   }
 
   /**
-   * The latest read has to wait for its data, so the window is too small.
+   * Grows the window because the latest read has to wait for its data.
    *
-   * @return what to fetch in addition
+   * @return additional ranges to fetch
    */
   public List<FileRange> stalled(long fileLength, Limits limits) {
     window = Math.max(WINDOW_INITIAL, Math.min(window * GROWTH, limits.windowBytes));
@@ -129,7 +136,10 @@ public final class ReadStreams {
         : ahead(streams.get(streams.size() - 1), fileLength, limits);
   }
 
-  /** Tells which ranges, given by start and end, the active streams are still going to read. */
+  /**
+   * Returns a predicate that tests whether an active stream will still read a range, given by start
+   * and end.
+   */
   public BiPredicate<Long, Long> needed() {
     if (fetchesWholeFile) {
       return (from, to) -> true;
@@ -145,7 +155,10 @@ public final class ReadStreams {
     }
   }
 
-  /** Merges a run with the tracked one that its latest read touches, which is taken out. */
+  /**
+   * Merges a run with the tracked run adjacent to its latest read, and removes that run from its
+   * list.
+   */
   private ReadRun joinNeighbour(ReadRun run, long from, long to) {
     ReadRun nearest = null;
     for (boolean sequential : new boolean[] {true, false}) {
@@ -180,7 +193,10 @@ public final class ReadStreams {
         || nowNanos - run.lastNanos < ACTIVE_NANOS;
   }
 
-  /** What to request next. The window ends at the next stream, whose data was read already. */
+  /**
+   * Returns the next range to prefetch. The window ends at the next stream, whose data has already
+   * been read.
+   */
   private List<FileRange> ahead(ReadRun run, long fileLength, Limits limits) {
     long floor = 0;
     long ceiling = fileLength;
@@ -221,7 +237,7 @@ public final class ReadStreams {
     return List.of(new FileRange(to - length, length));
   }
 
-  /** True once: when the file turns out to be read in large parts, in no order. */
+  /** Returns true once, on detecting that the file is read in large parts in random order. */
   private boolean isShuffledScan(ReadRun run, long readBytes, long fileLength, Limits limits) {
     if (fetchesWholeFile || run.covered < SHUFFLED_RUN_BYTES) {
       return false;
@@ -241,7 +257,7 @@ public final class ReadStreams {
     return fetchesWholeFile;
   }
 
-  /** The parts of the file that no stream has read. */
+  /** Returns the parts of the file that no stream has read. */
   private List<FileRange> unread(long fileLength) {
     List<FileRange> gaps = new ArrayList<>();
     long at = 0;

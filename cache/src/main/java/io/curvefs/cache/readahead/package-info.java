@@ -1,6 +1,6 @@
 /**
- * Pure: from the reads of one open file to the byte range worth fetching next. Knows nothing of
- * blocks, caches, clocks or threads.
+ * Computes the byte ranges to prefetch from the reads of one open file. Pure logic, independent of
+ * blocks, caches, clocks and threads.
  */
 @NullMarked
 package io.curvefs.cache.readahead;

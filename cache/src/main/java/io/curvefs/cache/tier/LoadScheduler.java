@@ -15,9 +15,9 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Admits background loads, those of read-ahead and of warmups, in the order of their arrival. How
- * many are in flight follows bandwidth times latency ({@link ConcurrencyLimit}). Loads that a
- * reader waits for do not pass through here. Thread-safe.
+ * Admits background loads (read-ahead and warmup) in FIFO order. The number in flight tracks the
+ * bandwidth-delay product ({@link ConcurrencyLimit}). Foreground loads bypass the scheduler.
+ * Thread-safe.
  */
 final class LoadScheduler {
   /** A small block counts as this much: its cost is the request, not the transfer. */
@@ -49,7 +49,9 @@ final class LoadScheduler {
   private record Waiting(BlockId id, BooleanSupplier start) {}
 
   /**
-   * @param countMax loads in flight at most, whatever the link could carry
+   * Creates a scheduler.
+   *
+   * @param countMax maximum number of loads in flight, regardless of link capacity
    */
   LoadScheduler(int countMax) {
     this.countMax = countMax;
@@ -65,7 +67,8 @@ final class LoadScheduler {
   /**
    * Queues a load.
    *
-   * @param start must not block. Returns whether the load has begun; {@link #done} follows then
+   * @param start starts the load without blocking and returns whether it did; if so, {@link #done}
+   *     must be called later
    */
   void submit(BlockId id, BooleanSupplier start) {
     synchronized (this) {
@@ -74,7 +77,7 @@ final class LoadScheduler {
     dispatch();
   }
 
-  /** Waits until the calling thread may load a block; {@link #done} follows. */
+  /** Waits until the calling thread may load a block. The caller must then call {@link #done}. */
   void await(BlockId id) throws InterruptedIOException {
     CompletableFuture<Boolean> admitted = new CompletableFuture<>();
     submit(id, () -> admitted.complete(true));
@@ -118,7 +121,10 @@ final class LoadScheduler {
     return suspendedBytes.get();
   }
 
-  /** Records how long the object store took for a block. Only large ones are comparable. */
+  /**
+   * Records the object store's latency for a block. Small blocks are ignored, because they are not
+   * comparable.
+   */
   void measured(BlockId id, long beganNanos, long endedNanos) {
     if (id.length() > BlockId.BYTES_MAX / 2) {
       synchronized (this) {

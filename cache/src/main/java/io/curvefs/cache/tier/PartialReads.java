@@ -11,13 +11,15 @@ import java.time.Duration;
  * Thread-safe.
  */
 final class PartialReads {
-  /** Ranges of this size are worth their own read of a disk, however many there are. */
+  /**
+   * Ranges of at least this size are always read from disk individually, however many there are.
+   */
   static final int LARGE_BYTES = 64 << 10;
 
   private static final int COUNTED_MAX = 4096;
   private static final int STREAMED_MAX = 16_384;
 
-  /** A warmup may never get to a block that it has announced. */
+  /** Entries expire, because a warmup may never reach a block that it announced. */
   private static final Duration REMEMBERED = Duration.ofMinutes(1);
 
   private final Cache<BlockId, Integer> bytes =
@@ -59,7 +61,10 @@ final class PartialReads {
     }
   }
 
-  /** A stream has begun the block in ranges; loading it later would fetch those bytes twice. */
+  /**
+   * Records that a stream started reading the block in ranges; loading it whole later would fetch
+   * those bytes twice.
+   */
   void streamInRanges(BlockId id) {
     streamed.put(id, true);
   }

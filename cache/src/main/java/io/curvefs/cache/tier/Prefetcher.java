@@ -36,8 +36,10 @@ final class Prefetcher implements AutoCloseable {
   private final LongAdder dropped = new LongAdder();
 
   /**
-   * @param pendingMax blocks that are queued or in flight
-   * @param stopMax how long {@link #close} waits for work that hangs
+   * Creates a prefetcher.
+   *
+   * @param pendingMax maximum number of blocks queued or in flight
+   * @param stopMax how long {@link #close} waits for hung work
    */
   Prefetcher(LoadScheduler scheduler, int pendingMax, Consumer<BlockId> work, Duration stopMax) {
     this.scheduler = scheduler;
@@ -62,7 +64,8 @@ final class Prefetcher implements AutoCloseable {
     try {
       threads.execute(() -> run(id));
       return true;
-    } catch (RejectedExecutionException | OutOfMemoryError e) { // closed, or the limit of threads
+    } catch (RejectedExecutionException | OutOfMemoryError e) {
+      // closed, or the thread limit was reached
       pending.remove(id);
       dropped.increment();
       return false;
@@ -87,15 +90,15 @@ final class Prefetcher implements AutoCloseable {
   }
 
   /**
-   * Drops what waits, interrupts what runs; on another thread, for who interrupts one that is stuck
-   * in a disk waits for that disk.
+   * Drops queued prefetches and interrupts running ones. Uses a separate thread, because
+   * interrupting a thread that is hung in disk I/O blocks until the disk responds.
    */
   @Override
   public void close() {
     try {
       OwnThread.await("prefetching", OwnThread.begin("curvefs-prefetch-end", this::end), stopMax);
     } catch (IOException e) {
-      // What is left ends with the process.
+      // The remaining daemon threads end with the process.
     }
   }
 

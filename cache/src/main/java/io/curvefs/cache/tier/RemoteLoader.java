@@ -48,7 +48,7 @@ final class RemoteLoader {
     return travelled > 0;
   }
 
-  /** From memcached, else from the source. */
+  /** Reads a range from memcached, or else from the source. */
   void loadRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
     if (readRangeFromMemcached(id, offset, dst)
         || (awaitOtherHost(id) && readRangeFromMemcached(id, offset, dst))) {
@@ -71,7 +71,7 @@ final class RemoteLoader {
         && memcached.leases().awaitRelease(id, System.nanoTime());
   }
 
-  /** From memcached, else from the source. */
+  /** Reads a range from memcached, or else from the source. */
   PagedBytes loadFromAfar(BlockId id) throws IOException {
     if (memcached == null) {
       return loadFromSource(id);

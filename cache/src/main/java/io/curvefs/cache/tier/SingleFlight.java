@@ -14,27 +14,27 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One load per block at a time: the first to ask loads, those who ask meanwhile wait and share the
- * outcome, be it content or exception. But a load that failed because its own thread was
- * interrupted says nothing about the block: one of those who wait then loads in its place. So does
- * one of them when the thread that loads is stuck, and not to be waited for. Thread-safe.
+ * Coalesces concurrent loads of a block: the first caller loads, and later callers wait and share
+ * its result or exception. If the loading thread is interrupted or hangs, one of the waiters takes
+ * over the load. Thread-safe.
  */
 final class SingleFlight {
   interface Loader {
     PagedBytes load() throws IOException;
   }
 
-  /** So often who waits asks whether the thread that loads is stuck. */
+  /** Interval at which a waiter checks whether the loading thread is hung. */
   private static final long LOOK_MILLIS = 250;
 
   private static final class Flight {
     final Thread pilot = Thread.currentThread();
 
-    /** Null: whoever loaded was interrupted. */
+    /** Completes with null if the loading thread was interrupted. */
     final CompletableFuture<@Nullable PagedBytes> outcome = new CompletableFuture<>();
 
     /**
-     * Those who wait. Grows only inside the map, hence never after the flight was removed from it.
+     * Number of waiters. Incremented only inside the map's compute, so never after the load was
+     * removed from the map.
      */
     volatile int passengers;
   }
@@ -43,14 +43,16 @@ final class SingleFlight {
   private final ConcurrentMap<BlockId, Flight> flights = new ConcurrentHashMap<>();
 
   /**
-   * @param stuck whether a thread that loads cannot be waited for any longer; its loader then goes
-   *     another way on another thread
+   * Creates an instance.
+   *
+   * @param stuck tests whether a loading thread is hung; the load is then retried on another
+   *     thread, which bypasses the hung resource
    */
   SingleFlight(Predicate<Thread> stuck) {
     this.stuck = stuck;
   }
 
-  /** The content with a reference for the caller, loaded by this thread or by another one. */
+  /** Returns the content with a reference for the caller, loaded by this thread or another one. */
   PagedBytes load(BlockId id, Loader loader) throws IOException {
     while (true) {
       Flight mine = new Flight();
@@ -66,7 +68,7 @@ final class SingleFlight {
     return flights.containsKey(id);
   }
 
-  /** How many wait for another thread to load the block. */
+  /** Returns the number of threads waiting for another thread to load the block. */
   int passengers(BlockId id) {
     Flight flight = flights.get(id);
     return flight == null ? 0 : flight.passengers;
@@ -77,7 +79,7 @@ final class SingleFlight {
     if (current == null) {
       return mine;
     }
-    current.passengers++; // nobody else writes: the map runs one compute per key at a time
+    current.passengers++; // no concurrent writer: the map runs one compute per key at a time
     return current;
   }
 
@@ -103,8 +105,8 @@ final class SingleFlight {
   }
 
   /**
-   * As long as the load takes; loaders promise to be bounded, but for those that are stuck. Null if
-   * its thread was interrupted, or is stuck.
+   * Waits for another thread's load without a timeout, because loaders time out unless they hang.
+   * Returns null if that thread was interrupted or is hung.
    */
   private @Nullable PagedBytes await(BlockId id, Flight flight) throws IOException {
     try {
@@ -132,7 +134,7 @@ final class SingleFlight {
     }
   }
 
-  /** Gives back, when it comes, the reference that was meant for us. */
+  /** Releases the reference retained for this waiter once the load completes. */
   private static void leave(Flight flight) {
     flight.outcome.thenAccept(SingleFlight::giveBack);
   }

@@ -28,7 +28,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
-/** Memory, then disk and memcached as far as they exist, then the source. */
+/** A block cache that tries memory, then disk and memcached if configured, then the source. */
 public final class TieredBlockCache implements BlockCache {
   private static final Duration DISK_RETRY = Duration.ofSeconds(10);
 
@@ -44,13 +44,18 @@ public final class TieredBlockCache implements BlockCache {
   private final WarmupTiers warmups;
   private final PartialReads partialReads = new PartialReads();
 
-  /** Until then streams do not load blocks for the disk cache, which has rejected one. */
+  /**
+   * After the disk cache has rejected a block, streams do not load blocks through it until this
+   * time.
+   */
   private volatile long diskRejectsUntil = System.nanoTime();
 
   private final LongAdder prefetchesIssued = new LongAdder();
 
   /**
-   * @param pool where the pages of what is loaded come from
+   * Creates the cache.
+   *
+   * @param pool supplies the pages for loaded blocks
    * @param memory closed with this cache
    * @param disk closed with this cache; null for none
    * @param memcached closed with this cache; null for none
@@ -103,7 +108,7 @@ public final class TieredBlockCache implements BlockCache {
     if (copy(memory.read(id, length), offset, dst) || copy(findInFlight(id, length), offset, dst)) {
       return;
     }
-    // Many large pieces cost a disk no more than the block as a whole.
+    // Reading a block from disk in large ranges costs no more than reading it whole.
     boolean large = length >= PartialReads.LARGE_BYTES;
     if (large && readRangeFromDisk(id, offset, dst)) {
       return;
@@ -176,7 +181,7 @@ public final class TieredBlockCache implements BlockCache {
     return pool.shortage() == 0 && pool.available() >= PagePool.pagesFor(id.length());
   }
 
-  /** For a stream that gets no memory: the disk cache holds its block instead, if it can. */
+  /** Loads a block into the disk cache, if possible, for a stream that got no read-ahead memory. */
   private @Nullable PagedBytes loadThroughDisk(BlockId id) throws IOException {
     DiskTier to = disk;
     if (to == null || diskRejectsUntil - System.nanoTime() > 0 || !hasPlentyOfPages(id)) {
@@ -203,14 +208,18 @@ public final class TieredBlockCache implements BlockCache {
     return content;
   }
 
-  /** From the tiers below, else from the source; for one thread per block at a time. */
+  /**
+   * Loads a block from the lower tiers, or else from the source. Runs on one thread per block at a
+   * time.
+   */
   private PagedBytes load(BlockId id) throws IOException {
-    PagedBytes content = memory.find(id); // a load that ended just before this one began
+    // another load may have finished just before this one started
+    PagedBytes content = memory.find(id);
     if (content == null) {
       content = loadFromBelow(id);
       partialReads.forget(id);
     }
-    memory.put(id, content); // also if it is cached: its reservation is waiting for it
+    memory.put(id, content); // even if already cached, to fill its read-ahead reservation
     return content;
   }
 
@@ -248,7 +257,7 @@ public final class TieredBlockCache implements BlockCache {
 
   private void fetchAhead(BlockId id) {
     if (!memory.isReserved(id) || memory.contains(id) || flights.isLoading(id)) {
-      return; // released while it was queued, or its reader was faster
+      return; // released while queued, or the reader loaded it first
     }
     prefetchesIssued.increment();
     try {
@@ -292,7 +301,7 @@ public final class TieredBlockCache implements BlockCache {
     try {
       disk.moveIn(blocks);
     } catch (IOException e) {
-      // They are served from where they are, and moved with the next open.
+      // The blocks are still served from their own files, and are moved at the next open.
     }
     return true;
   }

@@ -26,8 +26,8 @@ public record TieredOptions(
     boolean wholeFiles,
     boolean localToDisk) {
   /**
-   * 10 s for pages, prefetches limited only by the link and by memory, blocks just written kept on
-   * disk only, blocks just loaded in memcached too.
+   * The defaults: a 10 s wait for pages, prefetches limited only by the link and by memory, written
+   * blocks cached on disk only, and loaded blocks also stored in memcached.
    */
   public static final TieredOptions DEFAULTS =
       new TieredOptions(Duration.ofSeconds(10), 4096, 1 << 20, false, true, false, true, false);
@@ -62,7 +62,7 @@ public record TieredOptions(
         true);
   }
 
-  /** The same with what a mount may choose. */
+  /** Returns a copy with the settings that a mount can configure. */
   public TieredOptions with(
       Duration pageWaitMax,
       boolean writtenToDisk,

@@ -31,7 +31,10 @@ final class WarmupTiers implements LastingTiers {
   private final LoadScheduler scheduler;
   private final PartialReads partialReads;
 
-  /** What warmups have loaded and not yet stored; who has put it here holds the reference. */
+  /**
+   * Blocks that warmups have loaded but not yet stored. The thread that added an entry holds its
+   * reference.
+   */
   private final ConcurrentMap<BlockId, PagedBytes> beingStored = new ConcurrentHashMap<>();
 
   WarmupTiers(
@@ -112,18 +115,18 @@ final class WarmupTiers implements LastingTiers {
   }
 
   private int bringToDisk(DiskTier to, BlockId id, Hold hold) throws IOException {
-    partialReads.forget(id); // no longer expected: pieces come from the disk
-    if (to.hold(id, hold)) { // tells what is there, at no cost
+    partialReads.forget(id); // no longer expected: ranges will be read from disk
+    if (to.hold(id, hold)) { // also serves as a cheap presence check
       return 0;
     }
-    to.requireRoom(id); // else the object store would be asked in vain
+    to.requireRoom(id); // avoid a wasted object store request
     loadAndStore(id, () -> remote.loadFromAfar(id), content -> to.store(id, content, hold));
     return id.length();
   }
 
-  /** Memcached servers cannot hold a block: they evict what was used longest ago. */
+  /** Stores a block in memcached, which cannot hold blocks and evicts by LRU. */
   private int bringToMemcached(MemcachedTier to, BlockId id, int job) throws IOException {
-    to.requireRoom(id, job); // else the object store would be asked in vain
+    to.requireRoom(id, job); // avoid a wasted object store request
     try (SharedDownload download = new SharedDownload(id, to, scheduler)) {
       loadAndStore(
           id,
@@ -145,8 +148,8 @@ final class WarmupTiers implements LastingTiers {
   }
 
   /**
-   * Loads what is not in pages yet, and stores it; who asks for the block in between finds it here
-   * and loads nothing.
+   * Loads the block unless it is already in pages, and stores it. Concurrent readers share this
+   * copy instead of loading their own.
    */
   private void loadAndStore(BlockId id, SingleFlight.Loader loader, Storing storing)
       throws IOException {
@@ -178,7 +181,7 @@ final class WarmupTiers implements LastingTiers {
     return content != null && content.tryRetain() ? content : null;
   }
 
-  /** In memory, or on its way to a tier. */
+  /** Returns the block if it is in memory or being stored to a tier, otherwise null. */
   private @Nullable PagedBytes findInPages(BlockId id) {
     PagedBytes content = memory.find(id);
     return content != null ? content : findBeingStored(id);

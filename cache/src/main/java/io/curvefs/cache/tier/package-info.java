@@ -1,6 +1,6 @@
 /**
- * The composition: memory, then disk, then memcached, then the source, with one load per block
- * however many ask. Knows nothing of file formats or of how a tier chooses what to evict.
+ * Composes the tiers: memory, then disk, then memcached, then the source, with concurrent loads of
+ * a block coalesced. Independent of file formats and of the tiers' eviction policies.
  */
 @NullMarked
 package io.curvefs.cache.tier;

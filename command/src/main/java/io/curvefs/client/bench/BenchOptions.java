@@ -6,17 +6,18 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What to measure.
+ * Parameters of the file system benchmark.
  *
- * @param directory to measure
- * @param baseline a directory to compare with; null: none
- * @param rawS3 a bucket to compare with; null: none
- * @param bigFileBytes of each thread's big file
- * @param smallFiles of each thread
- * @param smallBytes of each small file
- * @param threads of the second half of the measurements; the first half uses one
- * @param rounds whose medians are reported
- * @param seed of all content
+ * @param directory the directory to measure
+ * @param baseline a directory to compare with; null for none
+ * @param rawS3 a bucket to compare with; null for none
+ * @param bigFileBytes size of each thread's big file
+ * @param smallFiles number of small files per thread
+ * @param smallBytes size of each small file
+ * @param threads thread count of the multi-threaded measurements, which follow the single-threaded
+ *     ones
+ * @param rounds number of rounds; the median is reported
+ * @param seed random seed for all file contents
  */
 public record BenchOptions(
     Path directory,
@@ -44,7 +45,7 @@ public record BenchOptions(
     OptionRange.require("--rounds", rounds, 1, ROUNDS_MAX);
   }
 
-  /** The same with little data, for a round that does not count. */
+  /** Returns a copy with little data, for the unmeasured warm-up round. */
   BenchOptions warmUp() {
     return new BenchOptions(
         directory,
@@ -58,7 +59,7 @@ public record BenchOptions(
         seed);
   }
 
-  /** The numbers of threads to measure with. */
+  /** Returns the thread counts to measure. */
   List<Integer> crews() {
     return threads == 1 ? List.of(1) : List.of(1, threads);
   }

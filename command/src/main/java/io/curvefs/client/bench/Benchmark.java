@@ -14,13 +14,13 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One benchmark. Each item is measured in all places one directly after the other, in several
- * rounds that begin with another place each, so that what drifts on the machine drifts for all. A
- * small round before them does not count. Whatever happens, and at Ctrl-C too, nothing that it made
- * remains.
+ * Runs the file system benchmark. Each operation is measured on all targets back to back, over
+ * several rounds that alternate the order, so that drift in machine performance affects all targets
+ * equally. A small warm-up round is not measured. All created files are removed in every case,
+ * including Ctrl-C.
  */
 public final class Benchmark implements AutoCloseable {
-  /** What the object store bounds. */
+  /** The operations whose throughput the object store limits. */
   static final List<Item> RAW_ITEMS = List.of(Item.BIG_WRITE, Item.BIG_READ_COLD);
 
   private final BenchOptions options;
@@ -31,7 +31,9 @@ public final class Benchmark implements AutoCloseable {
   private final @Nullable RawS3 raw;
 
   /**
-   * @throws IOException when a directory cannot be used; nothing remains then
+   * Prepares the targets.
+   *
+   * @throws IOException if a directory cannot be used; nothing is left behind
    */
   public Benchmark(BenchOptions options) throws IOException {
     this.options = options;
@@ -45,7 +47,7 @@ public final class Benchmark implements AutoCloseable {
       directory = Target.in(options.directory(), open);
       baseline = baselinePath == null ? null : Target.in(baselinePath, open);
       raw = options.rawS3() == null ? null : open.add(new RawS3(options.rawS3(), crew));
-      open.add(crew); // ends before what it works on
+      open.add(crew); // closed before the targets that it uses
       ready = true;
     } finally {
       if (!ready) {
@@ -54,7 +56,7 @@ public final class Benchmark implements AutoCloseable {
     }
   }
 
-  /** Measures everything, once. */
+  /** Runs all measurements once. */
   public Report run() throws IOException {
     int places = baseline == null ? 1 : 2;
     int rawSteps = raw == null ? 0 : RAW_ITEMS.size();
@@ -74,9 +76,10 @@ public final class Benchmark implements AutoCloseable {
   }
 
   /**
-   * Every item once.
+   * One run of every operation.
    *
-   * @param number from 1; 0: only to have all processes compiled and connected
+   * @param number round number from 1; 0 for the warm-up that gets all processes JIT-compiled and
+   *     connected
    */
   private record Round(BenchOptions options, int threads, int number, Results results) {
     String title(String step) {
@@ -89,7 +92,7 @@ public final class Benchmark implements AutoCloseable {
     }
   }
 
-  /** The files of one round in one place. */
+  /** The files of one round on one target. */
   private record Share(Place place, Target target, Path files, FileWork work) {}
 
   private void round(Round round, LiveBar progress) throws IOException {
@@ -152,7 +155,7 @@ public final class Benchmark implements AutoCloseable {
     progress.end(step + ": " + Report.rate(item, measured.perSecond()));
   }
 
-  /** The object store alone, before the items that it bounds. */
+  /** Measures the object store directly, before each operation whose throughput it limits. */
   private static void measureRaw(
       RawS3 raw, RawS3.Objects objects, Item item, Round round, LiveBar progress)
       throws IOException {
@@ -171,7 +174,7 @@ public final class Benchmark implements AutoCloseable {
     return item + (threads == 1 ? ", 1 thread" : ", " + threads + " threads");
   }
 
-  /** Removes everything. May be repeated. */
+  /** Removes everything that the benchmark created. Idempotent. */
   @Override
   public void close() throws IOException {
     crew.close();

@@ -10,12 +10,12 @@ import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 
 /**
- * Pseudo-random bytes, each 4 KiB different from all others, so that a store gains nothing by
- * looking for equal blocks: a buffer of noise with stamps of seed, file and offset. Same seed and
- * piece size, same bytes. Owned by one thread at a time; its buffer is overwritten by each call.
+ * Generates pseudo-random file data in which every 4 KiB is unique, so that deduplication gains
+ * nothing. It stamps a buffer of noise with seed, file and offset. The same seed and buffer size
+ * give the same data. Not thread-safe; each call overwrites the buffer.
  */
 public final class Content {
-  /** Of files: most bytes that are made, written or read at once. */
+  /** Maximum bytes of a file that are generated, written or read at once. */
   public static final int PIECE_BYTES = 1 << 20;
 
   private static final int STAMP_EVERY_BYTES = 4096;
@@ -24,7 +24,9 @@ public final class Content {
   private final ByteBuffer buffer;
 
   /**
-   * @param pieceBytes most bytes that are asked for at once
+   * Creates a generator.
+   *
+   * @param pieceBytes maximum bytes requested at once
    */
   public Content(long seed, int pieceBytes) {
     this.seed = seed;
@@ -34,29 +36,29 @@ public final class Content {
     buffer = ByteBuffer.allocateDirect(noise.length).order(ByteOrder.LITTLE_ENDIAN).put(noise);
   }
 
-  /** The same bytes for each of so many threads. */
+  /** Returns one generator per thread, all producing the same data. */
   public static List<Content> forThreads(int threads, long seed, int pieceBytes) {
     return Stream.generate(() -> new Content(seed, pieceBytes)).limit(threads).toList();
   }
 
   /**
-   * Bytes of a file, from the buffer's position to its limit: the same ones however the file is
-   * cut.
+   * Returns a buffer with a range of a file's data, which does not depend on how the file is split
+   * into ranges.
    *
    * @param offset a multiple of 4096
-   * @param length up to the next multiple of the piece size
+   * @param length must not extend past the next multiple of the buffer size
    */
   public ByteBuffer piece(long file, long offset, int length) {
     int begin = (int) (offset % buffer.capacity());
     buffer.clear();
     for (int at = 0; at < length; at += STAMP_EVERY_BYTES) {
-      // The stamp of a short end may lie behind it, within the capacity.
+      // The last stamp may extend past the requested length, but stays within the capacity.
       buffer.putLong(begin + at, mix(seed ^ mix(file ^ mix(offset + at))));
     }
     return buffer.position(begin).limit(begin + length);
   }
 
-  /** Writes a whole file, piece by piece. */
+  /** Writes a whole file, one buffer at a time. */
   public void write(FileChannel channel, long file, long length) throws IOException {
     for (long at = 0; at < length; at += buffer.capacity()) {
       writeAll(channel, piece(file, at, (int) Math.min(buffer.capacity(), length - at)));

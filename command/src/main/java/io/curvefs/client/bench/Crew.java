@@ -14,23 +14,26 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** Threads that begin together. One caller at a time; {@link #close} from any thread. */
+/**
+ * Runs a task on several threads that start simultaneously. One caller at a time; {@link #close}
+ * may be called from any thread.
+ */
 public final class Crew implements AutoCloseable {
   private static final int CLOSE_SECONDS_MAX = 10;
 
   private final ExecutorService threads = Executors.newCachedThreadPool();
 
-  /** The share of one thread. */
+  /** The work of one thread. */
   @FunctionalInterface
   public interface Task {
     void run(int member) throws Exception;
   }
 
   /**
-   * Runs the task once for each member, all at the same time, and returns when all have ended. The
-   * first failure interrupts the others.
+   * Runs the task concurrently on {@code members} threads and waits for all of them. The first
+   * failure interrupts the others.
    *
-   * @return seconds from the common beginning to the end of the last
+   * @return seconds from the common start until the last thread finished
    */
   public double run(int members, Task task) throws IOException {
     CountDownLatch ready = new CountDownLatch(members);
@@ -48,7 +51,7 @@ public final class Crew implements AutoCloseable {
               try {
                 go.await();
                 task.run(member);
-              } catch (Throwable e) { // told to the caller
+              } catch (Throwable e) { // rethrown to the caller
                 if (failure.compareAndSet(null, e)) {
                   interruptOthers(running);
                 }
@@ -69,13 +72,13 @@ public final class Crew implements AutoCloseable {
     }
   }
 
-  /** What a member does with one of several things. */
+  /** Processes one item on a worker thread. */
   @FunctionalInterface
   public interface Step<T> {
     void run(int member, T thing) throws IOException;
   }
 
-  /** As {@link #run}: things are taken in their order, each by the next member that is free. */
+  /** Like {@link #run}, but distributes the items in order, each to the next free worker. */
   public <T> double share(int members, List<T> things, Step<T> step) throws IOException {
     AtomicInteger next = new AtomicInteger();
     return run(
@@ -88,7 +91,7 @@ public final class Crew implements AutoCloseable {
         });
   }
 
-  /** A direct buffer for each member. */
+  /** Allocates one direct buffer per worker. */
   public static List<ByteBuffer> buffers(int members, int bytes) {
     return Stream.generate(() -> ByteBuffer.allocateDirect(bytes)).limit(members).toList();
   }
@@ -117,7 +120,7 @@ public final class Crew implements AutoCloseable {
     throw new IllegalStateException(failure);
   }
 
-  /** Interrupts whoever still works and waits a while for them. May be repeated. */
+  /** Interrupts running workers and waits briefly for them. Idempotent. */
   @Override
   public void close() {
     threads.shutdownNow();

@@ -18,9 +18,9 @@ import java.util.stream.IntStream;
 import java.util.zip.CRC32C;
 
 /**
- * The files of one round and number of threads, and what is done with them: the same in all
- * directories that are compared. Each thread has a directory and buffers of its own; its file 0 is
- * the big one, the others are small.
+ * The files and operations for one round and thread count, identical in all compared directories.
+ * Each thread has its own directory and buffers; its file 0 is the big file, and the others are
+ * small.
  */
 final class FileWork {
   private final BenchOptions options;
@@ -28,7 +28,7 @@ final class FileWork {
   private final List<Content> contents;
   private final List<ByteBuffer> readBuffers;
 
-  /** To find when files are read; by thread and file. */
+  /** Expected checksums, by thread and file. */
   private final int[][] checksums;
 
   FileWork(BenchOptions options, int threads, long seed) {
@@ -45,7 +45,7 @@ final class FileWork {
     }
   }
 
-  /** Makes a directory for the files. */
+  /** Creates the directories for the files. */
   void prepare(Path directory) throws IOException {
     Files.createDirectory(directory);
     for (int thread = 0; thread < threads; thread++) {
@@ -61,12 +61,12 @@ final class FileWork {
     return directory.resolve("thread-" + thread).resolve(file == 0 ? "big" : "small-" + (file - 1));
   }
 
-  /** The files of each thread that an item is about. */
+  /** Returns the numbers of the files that each thread uses for an operation. */
   private int[] files(Item item) {
     return item.big() ? new int[] {0} : IntStream.rangeClosed(1, options.smallFiles()).toArray();
   }
 
-  /** The files of all threads that an item is about. */
+  /** Returns the paths of all threads' files for an operation. */
   List<Path> files(Item item, Path directory) {
     List<Path> paths = new ArrayList<>();
     for (int thread = 0; thread < threads; thread++) {
@@ -77,14 +77,14 @@ final class FileWork {
     return paths;
   }
 
-  /** Operations of each thread. */
+  /** Returns the number of timed calls per thread. */
   int operations(Item item) {
     return item.big()
         ? Math.toIntExact((options.bigFileBytes() + PIECE_BYTES - 1) / PIECE_BYTES)
         : options.smallFiles();
   }
 
-  /** One thread's share. */
+  /** Runs one thread's share of an operation. */
   void run(Item item, Path directory, int thread, Latencies latencies) throws IOException {
     for (int file : files(item)) {
       Path path = path(directory, thread, file);
@@ -123,7 +123,9 @@ final class FileWork {
   }
 
   /**
-   * @param pieceRead is told after each piece when its reading began
+   * Reads and verifies a file.
+   *
+   * @param pieceRead called after each buffer is read, with the start time of that read
    */
   private void read(Path path, int thread, int file, LongConsumer pieceRead) throws IOException {
     CRC32C crc = new CRC32C();
@@ -141,7 +143,7 @@ final class FileWork {
     }
   }
 
-  /** Reads until the buffer is full or the file at its end, and flips the buffer. */
+  /** Reads until the buffer is full or the file ends, and flips the buffer. */
   private static int fill(FileChannel channel, ByteBuffer buffer) throws IOException {
     buffer.clear();
     while (buffer.hasRemaining() && channel.read(buffer) >= 0) {}

@@ -2,7 +2,7 @@ package io.curvefs.client.bench;
 
 import java.util.Locale;
 
-/** What is measured, in the order in which it happens. */
+/** The measured operations, in execution order. */
 enum Item {
   BIG_WRITE("big file: write, fsync, close", true, false),
   BIG_READ_COLD("big file: read, cold", true, true),
@@ -27,17 +27,17 @@ enum Item {
     return title;
   }
 
-  /** About the big file; its rate is told in bytes, that of the others in files. */
+  /** Returns whether it uses the big file, whose rate is reported in bytes instead of files. */
   boolean big() {
     return big;
   }
 
-  /** Caches are dropped before. */
+  /** Returns whether caches are dropped first. */
   boolean cold() {
     return cold;
   }
 
-  /** For scripts. */
+  /** Returns the name used in JSON output. */
   String key() {
     return name().toLowerCase(Locale.ROOT);
   }

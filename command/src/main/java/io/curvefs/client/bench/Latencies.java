@@ -3,7 +3,7 @@ package io.curvefs.client.bench;
 import java.util.Arrays;
 import java.util.stream.LongStream;
 
-/** How long each operation of one thread took. Owned by that thread. */
+/** Records the latency of each operation of one thread. Confined to that thread. */
 final class Latencies {
   private final long[] nanos;
   private int count;
@@ -12,7 +12,7 @@ final class Latencies {
     nanos = new long[operationsMax];
   }
 
-  /** An operation that began at this {@link System#nanoTime} ends now. */
+  /** Records an operation that started at the given {@link System#nanoTime} and ends now. */
   void addSince(long began) {
     nanos[count++] = System.nanoTime() - began;
   }

@@ -3,14 +3,14 @@ package io.curvefs.client.bench;
 import java.util.List;
 
 /**
- * One item, measured once.
+ * One measurement of one operation.
  *
- * @param perSecond bytes for a big file, files for small ones
- * @param latencies of each thread
- * @param cost of the mount's process; nothing where the directory is not on a mount of ours
+ * @param perSecond throughput, in bytes for a big file and in files for small ones
+ * @param latencies the latencies of each thread
+ * @param cost resource usage of the mount process; zero if the directory is not on a CurveFS mount
  */
 record Measured(double perSecond, List<Latencies> latencies, MountProbe.Reading cost) {
-  /** What several rounds come down to. */
+  /** Aggregates the measurements of several rounds. */
   static Summary summary(List<Measured> rounds) {
     long[] nanos =
         rounds.stream()
@@ -33,11 +33,13 @@ record Measured(double perSecond, List<Latencies> latencies, MountProbe.Reading 
   }
 
   /**
-   * @param perSecond median of the rounds
-   * @param rounds each of them
-   * @param medianNanos of the operations of all rounds
-   * @param p99Nanos likewise
-   * @param cost mean of the rounds
+   * The aggregate of several rounds.
+   *
+   * @param perSecond median throughput of the rounds
+   * @param rounds throughput of each round
+   * @param medianNanos median latency over all rounds
+   * @param p99Nanos 99th percentile latency over all rounds
+   * @param cost mean resource usage per round
    */
   record Summary(
       double perSecond,

@@ -7,16 +7,16 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** What a mount's process counts and what it costs; see proc(5). */
+/** Reads a mount process's request counters and resource usage; see proc(5). */
 public final class MountProbe {
-  /** Fields of /proc/PID/stat behind the command's closing parenthesis. */
+  /** Field indexes in /proc/PID/stat, counted after the command's closing parenthesis. */
   private static final int USER_TICKS = 11;
 
   private static final int SYSTEM_TICKS = 12;
 
   /**
-   * How long the kernel may keep names and attributes that it was told: one second unless the mount
-   * was asked for another time.
+   * Time for the kernel's cached entries and attributes to expire; their timeout is one second
+   * unless mount options change it.
    */
   public static final long KERNEL_MILLIS = 1_100;
 
@@ -30,15 +30,15 @@ public final class MountProbe {
   }
 
   /**
-   * A moment, or what lies between two.
+   * Counter values at one point in time, or the difference between two readings.
    *
-   * @param requests to others
-   * @param cpuSeconds of the mount's process
+   * @param requests requests sent to the object store and the metaservers
+   * @param cpuSeconds CPU time of the mount process
    */
   public record Reading(MountRequests requests, double cpuSeconds) {
     public static final Reading NONE = new Reading(MountRequests.NONE, 0);
 
-    /** What came after an earlier moment. */
+    /** Returns the difference from an earlier reading. */
     public Reading since(Reading before) {
       return new Reading(requests.plus(before.requests, -1), cpuSeconds - before.cpuSeconds);
     }
@@ -56,7 +56,7 @@ public final class MountProbe {
     return new Reading(MountRequests.of(mount.statistics()), cpuSeconds());
   }
 
-  /** Returns when neither the mount nor the kernel has anything of it cached. */
+  /** Drops the mount's caches and waits for the kernel's to expire. */
   public void makeCold() throws IOException {
     mount.dropCaches();
     Children.pause(KERNEL_MILLIS);
@@ -73,7 +73,7 @@ public final class MountProbe {
         / ticksPerSecond;
   }
 
-  /** The most memory that the process ever had resident. */
+  /** Returns the process's peak resident set size. */
   long residentBytesPeak() throws IOException {
     for (String line : Files.readAllLines(proc("status"))) {
       if (line.startsWith("VmHWM:")) {

@@ -8,12 +8,12 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * What a mount asked of others.
+ * Counts of the requests that a mount has sent.
  *
- * @param s3 requests by verb, {@code PUT} and so on
- * @param metadata requests by operation
- * @param bytesSent to the object store
- * @param bytesReceived from the object store
+ * @param s3 S3 requests by verb, such as {@code PUT}
+ * @param metadata metadata requests by operation
+ * @param bytesSent bytes sent to the object store
+ * @param bytesReceived bytes received from the object store
  */
 public record MountRequests(
     Map<String, Double> s3, Map<String, Double> metadata, double bytesSent, double bytesReceived) {
@@ -24,7 +24,9 @@ public record MountRequests(
   public static final MountRequests NONE = new MountRequests(Map.of(), Map.of(), 0, 0);
 
   /**
-   * @param statistics as a mount tells them
+   * Extracts the counts from a mount's metrics.
+   *
+   * @param statistics the metrics reported by the mount
    */
   static MountRequests of(Map<String, Double> statistics) {
     return new MountRequests(
@@ -47,7 +49,9 @@ public record MountRequests(
   }
 
   /**
-   * @param sign 1: both together; -1: what came after the other, an earlier moment
+   * Adds or subtracts other counts.
+   *
+   * @param sign 1 for the sum; -1 for the difference from earlier counts
    */
   MountRequests plus(MountRequests other, int sign) {
     return new MountRequests(
@@ -57,7 +61,7 @@ public record MountRequests(
         bytesReceived + sign * other.bytesReceived);
   }
 
-  /** A part of it, such as the mean of several rounds. */
+  /** Divides all counts, for example to get the mean of several rounds. */
   MountRequests dividedBy(int parts) {
     return new MountRequests(
         divided(s3, parts), divided(metadata, parts), bytesSent / parts, bytesReceived / parts);
@@ -81,12 +85,12 @@ public record MountRequests(
     return Math.round(s3.getOrDefault(verb, 0.0));
   }
 
-  /** All requests for metadata. */
+  /** Returns the total number of metadata requests. */
   public long metadataTotal() {
     return Math.round(metadata.values().stream().mapToDouble(Double::doubleValue).sum());
   }
 
-  /** The most frequent operations first, such as {@code create 500, commit 500}. */
+  /** Formats the metadata requests, most frequent first, such as {@code create 500, commit 500}. */
   public String metadataText() {
     return metadata.entrySet().stream()
         .filter(entry -> Math.round(entry.getValue()) > 0)

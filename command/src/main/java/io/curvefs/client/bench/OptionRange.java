@@ -1,6 +1,6 @@
 package io.curvefs.client.bench;
 
-/** Bounds of the numbers that say what to measure. */
+/** Checks that numeric benchmark options are within range. */
 public final class OptionRange {
   private OptionRange() {}
 

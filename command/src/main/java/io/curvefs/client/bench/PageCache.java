@@ -6,18 +6,21 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Collection;
 
-/** The kernel's cache of file content, of which anybody may have single files dropped. */
+/** Drops individual files from the kernel's page cache, which requires no privileges. */
 public final class PageCache {
   private PageCache() {}
 
-  /** Content leaves the cache; attributes stay. */
+  /** Drops the files' data from the page cache; their attributes stay cached. */
   public static void drop(Collection<Path> files) throws IOException {
     for (Path file : files) {
       drop(file, true);
     }
   }
 
-  /** The same for files so many that it is faster to have everything on the machine written. */
+  /**
+   * Like {@link #drop(Collection)}, for so many files that one global sync is faster than an fsync
+   * of each.
+   */
   public static void dropMany(Collection<Path> files) throws IOException {
     LibC.INSTANCE.sync();
     for (Path file : files) {
@@ -26,14 +29,16 @@ public final class PageCache {
   }
 
   /**
-   * @param write it first, since only clean pages go
+   * Drops one file.
+   *
+   * @param write whether to fsync it first, because only clean pages are dropped
    */
   private static void drop(Path file, boolean write) throws IOException {
     int descriptor = LibC.INSTANCE.open(file.toString(), LibC.O_CLOEXEC, 0);
     if (descriptor < 0) {
       int errno = Errno.last();
       if (errno == Errno.ENOENT) {
-        return; // nor has it pages any more
+        return; // a deleted file has no pages to drop
       }
       throw failed("open", file, errno);
     }

@@ -4,11 +4,14 @@ import java.util.List;
 import java.util.OptionalDouble;
 import java.util.stream.IntStream;
 
-/** What a run of numbers comes down to. */
+/** Computes medians and percentiles. */
 public final class Quantiles {
   private Quantiles() {}
 
-  /** The middle one; of an even number the mean of both middle ones; of none 0. */
+  /**
+   * Returns the median: the mean of the two middle values for an even count, and 0 for an empty
+   * list.
+   */
   public static double median(List<Double> values) {
     if (values.isEmpty()) {
       return 0;
@@ -20,7 +23,7 @@ public final class Quantiles {
         : (sorted.get(middle - 1) + sorted.get(middle)) / 2;
   }
 
-  /** Median of the ratios of each round; empty when there is nothing to compare with. */
+  /** Returns the median of the per-round ratios; empty if there is nothing to compare with. */
   public static OptionalDouble medianRatio(List<Double> own, List<Double> others) {
     if (others.isEmpty()) {
       return OptionalDouble.empty();
@@ -30,7 +33,7 @@ public final class Quantiles {
   }
 
   /**
-   * The smallest value that so many percent of all do not exceed (nearest rank); of none 0.
+   * Returns the nearest-rank percentile, or 0 for an empty array.
    *
    * @param percent 1 to 100
    */

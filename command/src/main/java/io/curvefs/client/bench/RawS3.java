@@ -14,8 +14,8 @@ import java.util.stream.IntStream;
 import java.util.zip.CRC32C;
 
 /**
- * What the object store itself can do with objects of the size that the mount writes, through the
- * client that the mount uses. One caller at a time; {@link #close} from any thread.
+ * Measures the object store's own throughput, with the same client and object size as a mount. One
+ * caller at a time; {@link #close} may be called from any thread.
  */
 final class RawS3 implements AutoCloseable {
   static final int OBJECT_BYTES = 4 << 20;
@@ -27,20 +27,22 @@ final class RawS3 implements AutoCloseable {
   private final Crew crew;
 
   /**
-   * @param crew stays the caller's
+   * Opens the bucket.
+   *
+   * @param crew the worker threads; the caller retains ownership
    */
   RawS3(S3Location location, Crew crew) {
     this.store = S3ObjectStore.open(location, S3Limits.DEFAULTS);
     this.crew = crew;
   }
 
-  /** Objects to write, and to find when they are read. */
+  /** The objects to write, and their expected checksums. */
   static final class Objects {
     private final long seed;
     private final long bytes;
     private final int[] checksums;
 
-    /** Plans to write as many bytes as some files have. */
+    /** Plans objects with the given total size. */
     Objects(long seed, long bytes) {
       this.seed = seed;
       this.bytes = bytes;
@@ -56,7 +58,7 @@ final class RawS3 implements AutoCloseable {
     }
   }
 
-  /** Returns bytes per second. */
+  /** Writes the objects and returns bytes per second. */
   double put(Objects objects) throws IOException {
     List<Content> contents = Content.forThreads(IN_FLIGHT, objects.seed, OBJECT_BYTES);
     return rate(
@@ -67,7 +69,7 @@ final class RawS3 implements AutoCloseable {
         });
   }
 
-  /** Returns bytes per second. */
+  /** Reads and verifies the objects, and returns bytes per second. */
   double get(Objects objects) throws IOException {
     List<ByteBuffer> buffers = Crew.buffers(IN_FLIGHT, OBJECT_BYTES);
     return rate(

@@ -12,7 +12,7 @@ import java.util.Map;
 import java.util.OptionalDouble;
 import org.jspecify.annotations.Nullable;
 
-/** What a benchmark found, for people and for scripts. */
+/** Results of the file system benchmark, as text or JSON. */
 public record Report(
     BenchOptions options,
     Target directory,
@@ -34,9 +34,9 @@ public record Report(
         : "%.2f s".formatted(nanos / 1e9);
   }
 
-  // ---- for people ----
+  // ---- text output ----
 
-  /** Tables, each with its newline. */
+  /** Returns the human-readable tables, each ending with a newline. */
   public String text() {
     StringBuilder text = new StringBuilder();
     text.append(
@@ -111,7 +111,7 @@ public record Report(
     return table;
   }
 
-  /** Each item by each number of threads. */
+  /** Returns every combination of operation and thread count. */
   private List<Series> series(List<Item> items) {
     return items.stream()
         .flatMap(item -> options.crews().stream().map(threads -> new Series(item, threads)))
@@ -157,9 +157,9 @@ public record Report(
     return seconds;
   }
 
-  // ---- for scripts ----
+  // ---- JSON output ----
 
-  /** For JSON; its keys stay what they are. */
+  /** Returns the JSON output, whose keys are stable. */
   public Map<String, Object> values() {
     Map<String, Object> values = new LinkedHashMap<>();
     values.put("big_file_bytes", options.bigFileBytes());

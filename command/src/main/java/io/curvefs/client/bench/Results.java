@@ -6,18 +6,18 @@ import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
 
-/** Everything that was measured. Owned by the thread that measures. */
+/** Collects all measurements of a benchmark. Confined to the measuring thread. */
 final class Results {
   private final Map<Place, Map<Series, List<Measured>>> measured = new HashMap<>();
   private final Map<Series, List<Double>> raw = new HashMap<>();
 
-  /** Where. */
+  /** The directory in which a measurement was taken. */
   enum Place {
     DIRECTORY,
     BASELINE
   }
 
-  /** What, and by how many threads. */
+  /** An operation and a thread count. */
   record Series(Item item, int threads) {
     String title() {
       return Benchmark.title(item.title(), threads);
@@ -31,7 +31,9 @@ final class Results {
         .add(result);
   }
 
-  /** What the object store did with as many bytes, directly before. */
+  /**
+   * Records the object store's throughput for the same amount of data, measured immediately before.
+   */
   void addRaw(Series series, double bytesPerSecond) {
     raw.computeIfAbsent(series, s -> new ArrayList<>()).add(bytesPerSecond);
   }
@@ -40,17 +42,17 @@ final class Results {
     return measured.getOrDefault(place, Map.of()).getOrDefault(series, List.of());
   }
 
-  /** Of something that was measured. */
+  /** Returns the summary of a series, which must have been measured. */
   Measured.Summary summary(Place place, Series series) {
     return Measured.summary(rounds(place, series));
   }
 
-  /** The directory's rate by the baseline's: median of the ratios of each round. */
+  /** Returns the median per-round ratio of the directory's throughput to the baseline's. */
   OptionalDouble ratioToBaseline(Series series) {
     return Quantiles.medianRatio(rates(Place.DIRECTORY, series), rates(Place.BASELINE, series));
   }
 
-  /** The directory's rate by the object store's: median of the ratios of each round. */
+  /** Returns the median per-round ratio of the directory's throughput to the object store's. */
   OptionalDouble ratioToRaw(Series series) {
     return Quantiles.medianRatio(
         rates(Place.DIRECTORY, series), raw.getOrDefault(series, List.of()));

@@ -11,14 +11,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A directory that is measured.
+ * A directory under benchmark.
  *
- * @param directory that the user named
- * @param files directory of our own in it
- * @param probe of the mount it lies in; null: it lies in none of ours
+ * @param directory the directory that the user specified
+ * @param files the benchmark's temporary subdirectory
+ * @param probe probe of the CurveFS mount that contains it; null if there is none
  */
 record Target(Path directory, Path files, @Nullable MountProbe probe) {
-  /** Makes the directory of our own, for the time of the measurement. */
+  /** Creates the temporary subdirectory and registers its removal. */
   static Target in(Path directory, Cleanup cleanup) throws IOException {
     if (!Files.isDirectory(directory)) {
       throw new IOException(directory + " is not a directory: pass the directory to benchmark");
@@ -32,7 +32,7 @@ record Target(Path directory, Path files, @Nullable MountProbe probe) {
         directory, files, isOurs ? new MountProbe(MountHandle.containing(real)) : null);
   }
 
-  /** Returns when nothing of these files' content is cached any more, as far as it can know. */
+  /** Drops these files' data from the caches, as far as they can be controlled. */
   void makeCold(List<Path> cached) throws IOException {
     if (probe == null) {
       PageCache.drop(cached);
@@ -41,7 +41,7 @@ record Target(Path directory, Path files, @Nullable MountProbe probe) {
     }
   }
 
-  /** How files get cold, and what that does not reach, for people. */
+  /** Returns a human-readable description of which caches are dropped and which are not. */
   String coldExplanation() {
     return probe == null
         ? "posix_fadvise(DONTNEED) after fsync: content leaves the page cache, attributes stay"

@@ -1,7 +1,7 @@
 /**
- * Measures directories through plain file channels: any file system's, and next to ours what it
- * costs in requests, processor time and memory. Knows no command line, and nothing of a mount but
- * what {@link io.curvefs.client.mount.MountHandle} tells everybody.
+ * Benchmarks directories on any file system through plain file channels. For CurveFS it also
+ * measures requests, CPU time and memory. It does no command-line parsing, and observes a mount
+ * only through {@link io.curvefs.client.mount.MountHandle}.
  */
 @NullMarked
 package io.curvefs.client.bench;

@@ -38,9 +38,11 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 
-/** Asks the coordinator of a cluster and the leaders of its groups, for one command. */
+/**
+ * Sends one command's requests to a cluster's coordinator and to the leaders of its Raft groups.
+ */
 public final class AdminClient implements AutoCloseable {
-  /** Long enough for an election. */
+  /** Default request timeout; long enough for an election. */
   static final Duration BOUND = Duration.ofSeconds(30);
 
   private static final GroupId COORDINATOR = new GroupId(0);
@@ -52,7 +54,7 @@ public final class AdminClient implements AutoCloseable {
   private final LeaderClient leaders;
   private volatile Routing routing = Routing.getDefaultInstance();
 
-  /** With the tokens of this user. */
+  /** Creates a client that uses the current user's tokens. */
   public AdminClient(List<HostPort> servers) {
     this(servers, Passport.ofThisUser());
   }
@@ -64,7 +66,7 @@ public final class AdminClient implements AutoCloseable {
     this.leaders = new LeaderClient(rpc, this::members, timer);
   }
 
-  /** For further connections of the same command. */
+  /** Returns the credentials, for further connections of the same command. */
   Passport passport() {
     return passport;
   }
@@ -86,7 +88,9 @@ public final class AdminClient implements AutoCloseable {
   }
 
   /**
-   * @throws IOException with what the coordinator refused with, or that none answers
+   * Sends a request to the coordinator and waits for the response.
+   *
+   * @throws IOException if the coordinator rejects the request or does not respond
    */
   public CoordinateReply ask(CoordinateRequest.Builder request, Duration bound) throws IOException {
     try {
@@ -98,9 +102,9 @@ public final class AdminClient implements AutoCloseable {
   }
 
   /**
-   * As {@link #ask}, for a request that earlier versions do not know.
+   * Like {@link #ask}, for a request that older server versions do not support.
    *
-   * @param remedy what is said when they do not
+   * @param remedy advice for the error message in that case
    */
   CoordinateReply askRecent(CoordinateRequest.Builder request, String remedy) throws IOException {
     try {
@@ -114,9 +118,9 @@ public final class AdminClient implements AutoCloseable {
   }
 
   /**
-   * A file system, and where its groups are, which {@link #read} needs to know.
+   * Fetches a file system and the locations of its groups, which {@link #read} requires.
    *
-   * @throws IOException as {@link #ask}
+   * @throws IOException as for {@link #ask}
    */
   Routing route(String fileSystem, Duration bound) throws IOException {
     Routing latest =
@@ -129,13 +133,13 @@ public final class AdminClient implements AutoCloseable {
     return latest;
   }
 
-  /** The file system of a name, or all for an empty one; without the passwords in URIs. */
+  /** Returns the named file system, or all for an empty name. Passwords in URIs are omitted. */
   List<FileSystemStatus> fileSystems(String name, Duration bound) throws IOException {
     ListFsRequest.Builder request = ListFsRequest.newBuilder().setName(name);
     return ask(CoordinateRequest.newBuilder().setListFs(request), bound).getFileSystemsList();
   }
 
-  /** Asks the leader of a data group about a file system; does not wait. */
+  /** Sends a read request for a file system to the leader of a data group, asynchronously. */
   CompletableFuture<ReadReply> read(
       int group, FileSystem fileSystem, ReadRequest.Builder request, Duration bound) {
     request.setTarget(Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()));
@@ -143,10 +147,10 @@ public final class AdminClient implements AutoCloseable {
   }
 
   /**
-   * Asks the leaders of all data groups of a file system at once.
+   * Sends a read request to the leaders of all data groups of a file system in parallel.
    *
-   * @param latest as {@link #route} answered
-   * @return the answers by group
+   * @param latest the result of {@link #route}
+   * @return the responses by group
    */
   Map<Integer, ReadReply> readAll(Routing latest, ReadRequest.Builder request, Duration bound)
       throws IOException {
@@ -162,17 +166,19 @@ public final class AdminClient implements AutoCloseable {
     return answers;
   }
 
-  /** Asks the leader of any group for a backup; does not wait. */
+  /** Sends a backup request to the leader of any group, asynchronously. */
   CompletableFuture<BackupReply> backup(GroupId group, BackupRequest request, Duration bound) {
     return call(group, RpcMethod.BACKUP, request, BackupReply.class, bound);
   }
 
-  /** As {@link #backup(GroupId, BackupRequest, Duration)}, one server, once. */
+  /**
+   * Like {@link #backup(GroupId, BackupRequest, Duration)}, but to one server and without retries.
+   */
   CompletableFuture<BackupReply> backup(HostPort server, BackupRequest request, Duration bound) {
     return rpc.call(server, RpcMethod.BACKUP, request, BackupReply.class, bound);
   }
 
-  /** Asks a server who it is; does not wait. */
+  /** Requests a server's identity, asynchronously. */
   CompletableFuture<HelloReply> greet(HostPort server, Duration bound) {
     return rpc.call(
         server, RpcMethod.HELLO, HelloRequest.getDefaultInstance(), HelloReply.class, bound);
@@ -184,7 +190,9 @@ public final class AdminClient implements AutoCloseable {
   }
 
   /**
-   * @throws RefusedException what the answer was refused with
+   * Waits for a response.
+   *
+   * @throws RefusedException if the request was rejected
    */
   static <T> T await(CompletableFuture<T> answer) throws IOException {
     try {

@@ -26,7 +26,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.Spec;
 
-/** A command that asks the metaservers. */
+/** Base class of commands that send requests to the metaservers. */
 abstract class AdminCommand implements Callable<Integer> {
   private static final String LOCAL = "127.0.0.1:6700";
 
@@ -50,7 +50,10 @@ abstract class AdminCommand implements Callable<Integer> {
 
   @Spec private @Nullable CommandSpec own;
 
-  /** An option counts before a subcommand too: {@code cluster --meta X close} means X. */
+  /**
+   * Returns an option's value, which may also precede the subcommand: {@code cluster --meta X
+   * close} uses X.
+   */
   private <T> @Nullable T given(String option, @Nullable T otherwise) {
     for (CommandSpec command = own; command != null; command = command.parent()) {
       ParseResult parsed = command.commandLine().getParseResult();
@@ -79,7 +82,7 @@ abstract class AdminCommand implements Callable<Integer> {
     }
   }
 
-  /** The file system that the command is about; empty: the cluster. */
+  /** Returns the file system that the command applies to; empty for the whole cluster. */
   String subject() {
     return "";
   }
@@ -88,7 +91,7 @@ abstract class AdminCommand implements Callable<Integer> {
     return new AdminClient(metaservers(), Passport.of(tokens(), subject()));
   }
 
-  /** As {@link AdminClient#ask}, over a connection of its own. */
+  /** Like {@link AdminClient#ask}, over a temporary connection. */
   CoordinateReply askOnce(CoordinateRequest.Builder request, Duration bound) throws IOException {
     try (AdminClient client = connect()) {
       return client.ask(request, bound);
@@ -96,15 +99,15 @@ abstract class AdminCommand implements Callable<Integer> {
   }
 
   /**
-   * A session of its own, like a mount without FUSE.
+   * Opens a session, like a mount without FUSE.
    *
-   * @param command as it is shown among the mounts
+   * @param command the name under which the session is listed among the mounts
    */
   MetaClient connect(String fileSystem, String command) throws IOException {
     return connect(fileSystem, command, tokens());
   }
 
-  /** The same with other tokens than the command's. */
+  /** Opens a session with the given tokens instead of the command's. */
   MetaClient connect(String fileSystem, String command, TokenSource tokens) throws IOException {
     try {
       return connect(fileSystem, command, tokens, false);
@@ -112,7 +115,7 @@ abstract class AdminCommand implements Callable<Integer> {
       if (e.refusal() != Refusal.EROFS) {
         throw e;
       }
-      return connect(fileSystem, command, tokens, true); // as its token is
+      return connect(fileSystem, command, tokens, true); // the token is read-only
     }
   }
 

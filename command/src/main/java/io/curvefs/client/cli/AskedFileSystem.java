@@ -17,14 +17,16 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** One file system, for a command that looks at it without a session. Thread-safe. */
+/** Read access to one file system's metadata, for commands that have no session. Thread-safe. */
 final class AskedFileSystem implements GroupReader {
   private final AdminClient client;
   private final String name;
   private volatile Routing routing;
 
   /**
-   * @param client stays the caller's
+   * Looks up the file system.
+   *
+   * @param client the client to use; the caller retains ownership
    */
   AskedFileSystem(AdminClient client, String name) throws IOException {
     if (name.isEmpty()) {
@@ -70,9 +72,10 @@ final class AskedFileSystem implements GroupReader {
   }
 
   /**
-   * The bucket's keys may allow more than the token does.
+   * Rejects a modifying command if its token is read-only, because the bucket credentials may allow
+   * more than the token does.
    *
-   * @param own a session of this command; null: it changes nothing
+   * @param own this command's session; null if the command changes nothing
    */
   void requireWriting(@Nullable MetaClient own) throws IOException {
     if (own == null) {
@@ -86,9 +89,9 @@ final class AskedFileSystem implements GroupReader {
   }
 
   /**
-   * Opens its bucket.
+   * Opens the file system's bucket.
    *
-   * @param instead what is said of a file system on volumes
+   * @param instead advice for the error message if the file system is on volumes
    */
   ObjectStore bucket(String instead) throws IOException {
     if (routing.getFileSystem().hasVolumeStorage()) {

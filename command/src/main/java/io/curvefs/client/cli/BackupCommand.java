@@ -14,7 +14,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Saves what the metaservers have, while they run. */
+/** Backs up the cluster's metadata while the metaservers are running. */
 @Command(
     name = "backup",
     description = {
@@ -38,7 +38,7 @@ final class BackupCommand extends AdminCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
-  /** What was written. */
+  /** Summary of a written backup. */
   private record Saved(BackupHeader header, long rows, long bytes, long heldMillis) {}
 
   @Override

@@ -20,7 +20,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** How the load lies on the metaservers. */
+/** Shows and controls load balancing between metaservers. */
 @Command(
     name = "balance",
     description = {
@@ -78,11 +78,13 @@ final class BalanceCommand {
       case MOVE -> "move";
       case ADD -> "add";
       case REMOVE -> "remove";
-      case UNKNOWN, UNRECOGNIZED -> "other"; // of a newer version
+      case UNKNOWN, UNRECOGNIZED -> "other"; // from a newer version
     };
   }
 
-  /** Who gives or gets a replica; nobody does when one is added or removed. */
+  /**
+   * Formats a step's source or destination server; empty for the missing side of an add or remove.
+   */
   private static String server(int id) {
     return id == 0 ? "" : Integer.toString(id);
   }
@@ -116,12 +118,12 @@ final class BalanceCommand {
     }
   }
 
-  /** Steps until it is even. */
+  /** Returns the number of steps remaining until the load is balanced. */
   private static int left(BalanceReply reply) {
     return reply.getPlannedCount() + reply.getUnderWayCount();
   }
 
-  /** One line on how even it is. */
+  /** Returns a one-line summary of the load balance. */
   static String verdict(BalanceReply reply) {
     String busiest =
         "the busiest server leads %.2f times the mean load".formatted(reply.getSpread());
@@ -156,12 +158,12 @@ final class BalanceCommand {
         .orElse("; no available move would improve that");
   }
 
-  /** A command that only shows something, as tables or as JSON. */
+  /** Base class of read-only subcommands that print tables or JSON. */
   abstract static class Shown extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
-    /** What {@link Json} prints. */
+    /** Returns the value for {@link Json} to print. */
     abstract Object described(BalanceReply reply);
 
     abstract void print(BalanceReply reply);
@@ -337,7 +339,7 @@ final class BalanceCommand {
       try (LiveBar bar = LiveBar.ofSteps("balance", steps)) {
         while (reply.getRunning() || (left(reply) > 0 && reply.getFailedCount() == 0)) {
           if (left(reply) < least
-              || reply.getUnderWayCount() > 0) { // the cluster ends those that hang
+              || reply.getUnderWayCount() > 0) { // the cluster aborts steps that hang
             least = left(reply);
             progress = System.nanoTime();
           } else if (System.nanoTime() - progress > STUCK_NANOS) {
@@ -350,7 +352,7 @@ final class BalanceCommand {
               Math.max(0, steps - left(reply)),
               "spread %.2f, %d failed".formatted(reply.getSpread(), reply.getFailedCount()));
           TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
-          // A new leader of the coordinator does not know of the run, and begins it anew.
+          // A new coordinator leader does not know about the run, so start it again.
           reply = ask(client, reply.getRunning() ? Kind.SHOW : Kind.RUN);
         }
       }

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** The limits to which a cluster balances itself. */
+/** Shows or changes the settings of automatic balancing. */
 @Command(
     name = "config",
     description = {

@@ -9,7 +9,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Moves a replica. */
+/** Moves a Raft group's replica to another server. */
 @Command(
     name = "move",
     description = {
@@ -21,7 +21,10 @@ import picocli.CommandLine.Parameters;
 final class BalanceMoveCommand extends AdminCommand {
   private static final long LOOK_MILLIS = 200;
 
-  /** The cluster gives up earlier, unless the group has no leader. */
+  /**
+   * Longer than the cluster's own timeout for a move, which does not apply while the group has no
+   * leader.
+   */
   private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(3);
 
   @Parameters(

@@ -17,7 +17,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Measures a directory. */
+/** Benchmarks a directory. */
 @Command(
     name = "bench",
     description = {
@@ -89,7 +89,7 @@ final class BenchCommand implements Callable<Integer> {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
-  /** A bucket; what is not said of it is what the mount uses. */
+  /** Options for the baseline bucket; unspecified ones default to the mount's settings. */
   static final class S3 {
     @Option(
         names = "--s3-endpoint",

@@ -4,14 +4,14 @@ import io.curvefs.proto.BlockGroupUsage;
 import io.curvefs.space.BlockRange;
 
 /**
- * A block group in a raft group's hands, and how it is used by it and by those to which it has lent
- * blocks.
+ * Usage of one block group by the Raft group that owns it and by those that borrowed blocks from
+ * it.
  *
- * @param group the raft group whose it is
- * @param used blocks of files
- * @param reserved blocks for what is being written
- * @param quarantined blocks that are freed, and not to be used again yet
- * @param largestFree blocks one behind the other that one raft group can use
+ * @param group the owning Raft group
+ * @param used blocks allocated to files
+ * @param reserved blocks reserved for writes in progress
+ * @param quarantined freed blocks that cannot be reused yet
+ * @param largestFree longest run of contiguous free blocks available to one Raft group
  */
 record BlockGroupLine(
     long address,
@@ -22,7 +22,9 @@ record BlockGroupLine(
     int largestFree,
     SpaceMap map) {
   /**
-   * @param asked the raft group that said so
+   * Converts one Raft group's usage report.
+   *
+   * @param asked the Raft group that reported it
    */
   static BlockGroupLine of(int asked, BlockGroupUsage usage) {
     return new BlockGroupLine(
@@ -35,7 +37,9 @@ record BlockGroupLine(
         SpaceMap.of(usage));
   }
 
-  /** The same as two raft groups see it: what one of them has free is free. */
+  /**
+   * Merges two Raft groups' views of the same block group; a block is free if it is free in either.
+   */
   BlockGroupLine and(BlockGroupLine other) {
     return new BlockGroupLine(
         address,

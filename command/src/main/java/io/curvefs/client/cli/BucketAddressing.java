@@ -3,9 +3,9 @@ package io.curvefs.client.cli;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** Where requests name a bucket. */
+/** The option that selects path-style or virtual-hosted bucket addressing. */
 final class BucketAddressing {
-  /** In the words of the AWS tools' {@code addressing_style}. */
+  /** The values of the AWS tools' {@code addressing_style} setting. */
   enum Style {
     auto,
     path,
@@ -22,7 +22,7 @@ final class BucketAddressing {
       })
   private Style style = Style.auto;
 
-  /** Whether the bucket stands in the host name; null: to be found out. */
+  /** Returns whether the bucket name goes in the host name; null to detect it automatically. */
   @Nullable Boolean virtualHost() {
     return style == Style.auto ? null : style == Style.virtual;
   }

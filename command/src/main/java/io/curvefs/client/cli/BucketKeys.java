@@ -2,7 +2,7 @@ package io.curvefs.client.cli;
 
 import picocli.CommandLine.Option;
 
-/** What a bucket is opened with. */
+/** Command-line options for a bucket's credentials. */
 final class BucketKeys {
   @Option(
       names = "--access-key",

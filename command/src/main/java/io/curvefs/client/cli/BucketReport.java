@@ -14,10 +14,10 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * What is found when the objects of a file system in a bucket are checked.
+ * The result of checking a file system's objects in its bucket.
  *
- * @param files those with damages, in the order of their paths
- * @param wereRead whether the objects were
+ * @param files the damaged files, sorted by path
+ * @param wereRead whether the objects' data was read and verified
  */
 record BucketReport(
     String fileSystem, BucketCheck.Findings findings, List<NamedInode> files, boolean wereRead) {
@@ -46,7 +46,7 @@ record BucketReport(
         .collect(Collectors.groupingBy(damage -> damage.file().value()));
   }
 
-  /** For scripts. */
+  /** Returns the JSON output. */
   JsonObject described() {
     Map<Long, List<BucketCheck.Damage>> damages = byFile();
     return new JsonObject()

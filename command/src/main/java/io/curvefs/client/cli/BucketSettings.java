@@ -5,7 +5,7 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Option;
 
-/** Of the bucket; what is not said stays. */
+/** Options that change a file system's bucket settings; unspecified ones keep their values. */
 final class BucketSettings {
   @Option(
       names = "--endpoint",
@@ -31,7 +31,7 @@ final class BucketSettings {
   @ArgGroup(exclusive = false)
   private @Nullable BucketKeys keys;
 
-  /** The keys, where nothing else is to change. */
+  /** Returns the credentials if they are the only change, otherwise null. */
   @Nullable BucketKeys keysAlone() {
     return endpoint == null && region == null && bucket == null && addressing == null ? keys : null;
   }

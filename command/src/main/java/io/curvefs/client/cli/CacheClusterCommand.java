@@ -20,7 +20,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** memcached servers that the mounts of a file system share. */
+/** Manages the memcached clusters that the mounts of a file system share. */
 @Command(
     name = "cachecluster",
     description = {

@@ -15,7 +15,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Who is connected. */
+/** Lists the clients that have a session. */
 @Command(
     name = "clients",
     description = {
@@ -41,7 +41,9 @@ final class ClientsCommand extends AdminCommand {
   }
 
   /**
-   * @param fileSystem empty: of all
+   * Fetches the list of clients.
+   *
+   * @param fileSystem a file system's name; empty for all
    */
   static CoordinateReply ask(AdminClient client, String fileSystem) throws IOException {
     return client.askRecent(

@@ -30,8 +30,8 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /**
- * Copies by metadata only. Where a mount cannot share objects the kernel reads and writes instead,
- * and does not tell: so whether it can is found out before.
+ * Clones files by copying only metadata. If a mount cannot share objects, the kernel silently falls
+ * back to copying the data, so support is checked first.
  */
 @Command(
     name = "clone",
@@ -49,7 +49,7 @@ import picocli.CommandLine.Parameters;
 final class CloneCommand implements Callable<Integer> {
   private static final int THREADS_MAX = 256;
 
-  /** Among the statistics of the mounts that know the request. */
+  /** Appears in the metrics of mounts that support the clone request. */
   private static final String COPY_OPERATION = "operation=COPY_FILE_RANGE";
 
   @Parameters(index = "0", paramLabel = "SRC", description = "Source file or directory in a mount.")
@@ -142,7 +142,7 @@ final class CloneCommand implements Callable<Integer> {
         throw new IOException("cloning is unavailable because " + QuotaAdminCommand.UPGRADE);
       }
     } catch (RefusedException e) {
-      // Who may use the mount needs no token: it shares what it can.
+      // Users of the mount need no token: skip this check, and let the mount share what it can.
       if (!RefusalReply.isOfToken(e) && e.refusal() != Refusal.NOT_GRANTED) {
         throw e;
       }
@@ -215,7 +215,7 @@ final class CloneCommand implements Callable<Integer> {
     return String.valueOf(Failures.explained(failure).getMessage());
   }
 
-  /** How long the bar is. */
+  /** Counts the entries in the tree, as the total for the progress bar. */
   private static long names(Path original, LiveProgress progress) throws IOException {
     long[] names = {0};
     Files.walkFileTree(
@@ -234,7 +234,7 @@ final class CloneCommand implements Callable<Integer> {
 
           @Override
           public FileVisitResult visitFileFailed(Path file, IOException reason) {
-            return FileVisitResult.CONTINUE; // the clone says it
+            return FileVisitResult.CONTINUE; // the clone itself reports the error
           }
         });
     return names[0];

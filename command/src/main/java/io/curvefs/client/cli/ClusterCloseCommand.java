@@ -34,7 +34,10 @@ import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** Takes all metaservers through the steps of {@link Closure}, and the mounts along. */
+/**
+ * Enables authentication by moving all metaservers through the stages of {@link Closure} and
+ * waiting for the mounts to obtain tokens.
+ */
 @Command(
     name = "enable-auth",
     aliases = "close",
@@ -46,10 +49,10 @@ import picocli.CommandLine.Option;
           + " interrupted, run the command again."
     })
 final class ClusterCloseCommand extends AdminCommand {
-  /** A mount that has not reported by then is fenced. */
+  /** A mount that has not sent a heartbeat within this time has been fenced. */
   private static final Duration MOUNTS_MAX = Duration.ofSeconds(40);
 
-  /** Requests that metaservers have sent each other without TLS are answered by then. */
+  /** Time for in-flight plaintext requests between metaservers to complete. */
   private static final Duration SETTLE = Duration.ofSeconds(2);
 
   private static final Duration LOOK = Duration.ofMillis(500);
@@ -116,7 +119,7 @@ final class ClusterCloseCommand extends AdminCommand {
     return routing.getServersList();
   }
 
-  /** What each has that is not closed. */
+  /** Returns the key state of each server that does not enforce authentication yet. */
   private static Map<HostPort, KeptKey> stillOpen(RpcClient anybody, List<ServerInfo> servers)
       throws IOException {
     Map<HostPort, KeptKey> open = new LinkedHashMap<>();

@@ -4,7 +4,7 @@ import java.time.Instant;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** How the metaservers are. */
+/** Shows the status of the metaservers and the health of the cluster. */
 @Command(
     name = "cluster",
     description = {

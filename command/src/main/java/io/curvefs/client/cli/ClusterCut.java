@@ -33,16 +33,19 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The rows of all raft groups as they were at one moment. The metaservers keep them until they are
- * read, or this is closed. For one thread.
+ * A consistent point-in-time snapshot of the rows of all Raft groups. The metaservers retain it
+ * until it has been read or closed. Not thread-safe.
  */
 final class ClusterCut implements AutoCloseable {
-  /** All groups together; the metaservers go on by themselves a little later. */
+  /**
+   * Maximum total write pause for all groups; the metaservers resume automatically shortly
+   * afterwards.
+   */
   private static final Duration HOLD_MAX = Duration.ofSeconds(8);
 
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
-  /** For some rows, of a server that has much to do. */
+  /** Timeout for one batch of rows from a busy server. */
   private static final Duration READ_MAX = Duration.ofSeconds(30);
 
   private static final int READS_MAX = 4;
@@ -55,23 +58,26 @@ final class ClusterCut implements AutoCloseable {
   private final AdminClient client;
   private final long number = RANDOM.nextLong();
 
-  /** Groups with rows that are not read yet. */
+  /** Groups with rows that have not been read yet. */
   private final Queue<Part> parts = new ArrayDeque<>();
 
-  /** The groups that were held; for the thread that ends the process. */
+  /** The groups that were snapshotted, for the shutdown hook. */
   private final List<Part> frozen = new CopyOnWriteArrayList<>();
 
-  /** Else the next cut would be refused until the servers have given this one up. */
+  /**
+   * Releases the snapshot on exit; otherwise the next one would be rejected until this one expires
+   * on the servers.
+   */
   private final Thread atExit = new Thread(() -> frozen.forEach(this::done), "end-cut");
 
   private long rowsAbout;
   private Duration held = Duration.ZERO;
   private BackupHeader header = BackupHeader.getDefaultInstance();
 
-  /** What is left of a group. */
+  /** The read position in one group's snapshot. */
   private record Part(int group, HostPort server, ByteString after) {}
 
-  /** What somebody does with rows of a group. */
+  /** Consumes a batch of rows of one group. */
   @FunctionalInterface
   interface Rows {
     void take(int group, List<BackupRow> rows) throws IOException;
@@ -82,9 +88,9 @@ final class ClusterCut implements AutoCloseable {
   }
 
   /**
-   * Holds all changes in the cluster for a moment, and has the rows frozen.
+   * Briefly pauses all writes in the cluster and snapshots the rows.
    *
-   * @throws IOException one line that names what is wrong and the remedy
+   * @throws IOException with a one-line message that names the problem and the fix
    */
   static ClusterCut take(AdminClient client) throws IOException {
     Routing routing = client.route("", ANSWER_MAX);
@@ -99,7 +105,7 @@ final class ClusterCut implements AutoCloseable {
         return cut;
       } catch (IOException | RuntimeException | Error e) {
         cut.close();
-        // WRONG_STATE: another server leads a group by now
+        // WRONG_STATE: a group's leader has changed
         boolean mayPass = e instanceof RefusedException no && no.refusal() == Refusal.WRONG_STATE;
         if (!mayPass || attempt == ATTEMPTS_MAX) {
           throw e;
@@ -114,7 +120,9 @@ final class ClusterCut implements AutoCloseable {
       try {
         hello = AdminClient.await(client.greet(LeaderClient.address(server), ANSWER_MAX));
       } catch (RefusedException e) {
-        continue; // the others do without it, or the groups will say that they have no leader
+        // the other servers can proceed without it, or its groups will report that they have no
+        // leader
+        continue;
       }
       if (!hello.getBacksUp()) {
         throw new IOException(
@@ -127,9 +135,10 @@ final class ClusterCut implements AutoCloseable {
 
   private void freeze() throws IOException {
     long begun = System.nanoTime();
-    // The coordinator's first: of two backups at the same time one ends here, before it holds more.
+    // Pause the coordinator first, so that the second of two concurrent backups fails before
+    // pausing other groups.
     holdAll(List.of(0));
-    Routing routing = client.route("", ANSWER_MAX); // no group is formed from now on
+    Routing routing = client.route("", ANSWER_MAX); // no new group can be created from here on
     header =
         header.toBuilder()
             .setClusterUuid(routing.getClusterUuid())
@@ -157,7 +166,7 @@ final class ClusterCut implements AutoCloseable {
     }
     BackupHeader.Builder more = header.toBuilder();
     IOException failure = null;
-    for (int i = 0; i < asked.size(); i++) { // all, so that those which are held are known
+    for (int i = 0; i < asked.size(); i++) { // await all, to record every group that was paused
       try {
         BackupReply reply = AdminClient.await(asked.get(i));
         int group = groups.get(i);
@@ -188,22 +197,28 @@ final class ClusterCut implements AutoCloseable {
     return header;
   }
 
-  /** By estimate. */
+  /** Returns the estimated number of rows. */
   long rowsAbout() {
     return rowsAbout;
   }
 
-  /** How long changes waited. */
+  /** Returns how long writes were paused. */
   Duration held() {
     return held;
   }
 
-  /** Hands over all rows; some of each group in turn, so that none is forgotten by its server. */
+  /**
+   * Delivers all rows, reading the groups round-robin so that no group's snapshot expires on its
+   * server.
+   */
   void read(Rows rows) throws IOException {
     read(List.of(ByteString.EMPTY), rows);
   }
 
-  /** The same for the rows whose keys begin with one of the prefixes; most others are skipped. */
+  /**
+   * Delivers the rows whose keys start with one of the prefixes; most other rows are not even
+   * fetched.
+   */
   void read(List<ByteString> prefixes, Rows rows) throws IOException {
     while (!parts.isEmpty()) {
       Part part = parts.element();
@@ -233,7 +248,10 @@ final class ClusterCut implements AutoCloseable {
     return false;
   }
 
-  /** A key, not before the last one, up to which no row is wanted; null: none is behind it. */
+  /**
+   * Returns the key to resume after: at or past {@code last}, skipping only unwanted rows. Null if
+   * no wanted row can follow.
+   */
   static @Nullable ByteString goOnAfter(ByteString last, List<ByteString> prefixes) {
     if (isWanted(last, prefixes)) {
       return last;
@@ -245,7 +263,7 @@ final class ClusterCut implements AutoCloseable {
         .orElse(null);
   }
 
-  /** Not the prefix itself, which may be a row's whole key. */
+  /** Returns a key just below the prefix, because the prefix itself may be a row's full key. */
   private static ByteString shortlyBefore(ByteString prefix) {
     int end = prefix.size() - 1;
     if (prefix.byteAt(end) == 0) {
@@ -277,7 +295,7 @@ final class ClusterCut implements AutoCloseable {
     }
   }
 
-  /** Its server finds out by itself if it does not hear of it. */
+  /** Releases a group's snapshot, best effort; the server expires it if the request is lost. */
   private void done(Part part) {
     try {
       AdminClient.await(ask(part, request(part.group).setDone(BackupDone.getDefaultInstance())));
@@ -293,7 +311,7 @@ final class ClusterCut implements AutoCloseable {
     try {
       Runtime.getRuntime().removeShutdownHook(atExit);
     } catch (IllegalStateException e) {
-      // the process is ending already
+      // the JVM is already shutting down
     }
   }
 }

@@ -27,7 +27,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 
-/** Asks the coordinator, and each metaserver, how they are. */
+/** Collects the status of the coordinator and of each metaserver. */
 final class ClusterLook {
   private static final Duration BOUND = Duration.ofSeconds(5);
   private static final Duration HELLO_MAX = Duration.ofSeconds(1);
@@ -42,10 +42,10 @@ final class ClusterLook {
   private ClusterLook() {}
 
   /**
-   * What does not answer is shown as that.
+   * Queries the cluster; unresponsive servers are reported as down.
    *
    * @param given addresses of some of the metaservers
-   * @throws IllegalArgumentException when the token is missing or refused
+   * @throws IllegalArgumentException if the token is missing or rejected
    */
   static ClusterView look(AdminClient client, List<HostPort> given) {
     Routing routing;
@@ -65,7 +65,7 @@ final class ClusterLook {
     Map<Integer, ServerBalance> told =
         balance.getServersList().stream()
             .collect(Collectors.toMap(ServerBalance::getServer, server -> server));
-    boolean isNew = routing.getServersCount() == 0; // they have not registered yet
+    boolean isNew = routing.getServersCount() == 0; // the servers have not registered yet
     return new ClusterView(
         servers(
             client, isNew ? heardOf(client, given) : ids(routing.getServersList()), routing, told),
@@ -80,7 +80,7 @@ final class ClusterLook {
     return ids;
   }
 
-  /** The servers that any of the given ones knows; the given ones when none answers. */
+  /** Returns the servers known to any of the given ones, or the given ones if none responds. */
   private static Map<HostPort, Integer> heardOf(AdminClient client, List<HostPort> given) {
     List<CompletableFuture<HelloReply>> asked =
         given.stream().map(server -> client.greet(server, HELLO_MAX)).toList();
@@ -99,7 +99,7 @@ final class ClusterLook {
       BalanceRequest show = BalanceRequest.getDefaultInstance();
       return client.ask(CoordinateRequest.newBuilder().setBalance(show), BOUND).getBalance();
     } catch (IOException e) {
-      return BalanceReply.getDefaultInstance(); // the coordinator is too old
+      return BalanceReply.getDefaultInstance(); // the coordinator runs an older version
     }
   }
 
@@ -170,8 +170,8 @@ final class ClusterLook {
   }
 
   /**
-   * The groups that another server leads while this member knows no leader. Replicas that are being
-   * added or removed do not count.
+   * Returns the groups that another server leads while this member knows no leader. Replicas that
+   * are being added or removed are ignored.
    */
   private static Set<Integer> leaderless(
       HostPort address,
@@ -197,7 +197,10 @@ final class ClusterLook {
     return groups;
   }
 
-  /** Whether a server reaches none of the other running servers, or none of them reaches it. */
+  /**
+   * Returns whether a server can reach none of the other running servers, or none of them can reach
+   * it.
+   */
   private static boolean isIsolated(
       HostPort address, int id, Map<HostPort, Set<Integer>> unreachable) {
     Map<HostPort, Set<Integer>> others = new HashMap<>(unreachable);
@@ -208,13 +211,16 @@ final class ClusterLook {
             || others.values().stream().allMatch(failed -> failed.contains(id)));
   }
 
-  /** Whether a server is getting a first copy of a group, for which nobody waits. */
+  /**
+   * Returns whether a server is receiving its initial copy of a group, in which case its lag is
+   * ignored.
+   */
   private static boolean isComing(int group, int server, Routing routing) {
     return routing.getMovesList().stream()
         .anyMatch(move -> move.getGroup() == group && move.getAdd() == server);
   }
 
-  /** How many are to have a replica on a server. */
+  /** Returns the number of groups that should have a replica on a server. */
   private static int groups(int server, Routing routing) {
     long data =
         routing.getGroupsList().stream()
@@ -224,10 +230,10 @@ final class ClusterLook {
   }
 
   /**
-   * Whether a group is to have a replica on a server. The coordinator's is with the others, unless
-   * the routing says where it is.
+   * Returns whether a group should have a replica on a server. Unless the routing lists the
+   * coordinator's servers, they are assumed to be those of the data groups.
    *
-   * @param server 0: not known, and then all are
+   * @param server the server's id; 0 if unknown, which matches every group
    */
   private static boolean isIn(int id, int server, Routing routing) {
     if (id == 0 && server != 0 && routing.getCoordinatorsCount() > 0) {
@@ -240,7 +246,7 @@ final class ClusterLook {
             .stream().anyMatch(group -> group.getServersList().contains(server));
   }
 
-  /** A metric of all groups, by group. */
+  /** Returns the values of a per-group metric, by group. */
   private static Map<Integer, Double> of(Map<String, Double> values, String metric) {
     String before = metric + "{group=";
     Map<Integer, Double> found = new TreeMap<>();

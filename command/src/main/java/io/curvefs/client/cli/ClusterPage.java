@@ -8,7 +8,10 @@ import io.curvefs.proto.ServerBalance;
 import java.time.Duration;
 import java.util.List;
 
-/** A cluster's metaservers for people and for scripts. What is not known is empty, or absent. */
+/**
+ * Formats the status of a cluster's metaservers as a table or JSON. Unknown values are left empty
+ * or omitted.
+ */
 final class ClusterPage {
   private ClusterPage() {}
 
@@ -35,7 +38,10 @@ final class ClusterPage {
     return table;
   }
 
-  /** With since when, such as {@code up 3d}, {@code down over 15m}, {@code behind, up 20s}. */
+  /**
+   * Formats the state with its duration, such as {@code up 3d}, {@code down over 15m}, {@code
+   * behind, up 20s}.
+   */
   private static String state(Server server) {
     String state = server.state().text();
     Duration since = server.since();
@@ -48,7 +54,7 @@ final class ClusterPage {
         + TimeSpan.about(since);
   }
 
-  /** For {@link Json}. */
+  /** Returns the objects for {@link Json} to print. */
   static List<JsonObject> described(List<Server> servers) {
     return servers.stream().map(ClusterPage::described).toList();
   }
@@ -72,7 +78,7 @@ final class ClusterPage {
     } else if (told != null) {
       described.put("groups", server.groups());
     }
-    if (told != null && told.hasSilentMillis()) { // the coordinator is not older
+    if (told != null && told.hasSilentMillis()) { // older coordinators do not report these fields
       described.put("zone", told.getZone());
       described.put("inodes", told.getInodes());
       described.put("leaving", told.getLeaving());

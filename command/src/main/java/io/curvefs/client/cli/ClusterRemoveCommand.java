@@ -5,7 +5,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Lets a metaserver go. */
+/** Drains a metaserver and removes it from the cluster. */
 @Command(
     name = "remove",
     description = {

@@ -4,7 +4,7 @@ import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
-/** Does without a metaserver that is lost. */
+/** Rebuilds the replicas of a failed metaserver on other servers and removes it. */
 @Command(
     name = "replace",
     description = {

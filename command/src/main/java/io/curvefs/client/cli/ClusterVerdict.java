@@ -21,12 +21,14 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 
-/** What is wrong with a cluster and what to do about it, and what it is doing; a line each. */
+/** Lists a cluster's problems with their fixes, and its ongoing operations, one line each. */
 final class ClusterVerdict {
-  /** A server that the others heard of so lately may be running. */
+  /** A server whose last heartbeat is this recent may still be running. */
   private static final Duration HEARD_MAX = Duration.ofSeconds(2);
 
-  /** What to do about servers that are down; ID stands for that of a single one. */
+  /**
+   * Advice for servers that are down. In the singular form, "ID" is replaced by the server's id.
+   */
   private enum Remedy {
     START("start it", "start them"),
     START_OR_REACH(
@@ -65,16 +67,18 @@ final class ClusterVerdict {
 
   private final ClusterView view;
 
-  /** The most urgent first. */
+  /** Problems, most urgent first. */
   private final List<String> problems = new ArrayList<>();
 
   private final List<String> notes = new ArrayList<>();
 
-  /** Servers that a line already says to start. */
+  /** Servers that an earlier line already advises starting. */
   private final Set<Server> named = new HashSet<>();
 
   /**
-   * @param now to tell how long ago something was
+   * Evaluates the cluster's status.
+   *
+   * @param now the current time, for computing elapsed times
    */
   ClusterVerdict(ClusterView view, Instant now) {
     this.view = view;
@@ -97,7 +101,7 @@ final class ClusterVerdict {
     return problems.isEmpty();
   }
 
-  /** At least one. */
+  /** Returns the report, which has at least one line. */
   List<String> lines() {
     List<String> lines = new ArrayList<>(problems);
     lines.addAll(notes);
@@ -141,7 +145,10 @@ final class ClusterVerdict {
                     + advice));
   }
 
-  /** As the servers themselves say, or said a moment ago. */
+  /**
+   * Returns whether the group has a leader, according to current or recent reports from the
+   * servers.
+   */
   private boolean isLed(int group) {
     Set<Integer> reported = new HashSet<>();
     view.balance().getGroupsList().stream()
@@ -177,7 +184,7 @@ final class ClusterVerdict {
             : "start " + missing + " of " + names(down, "and");
   }
 
-  /** Servers that are running but could not help to form a majority. */
+  /** Reports servers that are running but could not contribute to a quorum. */
   private void judgeLinks() {
     Map<List<Server>, List<Server>> byTargets = new LinkedHashMap<>();
     for (Server server : view.servers()) {
@@ -257,7 +264,7 @@ final class ClusterVerdict {
     if (!told.getUnheard() && told.getSilentMillis() < HEARD_MAX.toMillis()) {
       return Remedy.START_OR_REACH;
     }
-    if (view.balance().getReplicas() == 0) { // the cluster waits for it
+    if (view.balance().getReplicas() == 0) { // the cluster will not replace it automatically
       return Remedy.START;
     }
     if (view.routing().getMovesList().stream().anyMatch(move -> move.getRemove() == server.id())) {
@@ -268,7 +275,7 @@ final class ClusterVerdict {
         : Remedy.START_OR_JOIN;
   }
 
-  /** Groups that could have more replicas than they have. */
+  /** Reports under-replicated groups for which servers are available. */
   private void judgeReplicas() {
     int replicas = view.balance().getReplicas();
     Map<Integer, List<Integer>> few = new TreeMap<>();
@@ -279,7 +286,7 @@ final class ClusterVerdict {
               .filter(server -> server.answers() && !server.isLeaving())
               .filter(server -> !group.getServersList().contains(server.id()))
               .count();
-      // Two are less safe than one.
+      // Two replicas are less available than one, so an odd count needs two more servers.
       if (members < replicas && others >= (members % 2 == 0 ? 1 : 2)) {
         few.computeIfAbsent(members, absent -> new ArrayList<>()).add(group.getGroup());
       }
@@ -354,7 +361,7 @@ final class ClusterVerdict {
         last);
   }
 
-  /** For example {@code servers 1, 2 and 3}, or {@code server 1, 2 or 3}. */
+  /** Formats server names, for example {@code servers 1, 2 and 3} or {@code server 1, 2 or 3}. */
   private static String list(Collection<?> servers, String last) {
     List<String> texts = servers.stream().map(String::valueOf).toList();
     int most = texts.size() - 1;
@@ -368,7 +375,7 @@ final class ClusterVerdict {
                 texts.get(most));
   }
 
-  /** For example {@code groups 1-6, 9}. */
+  /** Formats group ids, for example {@code groups 1-6, 9}. */
   private static String groups(List<Integer> ids) {
     StringBuilder text = new StringBuilder(ids.size() == 1 ? "group " : "groups ");
     for (int i = 0; i < ids.size(); i++) {

@@ -11,30 +11,32 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a cluster has answered at one moment.
+ * The status that a cluster reported at one point in time.
  *
- * @param routing empty when the coordinator does not answer
- * @param balance empty when the coordinator does not answer, or is too old
- * @param problem why the coordinator does not answer; null: it does
+ * @param routing empty if the coordinator does not respond
+ * @param balance empty if the coordinator does not respond or runs an older version
+ * @param problem why the coordinator does not respond; null if it does
  */
 record ClusterView(
     List<Server> servers, Routing routing, BalanceReply balance, @Nullable String problem) {
-  /** Entries that a server may be behind at any moment: some seconds of work. */
+  /** Replication lag, in log entries, that counts as normal: a few seconds of work. */
   private static final double BEHIND_MAX = 10_000;
 
-  /** As metaservers keep for removals: with less they create nothing. */
+  /** The space that metaservers reserve for deletions; with less free space they reject creates. */
   private static final double FREE_FULL = 1L << 30;
 
   private static final double FREE_NEARLY_FULL = 2 * FREE_FULL;
 
-  /** Metaservers send one every second; after this gap the balancer stops using a server. */
+  /**
+   * Metaservers send a heartbeat every second; after this gap the balancer stops using a server.
+   */
   private static final Duration HEARTBEAT_GAP_MAX = Duration.ofSeconds(10);
 
   ClusterView {
     servers = List.copyOf(servers);
   }
 
-  /** The first that is true counts. */
+  /** A server's state; the first that applies is reported. */
   enum State {
     DOWN,
     CUT_OFF,
@@ -67,15 +69,16 @@ record ClusterView(
   }
 
   /**
-   * A metaserver.
+   * The status of one metaserver.
    *
-   * @param id 0: not known, for no leader tells
-   * @param leads raft groups, the coordinator's included
-   * @param groups of which it has a replica
-   * @param whole whether it has something of each group that is to be there
-   * @param behind entries that others have as rows and it has not, of all groups
-   * @param free bytes where its data directory is; null: it does not tell
-   * @param told what the coordinator knows of it; null: nothing, or that is too old
+   * @param id 0 if unknown because no leader reported it
+   * @param leads the Raft groups that it leads, including the coordinator
+   * @param groups number of groups of which it has a replica
+   * @param whole whether it has applied entries of every group assigned to it
+   * @param behind log entries, over all groups, that other servers have applied and it has not
+   * @param free free bytes on its data disk; null if not reported
+   * @param told the coordinator's information about it; null if there is none or the coordinator
+   *     runs an older version
    */
   record Server(
       int id,
@@ -108,7 +111,7 @@ record ClusterView(
       return isLeaving() ? State.LEAVING : State.UP;
     }
 
-    /** Whether it is running but its heartbeats do not reach the coordinator. */
+    /** Returns whether it is running but its heartbeats do not reach the coordinator. */
     boolean missesHeartbeats() {
       return answers && told != null && told.getSilentMillis() >= HEARTBEAT_GAP_MAX.toMillis();
     }
@@ -117,7 +120,7 @@ record ClusterView(
       return told != null && told.getLeaving();
     }
 
-    /** For how long it has been running, or silent when it is down; null: not known. */
+    /** Returns its uptime, or the time since its last heartbeat if it is down; null if unknown. */
     @Nullable Duration since() {
       if (told == null || !told.hasSilentMillis()) {
         return null;
@@ -130,7 +133,10 @@ record ClusterView(
           : Duration.ofMillis(told.getUpMillis() + told.getSilentMillis());
     }
 
-    /** Whether it was down before, too: the coordinator has had another leader until then. */
+    /**
+     * Returns whether the downtime is only a lower bound, because the server was already down when
+     * the coordinator's leader changed.
+     */
     boolean isDownForLonger() {
       return !answers && told != null && told.getUnheard();
     }

@@ -17,7 +17,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Rewrites files that were written in many pieces. */
+/** Rewrites fragmented files as fewer objects. */
 @Command(
     name = "compact",
     description = {

@@ -15,10 +15,10 @@ import picocli.CommandLine.Model.ArgSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
 /**
- * A file of {@code key = value} lines in which every option of a command can stand, by its long
- * name without the dashes. Options on the command line win. Lines are those of
- * java.util.Properties; what stands behind the separator is read by {@link ConfigValue}. Whatever
- * could be understood in two ways is refused, with its line: a wrong directory would be an empty
+ * A file of {@code key = value} lines that can set any option of a command, by its long name
+ * without the dashes. Command-line options take precedence. The line syntax is that of
+ * java.util.Properties; the text after the separator is parsed by {@link ConfigValue}. Ambiguous
+ * input is rejected with its line number, because a wrong directory would result in an empty
  * cluster.
  */
 final class ConfigFile implements CommandLine.IDefaultValueProvider {
@@ -54,7 +54,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     }
   }
 
-  /** Whether an odd number of backslashes ends a line that is no comment. */
+  /** Returns whether a non-comment line ends with an odd number of backslashes. */
   private static boolean isContinued(CharSequence logical) {
     String text = logical.toString();
     int end = text.length();
@@ -116,7 +116,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     } catch (IllegalArgumentException e) {
       throw wrong(line, key + " " + e.getMessage(), e);
     }
-    // Released versions took what was written to the letter, and may have made that directory.
+    // Released versions used the text literally, and may have created that directory.
     if (isPath && !value.equals(written) && Files.exists(Path.of(written))) {
       throw wrong(
           line,

@@ -3,7 +3,7 @@ package io.curvefs.client.cli;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** What a person means by the text behind {@code key =}. */
+/** Parses the text after {@code key =} in a configuration file. */
 final class ConfigValue {
   private static final Pattern QUOTED =
       Pattern.compile("([\"'])(.*?)\\1\\s*(#.*)?", Pattern.DOTALL);
@@ -12,11 +12,11 @@ final class ConfigValue {
   private ConfigValue() {}
 
   /**
-   * Without blanks around it, without a comment behind it, without its quotes; what stands in
-   * quotes is taken to the letter.
+   * Strips surrounding whitespace, a trailing comment and quotes; quoted text is taken literally.
    *
-   * @param isPath whether {@code ~/} is the home directory
-   * @throws IllegalArgumentException what is wrong with it, to be read behind the key
+   * @param isPath whether to expand {@code ~/} to the home directory
+   * @throws IllegalArgumentException if the value is invalid; the message is meant to follow the
+   *     key
    */
   static String read(String written, boolean isPath) {
     String text = written.strip();

@@ -22,7 +22,7 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Spec;
 
-/** The driver for Kubernetes, or the part of it that one pod runs. */
+/** Runs the Kubernetes CSI driver, or the part of it that belongs in one pod. */
 @Command(
     name = "csi",
     description = {
@@ -34,10 +34,10 @@ final class CsiCommand extends AdminCommand {
   private static final String SCHEME = "unix://";
   private static final String SHOWN = "curvefs csi";
 
-  /** The most that sockaddr_un holds. */
+  /** Maximum path length of a sockaddr_un. */
   private static final int SOCKET_BYTES_MAX = 107;
 
-  /** The services of a process, beside that of its identity. */
+  /** The services that a process provides in addition to the identity service. */
   enum Role {
     ALL,
     CONTROLLER,
@@ -106,7 +106,7 @@ final class CsiCommand extends AdminCommand {
     CsiServer server = new CsiServer(socket, services);
     Runtime.getRuntime().addShutdownHook(new Thread(server::close, "stop"));
     System.out.println("serving CSI at " + socket);
-    new CountDownLatch(1).await(); // until the process is ended
+    new CountDownLatch(1).await(); // block until the process is terminated
     return 0;
   }
 

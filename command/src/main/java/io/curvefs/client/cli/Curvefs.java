@@ -47,7 +47,7 @@ public final class Curvefs {
     ALL.runAndExit(args);
   }
 
-  /** As {@link Subcommands#run}. */
+  /** Runs a command line, as {@link Subcommands#run} does. */
   public static int run(String... args) {
     return ALL.run(args);
   }

@@ -23,34 +23,36 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a {@link ClusterCut} has of one file system, of all raft groups in one temporary store: it
- * need not fit into memory. For one thread.
+ * One file system's rows from a {@link ClusterCut}, merged from all Raft groups into a temporary
+ * on-disk store, so that they need not fit in memory. Not thread-safe.
  */
 final class CutFileSystem implements AutoCloseable {
   private static final long MEMORY_BYTES = 64L << 20;
 
-  /** Names garbage only, which nobody reads here. */
+  /** The log index is used only in the keys of garbage records, which are not read here. */
   private static final long ANY_LOG_INDEX = 1;
 
   private final int id;
   private final StoreResources resources = new StoreResources(MEMORY_BYTES, MEMORY_BYTES);
   private final StateStore store;
 
-  /** Apart from the store: those of several groups have the same key. */
+  /** Prepared transactions, kept outside the store because different groups use the same key. */
   private final List<View.Row> prepared = new ArrayList<>();
 
   private long inodes;
   private long trashedInodes;
 
   /**
-   * @param directory an empty one
+   * Creates the temporary store.
+   *
+   * @param directory an empty directory
    */
   CutFileSystem(int id, Path directory) throws IOException {
     this.id = id;
     this.store = StateStore.open(directory, resources, damage -> {});
   }
 
-  /** Of the keys that {@link #add} needs. */
+  /** Returns the prefixes of the keys that {@link #add} needs. */
   List<ByteString> prefixes() {
     return Stream.concat(
             Keys.tablesOf(id).stream(),
@@ -86,8 +88,9 @@ final class CutFileSystem implements AutoCloseable {
   }
 
   /**
-   * The files, once all rows are added. A change across groups that its home had decided is carried
-   * out in the others, as they were about to; one that was not decided never happened.
+   * Resolves prepared transactions and returns the namespace; call after all rows are added. A
+   * cross-group transaction that its home group had committed is applied, as the other groups were
+   * about to do. An undecided one is discarded.
    */
   Namespace settle() {
     for (View.Row row : prepared) {
@@ -106,18 +109,18 @@ final class CutFileSystem implements AutoCloseable {
     return new Namespace(store, id);
   }
 
-  /** Null: it was gone. */
+  /** Returns the file system's record, or null if it had been deleted. */
   @Nullable FileSystem fileSystem() {
     return store.get(Keys.fileSystem(id), FileSystem.parser());
   }
 
-  /** No session of the cluster had this id, or a higher one. */
+  /** Returns the next session id; no session of the cluster had this id or a higher one. */
   int nextSession() {
     Cluster cluster = store.get(Keys.cluster(), Cluster.parser());
     return cluster == null ? 0 : cluster.getNextSession();
   }
 
-  /** Outside of the trash. */
+  /** Returns the number of inodes, excluding those in the trash. */
   long inodes() {
     return inodes - trashedInodes;
   }

@@ -10,9 +10,9 @@ import java.util.Map;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
-/** What a defragmentation has found and done. For one thread. */
+/** Collects and prints the findings and results of a defragmentation. Not thread-safe. */
 final class DefragReport {
-  /** Files that are named on standard error; JSON has more. */
+  /** Maximum number of files listed on standard error; the JSON output lists more. */
   private static final int NAMED_MAX = 20;
 
   private static final int JSON_NAMES_MAX = 10_000;
@@ -62,7 +62,10 @@ final class DefragReport {
     nanos = System.nanoTime() - began;
   }
 
-  /** For example {@code 3 of 12 fragmented files, 1.2 MiB of 4.0 MiB, 90 MiB/s, 3 s left}. */
+  /**
+   * Formats the progress, for example {@code 3 of 12 fragmented files, 1.2 MiB of 4.0 MiB, 90
+   * MiB/s, 3 s left}.
+   */
   String progress() {
     return "%s of %s fragmented files, %s of %s, %s"
         .formatted(
@@ -81,7 +84,7 @@ final class DefragReport {
     return moved + skipped + failed;
   }
 
-  /** Rate, and the time that is left at this rate. */
+  /** Formats the transfer rate and the estimated time remaining. */
   String rate() {
     double seconds = Math.max(1, System.nanoTime() - began) / NANOS;
     double rate = bytesCopied / seconds;
@@ -93,7 +96,9 @@ final class DefragReport {
             .formatted(ByteSize.text(rate), TimeSpan.ofWork((long) (left / rate)), more);
   }
 
-  /** For example {@code 12 files, 3 of them fragmented; 40 extents, 80.0 per GiB}. */
+  /**
+   * Formats totals, for example {@code 12 files, 3 of them fragmented; 40 extents, 80.0 per GiB}.
+   */
   static String text(Totals totals) {
     return "%d files, %d of them fragmented; %s in %d extents, %.1f per GiB; %s to be moved"
         .formatted(

@@ -24,7 +24,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Writes the metadata of one file system as text. */
+/** Exports the metadata of one file system as JSON lines. */
 @Command(
     name = "dump",
     description = {
@@ -37,8 +37,9 @@ final class DumpCommand extends FileSystemCommand {
   static final String STANDARD_STREAM = "-";
 
   /**
-   * Metaservers hear of a release with their next beat, and end the round of garbage that they are
-   * in: until then they may delete what a compaction has replaced.
+   * Time for the metaservers to learn of a release with their next heartbeat and finish their
+   * current garbage collection round. Until then they may delete objects that a compaction
+   * replaced.
    */
   private static final Duration RELEASE_HEARD = Duration.ofSeconds(3);
 
@@ -67,7 +68,7 @@ final class DumpCommand extends FileSystemCommand {
       description = "Print the report as JSON; to standard error if FILE is '-'.")
   private boolean json;
 
-  /** What was written. */
+  /** Summary of a written dump. */
   private record Dumped(DumpHeader header, DumpTotals totals, long trashedInodes, Duration held) {}
 
   @Override
@@ -197,7 +198,7 @@ final class DumpCommand extends FileSystemCommand {
     }
   }
 
-  /** What the reports of both commands have. */
+  /** Returns the JSON fields common to the reports of dump and load. */
   static JsonObject describe(Path file, String name, DumpHeader header, DumpTotals totals) {
     return new JsonObject()
         .with("file", file.toString())
@@ -220,7 +221,10 @@ final class DumpCommand extends FileSystemCommand {
             totals.inodes() - totals.directories() - totals.files());
   }
 
-  /** A {@link PrintStream} keeps a full disk or a closed pipe to itself. */
+  /**
+   * Surfaces write errors, such as a full disk or a closed pipe, that a {@link PrintStream}
+   * swallows.
+   */
   private static final class CheckedOutput extends OutputStream {
     private final PrintStream stream;
 

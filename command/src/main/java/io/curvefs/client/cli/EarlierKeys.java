@@ -11,13 +11,15 @@ import tools.jackson.databind.node.ObjectNode;
 import tools.jackson.databind.node.StringNode;
 
 /**
- * JSON keys that scripts know from before there was one style, and the key in that style which
- * stands beside each. docs/reference/json.md has the style. The list does not grow: new keys follow
- * it. Pure.
+ * Maps legacy JSON keys, which existing scripts use, to the keys in the standard style that are
+ * printed alongside them. The style is defined in docs/reference/json.md. New keys follow it, so
+ * this list does not grow. Stateless.
  */
 final class EarlierKeys {
   /**
-   * @param value of that of the earlier key; missing: the key is left out
+   * The standard equivalent of a legacy key.
+   *
+   * @param value converts the legacy value; a missing node omits the key
    */
   private record Styled(String key, UnaryOperator<JsonNode> value) {}
 
@@ -66,7 +68,7 @@ final class EarlierKeys {
 
   private EarlierKeys() {}
 
-  /** Puts the styled key behind each earlier one, at any depth. */
+  /** Inserts the standard key after each legacy key, at any depth. */
   static void addStyled(JsonNode document) {
     document.forEach(EarlierKeys::addStyled);
     if (document instanceof ObjectNode object) {
@@ -101,7 +103,7 @@ final class EarlierKeys {
     return Map.entry(earlier, new Styled(key, value));
   }
 
-  /** Of seconds since 1970, of which 0 means: not yet. */
+  /** Converts seconds since the epoch to a timestamp; 0 means "not yet" and omits the key. */
   private static JsonNode time(JsonNode seconds) {
     return seconds.asLong() == 0
         ? MissingNode.getInstance()

@@ -10,11 +10,11 @@ import io.curvefs.proto.RemoveServer;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 
-/** Has the cluster empty a metaserver, and looks on. */
+/** Asks the cluster to drain a metaserver, and shows the progress. */
 final class EmptyingServer {
   private static final long LOOK_MILLIS = 500;
 
-  /** The cluster gives a copy up that stands still for two minutes, and begins it anew later. */
+  /** The cluster aborts a replica copy that stalls for two minutes, and restarts it later. */
   private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(10);
 
   /** Time without progress after which a new obstacle is printed; shorter waits are normal. */
@@ -35,9 +35,9 @@ final class EmptyingServer {
   }
 
   /**
-   * Returns when the cluster has forgotten it.
+   * Drains the server, and returns once it has been removed from the cluster.
    *
-   * @param isLost refuse it while it answers
+   * @param isLost the server has failed for good; the request is rejected if it still responds
    */
   void empty(boolean isLost) throws IOException, InterruptedException {
     EmptyServerRequest.Builder request = EmptyServerRequest.newBuilder().setLost(isLost);
@@ -98,7 +98,7 @@ final class EmptyingServer {
       if (e.refusal() != Refusal.BAD_REQUEST || request.getKeep()) {
         throw e;
       }
-      // The metaservers are of an earlier version, which lets one go that has nothing.
+      // Older metaservers cannot drain; they can only remove a server that has no replicas.
       client.ask(
           CoordinateRequest.newBuilder().setRemoveServer(RemoveServer.newBuilder().setId(id)),
           AdminClient.BOUND);

@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options for lists of paths: where a job's failures go, and what separates paths. */
+/** Options for path lists: the file that receives a job's failed paths, and the path separator. */
 final class FailedList {
   @Option(
       names = "--failed-to",
@@ -25,14 +25,14 @@ final class FailedList {
     return file != null;
   }
 
-  /** What stands behind each path of a list. */
+  /** Returns the character that terminates each path in a list. */
   char separator() {
     return nulls ? '\0' : '\n';
   }
 
   /**
-   * Writes what has failed, if that is wanted. Not after a job that did not come to its end: it
-   * would not be all that is left to do.
+   * Writes the failed paths, if requested. Skipped if the job ended early, because the list would
+   * omit the files that it never reached.
    */
   void write(WarmupHandle warmups, JobStatus job) throws IOException {
     if (file == null) {

@@ -8,7 +8,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.NotDirectoryException;
 import java.util.Map;
 
-/** Says in one line what java.nio says with the class of an exception. */
+/** Adds a one-line reason to java.nio exceptions that convey it only through their class. */
 final class Failures {
   private static final Map<Class<?>, String> REASONS =
       Map.of(

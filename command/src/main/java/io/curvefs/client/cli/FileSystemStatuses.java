@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 
-/** What the cluster says of file systems, as it is printed. */
+/** Fetches the status of file systems from the cluster and formats it for output. */
 final class FileSystemStatuses {
   private FileSystemStatuses() {}
 

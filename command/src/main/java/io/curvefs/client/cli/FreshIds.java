@@ -12,22 +12,25 @@ import java.time.Instant;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Sees to it that a cluster never gives a slice the id of one that a loaded file system has: its
- * objects would be overwritten. Ids are made of a session's id or of the time, and both only grow.
+ * Ensures that the cluster never reuses a slice ID of a loaded file system, which would overwrite
+ * its objects. Slice IDs derive from a session ID or from the time, and both only increase.
  */
 final class FreshIds {
-  /** Session ids run ahead of the clock where many mounts come at once. */
+  /** Session IDs run ahead of the clock when many mounts start at once. */
   private static final int SESSIONS_SKIPPED_MAX = 3600;
 
   private static final int WAIT_SECONDS_MAX = 60;
 
-  /** By which the clocks of metaservers may be behind that of the coordinator's leader. */
+  /** How far a metaserver's clock may lag behind that of the coordinator's leader. */
   private static final int SKEW_SECONDS = 5;
 
   private FreshIds() {}
 
   /**
-   * @param fileSystem just created, so that its time is that of the metaservers
+   * Waits or skips session IDs until new slice IDs exceed those in the dump.
+   *
+   * @param fileSystem must be newly created, so that its creation time is the metaservers' current
+   *     time
    */
   static void require(AdminClient client, FileSystem fileSystem, DumpedObjects objects)
       throws IOException {
@@ -48,7 +51,7 @@ final class FreshIds {
     }
   }
 
-  /** Returns its id: all later ones are higher. */
+  /** Opens and closes a session, and returns its ID. All later session IDs are higher. */
   private static int useSession(AdminClient client, FileSystem fileSystem) throws IOException {
     OpenSessionRequest.Builder open =
         OpenSessionRequest.newBuilder()

@@ -2,7 +2,7 @@ package io.curvefs.client.cli;
 
 import picocli.CommandLine.Command;
 
-/** File systems of a cluster. */
+/** Parent of the commands that manage a cluster's file systems. */
 @Command(
     name = "fs",
     description = "Create, list, inspect, configure and delete file systems.",

@@ -13,7 +13,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** Makes a file system in a bucket or on volumes. */
+/** Creates a file system in a bucket or on volumes. */
 @Command(
     name = "create",
     description = {

@@ -47,7 +47,10 @@ final class FsInfoCommand extends FileSystemCommand {
     return 0;
   }
 
-  /** What the trash holds. Without an answer all else is still worth showing. */
+  /**
+   * Adds the size of the trash. A failure is only reported, since the other information is still
+   * useful.
+   */
   private void addTrash(JsonObject described, FileSystem fileSystem) {
     if (fileSystem.getTrashSeconds() == 0) {
       return;

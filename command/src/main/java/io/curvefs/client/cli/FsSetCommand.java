@@ -17,7 +17,7 @@ final class FsSetCommand extends FileSystemCommand {
   @ArgGroup(exclusive = true, multiplicity = "1")
   private Setting setting = new Setting();
 
-  /** One at a time. */
+  /** Mutually exclusive options: one setting per invocation. */
   static final class Setting {
     @Option(
         names = "--trash",

@@ -6,8 +6,8 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 /**
- * Proves that each object of a file is in the bucket, or that each block of the volumes has one
- * owner or none.
+ * Verifies that every object referenced by a file is in the bucket, or that every volume block has
+ * at most one owner.
  */
 @Command(
     name = "fsck",

@@ -9,9 +9,12 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
-/** What is found when the space of a file system on volumes is checked. */
+/** The result of checking the space allocation of a file system on volumes. */
 public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanVerdict loans) {
-  /** What went from one to another between two questions looks as if both had it, or none. */
+  /**
+   * Blocks that move between Raft groups during a check appear to have two owners or none, so the
+   * check is retried.
+   */
   private static final int LOOKS_MAX = 5;
 
   private static final int PAUSE_SECONDS = 1;
@@ -22,7 +25,8 @@ public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanV
     VolumeSpace space = new VolumeSpace(client, routing);
     for (int look = 1; ; look++) {
       Map<Integer, SpaceCheck> checks = space.check();
-      // In this order: what a raft group got meanwhile is not taken for somebody else's.
+      // The order matters: blocks that a Raft group acquired in between must not count as another
+      // group's.
       List<Owned> held = space.owned();
       FsckReport report =
           new FsckReport(
@@ -34,7 +38,7 @@ public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanV
     }
   }
 
-  /** Whether nobody has what is another's. */
+  /** Returns whether no Raft group holds blocks that belong to another. */
   private boolean isSettled() {
     return loans.isSettled() && raftGroups.stream().allMatch(verdict -> verdict.stray() == 0);
   }
@@ -46,7 +50,7 @@ public record FsckReport(String fileSystem, List<SpaceVerdict> raftGroups, LoanV
         .toList();
   }
 
-  /** For scripts. */
+  /** Returns the report as JSON. */
   JsonObject described() {
     return new JsonObject()
         .with("file_system", fileSystem)

@@ -22,7 +22,7 @@ import java.util.TreeMap;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** Objects that were uploaded and never became part of a file. */
+/** Finds and deletes leaked objects, which were uploaded but never committed to a file. */
 @Command(
     name = "gc",
     description = {
@@ -33,7 +33,7 @@ import picocli.CommandLine.Option;
           + " are kept. See docs/operating/inspect.md."
     })
 final class GcCommand extends FileSystemCommand {
-  /** A mount that has lost its session for less than this is nothing rare. */
+  /** It is common for a mount to lose its session for less than this. */
   private static final Duration AGE_MIN = Duration.ofHours(1);
 
   private static final int KEYS_IN_JSON_MAX = 10_000;
@@ -69,7 +69,7 @@ final class GcCommand extends FileSystemCommand {
 
   private final List<String> keys = new ArrayList<>();
 
-  /** What stays for one journal. */
+  /** The objects retained for one write-back journal. */
   private record Kept(String journal, String place, long objects, long bytes) {
     Kept plus(Kept more) {
       return new Kept(journal, place, objects + more.objects, bytes + more.bytes);

@@ -12,13 +12,13 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 
 /**
- * A list that a user gives, to be read more than once. A pipe can be read once only: what is no
- * regular file goes to a temporary file first, which nobody else sees and which ends with this.
+ * A user-supplied list that can be read more than once. Input other than a regular file, such as a
+ * pipe, is first spooled to an unlinked temporary file, which is freed on close.
  */
 final class GivenList implements AutoCloseable {
   private static final String STANDARD_INPUT = "-";
 
-  /** Enough to see how a list was saved. */
+  /** Enough to detect the list's encoding and line endings. */
   private static final int BEGINNING_BYTES = 64 << 10;
 
   private final FileChannel channel;
@@ -28,6 +28,8 @@ final class GivenList implements AutoCloseable {
   }
 
   /**
+   * Opens a list.
+   *
    * @param list a file, or {@code -} for standard input
    */
   static GivenList open(String list) throws IOException {
@@ -43,7 +45,10 @@ final class GivenList implements AutoCloseable {
     }
   }
 
-  /** As {@link #open}, for a list of lines, which may come from an editor of another system. */
+  /**
+   * Like {@link #open}, for a list of lines that may have been saved by an editor on another
+   * operating system.
+   */
   static GivenList ofLines(String list) throws IOException {
     GivenList given = open(list);
     TypedLines typed = TypedLines.of(given.fromTheBeginning().readNBytes(BEGINNING_BYTES));
@@ -65,7 +70,7 @@ final class GivenList implements AutoCloseable {
     FileChannel channel =
         FileChannel.open(temporary, StandardOpenOption.READ, StandardOpenOption.WRITE);
     try {
-      Files.delete(temporary); // what is open stays, however this process ends
+      Files.delete(temporary); // the open file stays usable, and is freed however the process exits
       content.writeTo(Channels.newOutputStream(channel));
       return new GivenList(channel);
     } catch (IOException | RuntimeException | Error e) {
@@ -78,7 +83,7 @@ final class GivenList implements AutoCloseable {
     return channel.size() == 0;
   }
 
-  /** All of it, from the beginning; one at a time, and not to be closed. */
+  /** Returns a stream over the whole list. Use only one stream at a time, and do not close it. */
   InputStream fromTheBeginning() throws IOException {
     return new BufferedInputStream(Channels.newInputStream(channel.position(0)));
   }

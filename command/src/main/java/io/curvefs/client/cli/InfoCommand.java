@@ -33,7 +33,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Where a file is, and whose an object is. */
+/** Shows where a file is stored, or which files use an object. */
 @Command(
     name = "info",
     description = {
@@ -47,7 +47,7 @@ import picocli.CommandLine.Parameters;
 final class InfoCommand extends PathCommand {
   private static final Pattern INODE = Pattern.compile("[0-9]+");
 
-  /** Whatever tools put before a key, such as s3://bucket/. */
+  /** Accepts any prefix that tools put before a key, such as s3://bucket/. */
   private static final Pattern OBJECT =
       Pattern.compile(
           "(?:(?:.*/)?([0-9a-f-]{36})/data/[0-9a-f]{2}/)?([0-7][0-9a-f]{15})_([0-9]{1,2})_([1-9][0-9]{0,6})");
@@ -98,7 +98,9 @@ final class InfoCommand extends PathCommand {
     return 0;
   }
 
-  /** All names are searched only where that cannot be helped. */
+  /**
+   * Resolves the inode and its paths. Searches the directory tree only when that is unavoidable.
+   */
   private NamedInode named(InodeReads reads, @Nullable Mounted mounted, WorkProgress progress)
       throws IOException {
     boolean isNumber = what != null && INODE.matcher(what).matches();

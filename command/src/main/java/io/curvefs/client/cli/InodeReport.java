@@ -26,7 +26,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 
-/** What {@code info} says of an inode: its attributes, and where its metadata and its bytes are. */
+/**
+ * The output of {@code info} for an inode: its attributes and the locations of its metadata and
+ * data.
+ */
 final class InodeReport {
   private static final int VOLUME_SHIFT = 48;
 
@@ -42,15 +45,17 @@ final class InodeReport {
   private boolean shared;
 
   /**
-   * Bytes of the file that lie one behind the other.
+   * A contiguous range of the file.
    *
-   * @param place the key of an object, or the URI of a volume
-   * @param placeOffset where they begin there
+   * @param place an object key or a volume URI
+   * @param placeOffset the offset of the range in that object or volume
    */
   private record Piece(long offset, long length, String place, long placeOffset) {}
 
   /**
-   * @param piecesMax that are told one by one
+   * Collects the report.
+   *
+   * @param piecesMax the maximum number of extents to list
    */
   InodeReport(InodeReads reads, NamedInode named, int piecesMax) throws IOException {
     this.named = named;
@@ -135,7 +140,7 @@ final class InodeReport {
         : inode.getPoolSet();
   }
 
-  /** Programs may set times beyond every calendar. */
+  /** Clamps the time, because programs can set values outside the range of {@code Instant}. */
   private static String time(Timestamp time) {
     long seconds =
         Math.max(

@@ -3,17 +3,17 @@ package io.curvefs.client.cli;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 
-/** For commands that go on until somebody has seen enough: Ctrl-C ends them with status 0. */
+/** Supports commands that run until the user stops them: Ctrl-C exits with status 0. */
 final class Interruptible {
   private Interruptible() {}
 
-  /** What goes on. */
+  /** The long-running body of a command. */
   @FunctionalInterface
   interface Work {
     void run() throws IOException;
   }
 
-  /** Waits for a moment of {@link System#nanoTime}. */
+  /** Sleeps until the given {@link System#nanoTime} value. */
   static void pause(long untilNanos) throws IOException {
     try {
       TimeUnit.NANOSECONDS.sleep(untilNanos - System.nanoTime());
@@ -23,7 +23,7 @@ final class Interruptible {
     }
   }
 
-  /** Runs the work; SIGINT or SIGTERM meanwhile ends the process in order. */
+  /** Runs the work. SIGINT or SIGTERM during it flushes the output and exits with status 0. */
   static void run(Work work) throws IOException {
     Thread hook =
         new Thread(

@@ -5,12 +5,15 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.SerializationFeature;
 import tools.jackson.databind.json.JsonMapper;
 
-/** JSON for scripts, in the style of docs/reference/json.md. */
+/** Prints JSON output for scripts, following the conventions of docs/reference/json.md. */
 public final class Json {
   private static final JsonMapper MAPPER =
       JsonMapper.builder().enable(SerializationFeature.INDENT_OUTPUT).build();
 
-  /** In a name that is not UTF-8, see {@link io.curvefs.client.text.RawText}. */
+  /**
+   * Matches an escaped byte of a name that is not valid UTF-8; see {@link
+   * io.curvefs.client.text.RawText}.
+   */
   private static final Pattern BYTE = Pattern.compile("[\\x{DC80}-\\x{DCFF}]");
 
   private Json() {}

@@ -2,7 +2,7 @@ package io.curvefs.client.cli;
 
 import java.util.LinkedHashMap;
 
-/** Members for {@link Json}, in the order in which they are given. */
+/** A JSON object for {@link Json} that keeps its members in insertion order. */
 final class JsonObject extends LinkedHashMap<String, Object> {
   private static final long serialVersionUID = 1;
 
@@ -11,7 +11,7 @@ final class JsonObject extends LinkedHashMap<String, Object> {
     return this;
   }
 
-  /** As {@link #with}; else the member is absent. */
+  /** Like {@link #with}, but omits the member if the condition is false. */
   JsonObject withIf(boolean isKnown, String key, Object value) {
     return isKnown ? with(key, value) : this;
   }

@@ -7,7 +7,10 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** Where the objects of a dump are now; what is not said is as in the dump. */
+/**
+ * Options for the current location of a dump's objects. Unset options default to the values in the
+ * dump.
+ */
 final class LoadBucket {
   @Option(
       names = "--bucket",
@@ -33,7 +36,9 @@ final class LoadBucket {
   @Mixin private BucketKeys keys;
 
   /**
-   * @param kept the keys that count where none are given
+   * Merges the options with the dump's bucket settings.
+   *
+   * @param kept supplies the access keys if none are given
    */
   ObjectStoreConfig config(DumpHeader.Bucket dumped, ObjectStoreConfig kept) {
     keys.requirePair();
@@ -54,7 +59,10 @@ final class LoadBucket {
     return store.build();
   }
 
-  /** Whether it is the dump's by its name; another name may lead to the same objects too. */
+  /**
+   * Returns whether the endpoint and bucket name match the dump's. A different name may still lead
+   * to the same objects.
+   */
   static boolean isOf(DumpHeader.Bucket dumped, ObjectStoreConfig store) {
     return place(dumped.endpoint(), dumped.name())
         .equals(place(store.getEndpoint(), store.getBucket()));

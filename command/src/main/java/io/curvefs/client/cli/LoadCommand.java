@@ -45,8 +45,9 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /**
- * Makes a file system of a dump and of the objects that it names. Until its last step the file
- * system does not own them ({@link ParkedBucket}), so nothing that goes wrong before costs one.
+ * Creates a file system from a dump and the objects that it references. The file system does not
+ * own the objects until the last step ({@link ParkedBucket}), so an earlier failure cannot delete
+ * any of them.
  */
 @Command(
     name = "load",
@@ -58,7 +59,7 @@ import picocli.CommandLine.Parameters;
           + " can be run again. See docs/operating/dump.md."
     })
 final class LoadCommand extends FileSystemCommand {
-  /** As it is shown among the mounts. */
+  /** The name under which the load's session appears in the list of mounts. */
   static final String SESSION = "curvefs load";
 
   private static final int LACKING_NAMED_MAX = 1000;
@@ -103,7 +104,7 @@ final class LoadCommand extends FileSystemCommand {
   @Option(names = "--json", description = "Print the report as JSON.")
   private boolean json;
 
-  /** A file system of this cluster that has the dump's uuid, and does not own its objects. */
+  /** A file system in this cluster that has the dump's UUID and does not own its objects. */
   private record Parked(FileSystem fileSystem, ParkedBucket bucket) {}
 
   @Override
@@ -150,7 +151,7 @@ final class LoadCommand extends FileSystemCommand {
     }
   }
 
-  /** What cannot be read twice is kept in a temporary file. */
+  /** Validates the dump. Input that cannot be read twice is spooled to a temporary file. */
   private DumpFile check(Cleanup cleanup) throws IOException {
     boolean isStandardInput = file.toString().equals(DumpCommand.STANDARD_STREAM);
     Path readable = file;
@@ -175,9 +176,10 @@ final class LoadCommand extends FileSystemCommand {
   }
 
   /**
-   * What an earlier load has left, one that is being deleted, or the released file system itself.
+   * Finds a detached file system with the dump's UUID: the remains of an earlier load, one that is
+   * being deleted, or the released original.
    *
-   * @throws IOException when another is in the way
+   * @throws IOException if another file system conflicts with the load
    */
   private @Nullable Parked left(AdminClient client, DumpHeader header) throws IOException {
     Parked left = null;
@@ -201,7 +203,7 @@ final class LoadCommand extends FileSystemCommand {
       } else if (parked.reason() == ParkedBucket.Reason.LOADING || isBeingDeleted(other)) {
         left = new Parked(other, parked);
       } else if (hasName && parked.token().equals(header.release())) {
-        // its keys
+        // includes its access keys
         left = new Parked(client.route(name, CommandTimeouts.SHORT).getFileSystem(), parked);
       } else {
         throw new IOException(
@@ -217,15 +219,18 @@ final class LoadCommand extends FileSystemCommand {
     return fileSystem.getState() == FileSystem.State.DELETING;
   }
 
-  /** Whether it is what was dumped: it need only own its objects again. */
+  /**
+   * Returns whether this is the dumped file system itself, which only needs to regain ownership of
+   * its objects.
+   */
   private static boolean isTakenBack(Parked left) {
     return left.bucket.reason() == ParkedBucket.Reason.RELEASED && !isBeingDeleted(left.fileSystem);
   }
 
   /**
-   * Names why the objects have no owner, see {@link LoadNotes}.
+   * Returns an ID for the event that left the objects without an owner; see {@link LoadNotes}.
    *
-   * @throws IOException when they may have one
+   * @throws IOException if they may still have an owner
    */
   private String occasion(DumpHeader header, ObjectStoreConfig store, boolean isSameBucket)
       throws IOException {
@@ -249,7 +254,10 @@ final class LoadCommand extends FileSystemCommand {
     return UUID.nameUUIDFromBytes(place.getBytes(StandardCharsets.UTF_8)).toString();
   }
 
-  /** Returns the first paths of files whose objects the bucket lacks. */
+  /**
+   * Checks the bucket for the dump's objects, and returns the first paths of files with missing
+   * objects.
+   */
   private List<String> compare(DumpFile dump, ObjectStore objects, ObjectStoreConfig store)
       throws IOException {
     String uuid = dump.header().uuid();
@@ -286,7 +294,7 @@ final class LoadCommand extends FileSystemCommand {
     return List.copyOf(lacking);
   }
 
-  /** Makes the file system with all of its files. */
+  /** Creates the file system and all of its files. */
   private Parked fill(
       AdminClient client,
       DumpFile dump,
@@ -310,7 +318,8 @@ final class LoadCommand extends FileSystemCommand {
                     .setObjectStore(store)
                     .setCacheCluster(cacheCluster)
                     .setTrashSeconds(dump.header().trashSeconds()));
-    try (Cleanup session = new Cleanup()) { // also on Ctrl-C: the next load need not wait for it
+    // also closed on Ctrl-C, so the next load need not wait for it to expire
+    try (Cleanup session = new Cleanup()) {
       MetaClient meta = session.add(connect(name, SESSION));
       FileSystem made = meta.fileSystem();
       if (!parked.equals(ParkedBucket.of(made))) {

@@ -10,15 +10,17 @@ import java.util.Map;
 import java.util.Optional;
 
 /**
- * Whether raft groups agree on what they have lent each other.
+ * The result of checking that Raft groups agree on the blocks they have lent each other.
  *
- * @param lent blocks
- * @param onTheWay blocks that are lent, and not in the borrower's hands
- * @param problems what is wrong, in words
+ * @param lent the number of blocks lent
+ * @param onTheWay the number of blocks lent but not held by the borrower
+ * @param problems descriptions of the inconsistencies
  */
 record LoanVerdict(long lent, long onTheWay, List<String> problems) {
   /**
-   * @param checks what each raft group has found
+   * Compares the records of all lenders and borrowers.
+   *
+   * @param checks the check result of each Raft group
    */
   static LoanVerdict of(Map<Integer, SpaceCheck> checks) {
     long lent = 0;
@@ -51,12 +53,12 @@ record LoanVerdict(long lent, long onTheWay, List<String> problems) {
         .orElse(LoanCheck.getDefaultInstance());
   }
 
-  /** Whether all agree. */
+  /** Returns whether all loans match and no blocks are in transit. */
   boolean isSettled() {
     return onTheWay == 0 && problems.isEmpty();
   }
 
-  /** What is no problem. */
+  /** Returns an informational summary of the loans, if there are any. */
   Optional<String> news() {
     String coming = ", of which %s is in transit and returns to the lender within a minute";
     String rest = onTheWay == 0 ? "" : coming.formatted(text(onTheWay));

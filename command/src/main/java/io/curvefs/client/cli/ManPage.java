@@ -11,18 +11,18 @@ import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Model.OptionSpec;
 
 /**
- * The page of one command, in the macros of man(7). The generator of picocli writes AsciiDoc, which
- * would take Ruby to make a page of.
+ * The man page of one command, in man(7) macros. Picocli's generator is not used because it writes
+ * AsciiDoc, which needs Ruby to convert.
  *
- * @param typed the words that run the command
+ * @param typed the command as the user types it
  */
 record ManPage(CommandLine command, String typed, int section) {
-  /** Such as {@code curvefs-fs-create}. */
+  /** Returns the page name, such as {@code curvefs-fs-create}. */
   static String name(CommandLine command) {
     return command.getCommandSpec().qualifiedName("-");
   }
 
-  /** Those that its help lists, each once. */
+  /** Returns the subcommands listed in the command's help, without duplicates. */
   static List<CommandLine> subcommands(CommandLine command) {
     return command.getSubcommands().values().stream()
         .distinct()
@@ -32,14 +32,14 @@ record ManPage(CommandLine command, String typed, int section) {
 
   String roff(String version, String date) {
     CommandSpec spec = command.getCommandSpec();
-    spec.usageMessage().width(1000); // man breaks the lines
+    spec.usageMessage().width(1000); // man wraps the lines itself
     Help help = new Help(spec, Help.defaultColorScheme(Help.Ansi.OFF));
     String name = typed.replace(' ', '-');
     List<String> lines = new ArrayList<>();
     lines.add(
         ".TH %s %d %s \"curvefs %s\" CurveFS"
             .formatted(name.toUpperCase(Locale.ROOT), section, date, version));
-    lines.addAll(List.of(".nh", ".ad l")); // options and paths are copied from it
+    lines.addAll(List.of(".nh", ".ad l")); // no hyphenation: users copy options and paths
     lines.addAll(List.of(".SH NAME", escaped(name) + " \\- " + escaped(summary(command))));
     String arguments = flowed(help.synopsis(0)).substring(spec.qualifiedName().length());
     lines.addAll(List.of(".SH SYNOPSIS", bold(typed) + escaped(arguments)));
@@ -81,7 +81,7 @@ record ManPage(CommandLine command, String typed, int section) {
     }
   }
 
-  /** It is laid out by hand, and stays so. */
+  /** Adds the footer, preserving its layout. */
   private static void addFooter(List<String> lines, Help help) {
     String footer = (help.footerHeading() + help.footer()).strip();
     if (!footer.isEmpty()) {
@@ -95,12 +95,12 @@ record ManPage(CommandLine command, String typed, int section) {
     return flowed(String.join(" ", command.getCommandSpec().usageMessage().description()));
   }
 
-  /** The first sentence. */
+  /** Returns the first sentence of the description. */
   static String summary(CommandLine command) {
     return description(command).replaceFirst("\\.( .*)?$", "");
   }
 
-  /** As one line; picocli reads texts as formats. */
+  /** Joins the text into one line, and undoes picocli's format escapes. */
   private static String flowed(String text) {
     return text.replace("%n", " ").replace("%%", "%").replaceAll("\\s+", " ").strip();
   }
@@ -109,7 +109,7 @@ record ManPage(CommandLine command, String typed, int section) {
     return "\\fB" + escaped(text) + "\\fR";
   }
 
-  /** A line that is printed as it is, whatever it begins with. */
+  /** Escapes a line so that roff prints it verbatim, whatever its first character. */
   static String escaped(String line) {
     StringBuilder roff = new StringBuilder(line.isEmpty() || line.startsWith(".") ? "\\&" : "");
     line.codePoints()

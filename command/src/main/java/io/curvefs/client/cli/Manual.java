@@ -8,8 +8,8 @@ import picocli.AutoComplete;
 import picocli.CommandLine;
 
 /**
- * Writes man pages and the completion for bash, for {@code bin/package}. Both are made of what
- * {@code --help} is made of, so a new command or option is in them without a change here.
+ * Generates man pages and bash completion for {@code bin/package}. Both use the same model as
+ * {@code --help}, so new commands and options appear automatically.
  */
 public final class Manual {
   private final Path share;
@@ -17,7 +17,9 @@ public final class Manual {
   private final String date;
 
   /**
-   * @param share stands for {@code /usr/share}
+   * Creates a generator.
+   *
+   * @param share the directory that is installed as {@code /usr/share}
    */
   Manual(Path share, String version, String date) {
     this.share = share;
@@ -25,7 +27,7 @@ public final class Manual {
     this.date = date;
   }
 
-  /** Takes the directory, the version and its date. */
+  /** Takes the output directory, the version and the version's date as arguments. */
   public static void main(String[] args) throws IOException {
     new Manual(Path.of(args[0]), args[1], args[2]).write();
   }
@@ -35,7 +37,8 @@ public final class Manual {
     writePages(all);
     CommandLine mount = Objects.requireNonNull(all.getSubcommands().get("mount"));
     write("man/man8/mount.curvefs.8", new ManPage(mount, "mount.curvefs", 8).roff(version, date));
-    String completion = AutoComplete.bash("curvefs", all).replaceFirst("^#!.*\n", ""); // is sourced
+    // the script is sourced
+    String completion = AutoComplete.bash("curvefs", all).replaceFirst("^#!.*\n", "");
     write("bash-completion/completions/curvefs", completion);
   }
 

@@ -24,13 +24,13 @@ import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Asks memcached servers who they are and how full, in memcached's text protocol (its {@code
- * doc/protocol.txt}: version, stats), once for a command.
+ * Queries the version and memory usage of memcached servers, once per command. Uses the version and
+ * stats commands of the text protocol (memcached's {@code doc/protocol.txt}).
  */
 final class MemcachedProbe {
   private static final Duration CONNECT_MAX = Duration.ofSeconds(2);
 
-  /** Of all answers of one server. */
+  /** Total timeout for all responses of one server. */
   private static final Duration ANSWERS_MAX = Duration.ofSeconds(2);
 
   private static final int LINE_BYTES_MAX = 1024;
@@ -62,13 +62,16 @@ final class MemcachedProbe {
       return problem == null;
     }
 
-    /** Whether parts of blocks, as mounts store them, are too large for it. */
+    /**
+     * Returns whether the server's item size limit is too small for the block parts that mounts
+     * store.
+     */
     boolean isNarrow() {
       return answers() && itemBytesMax < MemcachedTier.ITEM_BYTES_MIN;
     }
   }
 
-  /** Asks all of them at the same time; the states are in the order of the servers. */
+  /** Probes the servers in parallel, and returns the results in the same order. */
   static List<State> askAll(List<HostPort> servers) throws IOException {
     if (servers.isEmpty()) {
       return List.of();
@@ -138,7 +141,7 @@ final class MemcachedProbe {
     return Long.parseLong(value);
   }
 
-  /** Questions and answers over one connection, each line and all of them together bounded. */
+  /** A request/response connection that limits the length of each line and the total time. */
   private static final class Conversation {
     private final Socket socket;
     private final InputStream in;

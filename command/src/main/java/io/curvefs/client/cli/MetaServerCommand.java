@@ -22,7 +22,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Spec;
 
-/** Runs one metaserver until it is ended. */
+/** Runs one metaserver until the process is stopped. */
 @Command(
     name = "metaserver",
     description =
@@ -214,7 +214,7 @@ final class MetaServerCommand implements Callable<Integer> {
                 },
                 "stop"));
     announce.run();
-    new CountDownLatch(1).await(); // until the process is ended
+    new CountDownLatch(1).await(); // until the process is stopped
     return 0;
   }
 }

@@ -19,7 +19,10 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
 
-/** Mounts, and stays until the unmount. {@code bin/mount.curvefs} puts it into the background. */
+/**
+ * Mounts a file system and serves it until it is unmounted. {@code bin/mount.curvefs} runs it in
+ * the background.
+ */
 @Command(
     name = "mount",
     description =
@@ -69,7 +72,7 @@ final class MountCommand implements Callable<Integer> {
         .usageMessage()
         .footer(
             OptionHelp.lines().stream()
-                .map(line -> line.replace("%", "%%")) // picocli reads formats
+                .map(line -> line.replace("%", "%%")) // picocli treats these as format strings
                 .toArray(String[]::new));
   }
 
@@ -96,7 +99,7 @@ final class MountCommand implements Callable<Integer> {
     if (!foreground) {
       mount.leaveWorkingDirectory();
     }
-    // Whoever waits for the mount, waits for this line, and longer after each "mounting".
+    // The launcher waits for this line; each "mounting" line extends its timeout.
     System.out.println("mounted");
     if (!foreground) {
       System.out.close();
@@ -106,9 +109,9 @@ final class MountCommand implements Callable<Integer> {
   }
 
   /**
-   * Tells who waits for the mount; in the foreground the log does.
+   * Reports progress and warnings to the launching process. In the foreground, the log does that.
    *
-   * @param isAwaited somebody waits for the word "mounted"
+   * @param isAwaited whether a launcher is waiting for the line "mounted"
    */
   private record Teller(boolean isAwaited) implements MountProcess.Watcher {
     @Override
@@ -129,7 +132,7 @@ final class MountCommand implements Callable<Integer> {
   private static void stop(MountProcess mount) {
     try {
       mount.stop();
-    } catch (Exception e) { // the process ends all the same
+    } catch (Exception e) { // the process exits anyway
       log.error("the mount did not shut down cleanly", e);
     }
   }

@@ -13,13 +13,16 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 
-/** Finds the process of a mount that does not answer, by what it was started with; see proc(5). */
+/** Finds the process of an unresponsive mount by its command line; see proc(5). */
 final class MountingProcess {
   private static final Path PROC = Path.of("/proc");
 
   private MountingProcess() {}
 
-  /** The youngest process that mounts there: an older one's mount was taken out of the tree. */
+  /**
+   * Returns the newest process that serves the mount point. The mounts of older ones have been
+   * detached.
+   */
   static Optional<ProcessHandle> of(Path mountPoint) {
     return ProcessHandle.allProcesses()
         .filter(process -> mounts(PROC.resolve(Long.toString(process.pid())), mountPoint))
@@ -27,8 +30,8 @@ final class MountingProcess {
   }
 
   /**
-   * Where a process has its write-back journal, by the files that it holds open; empty: it has
-   * none, or it is somebody else's process.
+   * Finds the directory of a process's write-back journal from its open files. Empty if it has no
+   * journal or belongs to another user.
    */
   static Optional<Path> journal(ProcessHandle process) {
     Path descriptors = PROC.resolve(Long.toString(process.pid())).resolve("fd");
@@ -43,8 +46,8 @@ final class MountingProcess {
   }
 
   /**
-   * Whether a process has done all it had to. The kernel keeps what is left of it as long as a disk
-   * that hangs keeps one of its threads.
+   * Returns whether the process has exited, counting zombies. The kernel keeps a zombie for as long
+   * as one of its threads is blocked on a hung disk.
    */
   static boolean hasExited(ProcessHandle process) {
     try {
@@ -59,7 +62,7 @@ final class MountingProcess {
     try {
       return Optional.of(Files.readSymbolicLink(descriptor));
     } catch (IOException e) {
-      return Optional.empty(); // closed meanwhile
+      return Optional.empty(); // the descriptor was closed concurrently
     }
   }
 
@@ -75,7 +78,7 @@ final class MountingProcess {
           && words.subList(command + 1, words.size()).stream()
               .anyMatch(word -> names(word, process, mountPoint));
     } catch (IOException e) {
-      return false; // it has ended, or it is somebody else's
+      return false; // the process has exited or belongs to another user
     }
   }
 
@@ -84,7 +87,10 @@ final class MountingProcess {
         .equals(Files.readSymbolicLink(PROC.resolve("self/ns/mnt")));
   }
 
-  /** Whether a word of a command line names the mount point, from where its process stands. */
+  /**
+   * Returns whether a command-line argument resolves to the mount point, relative to the process's
+   * working directory.
+   */
   private static boolean names(String word, Path process, Path mountPoint) {
     try {
       Path named =

@@ -12,12 +12,12 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * An inode with its paths, as commands print it.
+ * An inode with its paths, for command output.
  *
  * @param paths see {@link InodePaths#of(Collection)}
  */
 record NamedInode(Inode inode, List<String> paths) {
-  /** Those that still exist, in the order of their paths. */
+  /** Returns the given inodes that still exist, sorted by path. */
   static List<NamedInode> all(InodeReads reads, Collection<Long> ids, WorkProgress progress)
       throws IOException {
     List<Inode> inodes = reads.inodes(ids);
@@ -32,7 +32,7 @@ record NamedInode(Inode inode, List<String> paths) {
     return inode.getId();
   }
 
-  /** For scripts. */
+  /** Returns the inode as JSON. */
   JsonObject described() {
     return new JsonObject()
         .with("inode", id())
@@ -41,7 +41,7 @@ record NamedInode(Inode inode, List<String> paths) {
             "state", inode.hasTrashed() ? "trashed" : inode.getNlink() == 0 ? "removed" : "named");
   }
 
-  /** For a terminal. */
+  /** Formats the inode for a terminal. */
   @Override
   public String toString() {
     String names = paths.isEmpty() ? "inode " + id() : Printable.of(String.join(", ", paths));

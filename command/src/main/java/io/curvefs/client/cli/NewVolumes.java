@@ -26,19 +26,19 @@ import java.util.UUID;
 import java.util.function.Predicate;
 
 /**
- * Devices that are about to become volumes of a file system. All are looked at before the first is
- * written to. What was written can be taken back for as long as the file system does not have it.
+ * Formats devices as volumes of a file system. All devices are checked before the first is written.
+ * Formatting can be rolled back until the volumes are registered with the file system.
  */
 final class NewVolumes implements AutoCloseable {
-  /** A header, and one whole block group. */
+  /** The minimum size: a header and one full block group. */
   static final long BYTES_MIN =
       VolumeLayout.HEADER_BYTES + (long) VolumeLayout.GROUP_BLOCKS * VolumeLayout.BLOCK_BYTES;
 
   /**
-   * Between the last look at an unused device and the header on it lie milliseconds. Who has
-   * written one waits longer, and has the device if the header is still its own then: everybody
-   * else finds it in use. (M. Fischer's algorithm, in L. Lamport, A Fast Mutual Exclusion
-   * Algorithm, 1987)
+   * Only milliseconds pass between checking that a device is unused and writing its header. The
+   * writer then waits for this longer time, and owns the device if the header is still its own;
+   * later commands find the device in use. (M. Fischer's algorithm, in L. Lamport, A Fast Mutual
+   * Exclusion Algorithm, 1987)
    */
   private static final Duration CONTEST = Duration.ofMillis(500);
 
@@ -46,9 +46,10 @@ final class NewVolumes implements AutoCloseable {
   private final List<Formatted> formatted = new ArrayList<>();
 
   /**
-   * A device that was written to.
+   * A device whose header was written.
    *
-   * @param before what was there: it may become a volume after all, if it is another command's
+   * @param before the previous header, which may belong to a concurrent command and still become a
+   *     volume
    */
   private record Formatted(
       BlockDevice device, VolumeHeader header, Optional<VolumeHeader> before) {}
@@ -56,7 +57,9 @@ final class NewVolumes implements AutoCloseable {
   private NewVolumes() {}
 
   /**
-   * @throws IOException when one cannot be opened, or is too small
+   * Opens the devices.
+   *
+   * @throws IOException if one cannot be opened or is too small
    */
   static NewVolumes open(List<String> uris) throws IOException {
     NewVolumes opened = new NewVolumes();
@@ -85,10 +88,10 @@ final class NewVolumes implements AutoCloseable {
   }
 
   /**
-   * Makes sure that none is used by a file system of this cluster: not even by force.
+   * Rejects devices that a file system of this cluster uses, even with {@code --force}.
    *
    * @param known all file systems of the cluster
-   * @param leftovers of earlier attempts are no volumes that anybody uses
+   * @param leftovers matches headers left by earlier attempts, which do not count as in use
    */
   void refuseUsed(List<FileSystem> known, Predicate<VolumeHeader> leftovers) throws IOException {
     for (BlockDevice device : devices.values()) {
@@ -109,12 +112,12 @@ final class NewVolumes implements AutoCloseable {
   }
 
   /**
-   * Writes the headers, in the order in which the devices were named.
+   * Writes the headers, in the order in which the devices were given.
    *
-   * @param firstNumber of the first volume; the others follow
-   * @param force overwrites whatever is on the devices
-   * @param leftovers headers that may be overwritten without being asked to
-   * @return the volumes, as the coordinator shall know them
+   * @param firstNumber the number of the first volume; the others are numbered consecutively
+   * @param force overwrite any existing data
+   * @param leftovers matches headers that may be overwritten without {@code force}
+   * @return the volumes to register with the coordinator
    */
   List<Volume> format(
       UUID fileSystem,
@@ -151,8 +154,8 @@ final class NewVolumes implements AutoCloseable {
   }
 
   /**
-   * A header that is there may be that of another command, which is about to tell the coordinator:
-   * gives it a second for that.
+   * Waits one second if a device has a header, because a concurrent command may be about to
+   * register it with the coordinator.
    */
   void awaitOthers() throws IOException {
     for (BlockDevice device : devices.values()) {
@@ -164,8 +167,8 @@ final class NewVolumes implements AutoCloseable {
   }
 
   /**
-   * Makes sure that no other command has formatted one of the devices at the same moment, which
-   * takes half a second.
+   * Verifies that no other command has formatted one of the devices concurrently. Takes half a
+   * second.
    */
   void requireOwn() throws IOException {
     Children.pause(CONTEST.toMillis());
@@ -203,16 +206,16 @@ final class NewVolumes implements AutoCloseable {
     } catch (VolumeRefusedException e) {
       throw e; // nothing was written
     } catch (IOException e) {
-      formatted.add(new Formatted(device, wanted, found)); // something may have been
+      formatted.add(new Formatted(device, wanted, found)); // the header may be partly written
       throw e;
     }
   }
 
   /**
-   * Takes back the headers that were written; says on standard error when that fails. Another
-   * command may have had the same devices in hand: its headers stay, or come back.
+   * Rolls back the written headers, and reports failures on standard error. The headers of a
+   * concurrent command on the same devices are kept or restored.
    *
-   * @param known all file systems of the cluster, as they are now
+   * @param known the cluster's current file systems
    */
   void takeBack(List<FileSystem> known) {
     for (Formatted one : formatted) {
@@ -243,14 +246,14 @@ final class NewVolumes implements AutoCloseable {
         .anyMatch(volume -> volume.getUuid().equals(header.volume().toString()));
   }
 
-  /** What to do about a header that could not be wiped. */
+  /** Returns instructions for a header that could not be wiped. */
   static String byHand(String device, Exception failure) {
     return ("cannot wipe the header on %s (%s): reuse the device with 'curvefs fs create"
             + " --force', or zero its first MiB")
         .formatted(device, failure.getMessage());
   }
 
-  /** How long freed blocks must rest at least, as far as the devices tell. */
+  /** Returns the minimum quarantine period that can be determined from the devices. */
   Duration restMin() throws IOException {
     Duration longest = Duration.ZERO;
     for (BlockDevice device : devices.values()) {

@@ -14,11 +14,11 @@ import java.io.IOException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
-/** The requests by which a file system gives up its objects, or comes to own them. */
+/** Sends the requests by which a file system releases or takes ownership of its objects. */
 final class Ownership {
   private static final Duration LOOK_EVERY = Duration.ofMillis(200);
 
-  /** Longer than the session of a command that was killed lasts. */
+  /** Longer than it takes the session of a killed command to expire. */
   private static final Duration SESSION_END_MAX = Duration.ofSeconds(40);
 
   private static final Duration DELETION_MAX = Duration.ofMinutes(10);
@@ -31,7 +31,7 @@ final class Ownership {
     this.name = name;
   }
 
-  /** Refused while it is mounted. */
+  /** Releases ownership of the objects. Rejected while the file system is mounted. */
   ParkedBucket release(FileSystem fileSystem) throws IOException {
     if (fileSystem.hasVolumeStorage()) {
       throw new IOException(
@@ -50,7 +50,7 @@ final class Ownership {
   }
 
   /**
-   * Makes an empty file system for objects that are in the bucket already, and does not own them.
+   * Creates an empty file system for objects that are already in the bucket, without owning them.
    */
   ParkedBucket create(CreateFsRequest.Builder request) throws IOException {
     ParkedBucket parked =
@@ -77,7 +77,10 @@ final class Ownership {
         "the metaservers run an older version: upgrade all of them first", cause);
   }
 
-  /** From now on it can be mounted, and deletes what its files do not need any more. */
+  /**
+   * Takes ownership. The file system can then be mounted, and deletes objects that its files no
+   * longer reference.
+   */
   void own(ParkedBucket parked, FileSystem fileSystem, ObjectStoreConfig store) throws IOException {
     SetBucketRequest.Builder request =
         SetBucketRequest.newBuilder()
@@ -95,11 +98,14 @@ final class Ownership {
       if (now == null || ParkedBucket.of(now.getFileSystem()) != null) {
         throw e;
       }
-      // It was carried out, and asked again because the answer was lost.
+      // The request had succeeded, and was retried because the response was lost.
     }
   }
 
-  /** Only while it is parked so: never with its objects. */
+  /**
+   * Deletes the file system only if it is still detached with this marker, so its objects are never
+   * deleted.
+   */
   void delete(ParkedBucket parked) throws IOException {
     client.ask(
         CoordinateRequest.newBuilder()
@@ -107,7 +113,10 @@ final class Ownership {
         CommandTimeouts.LONG);
   }
 
-  /** As {@link #delete}, once nobody works on it any more; returns when it is gone. */
+  /**
+   * Like {@link #delete}, but first waits for all sessions to end, and returns once the file system
+   * is gone.
+   */
   void discard(ParkedBucket parked, FileSystem fileSystem) throws IOException {
     long begun = System.nanoTime();
     for (FileSystemStatus left = find(fileSystem.getId());

@@ -23,7 +23,8 @@ import picocli.CommandLine.Parameters;
 import picocli.CommandLine.Spec;
 
 /**
- * A command about a path: one within a file system that is named, or one on a mount of this host.
+ * A command that takes either a file system name and a path within it, or a path in a mount on this
+ * host.
  */
 abstract class PathCommand extends AdminCommand {
   @Parameters(
@@ -37,11 +38,13 @@ abstract class PathCommand extends AdminCommand {
 
   @Spec private CommandSpec spec;
 
-  /** Null: the file system is named. */
+  /** Null if the argument is a file system name. */
   private @Nullable Mounted mounted;
 
   /**
-   * @param path without links above its last name
+   * A path in a mount on this host.
+   *
+   * @param path has no symbolic links before its last component
    */
   record Mounted(MountTable.Entry mount, Path path) {
     InodeId inode(Path at) throws IOException {
@@ -50,10 +53,11 @@ abstract class PathCommand extends AdminCommand {
   }
 
   /**
-   * Takes the only argument for a path if it leads into a mount; else it is a name.
+   * Treats the only argument as a path if it leads into a mount, and otherwise as a file system
+   * name.
    *
-   * @param followsLink whether a link on a mount stands for what it leads to
-   * @return null: it is a name
+   * @param followsLink whether to follow a final symbolic link inside a mount
+   * @return null if the argument is a name
    */
   @CanIgnoreReturnValue
   @Nullable Mounted lookForMount(boolean followsLink) throws IOException {
@@ -74,7 +78,10 @@ abstract class PathCommand extends AdminCommand {
     return mounted;
   }
 
-  /** A link on a mount is meant itself; one elsewhere may lead there. */
+  /**
+   * Resolves the path. A final symbolic link is not followed inside a mount, but is followed
+   * elsewhere, since it may point into one.
+   */
   private static Path ownPath(Path typed) throws IOException {
     Path parent = typed.toAbsolutePath().getParent();
     return parent != null
@@ -84,7 +91,7 @@ abstract class PathCommand extends AdminCommand {
         : typed.toRealPath();
   }
 
-  /** Those of the mount, unless others are given. */
+  /** Returns the mount's metaservers, unless {@code --meta} is given. */
   @Override
   List<HostPort> metaservers() {
     return mounted == null || spec.commandLine().getParseResult().hasMatchedOption("--meta")
@@ -103,12 +110,13 @@ abstract class PathCommand extends AdminCommand {
   }
 
   /**
-   * What the command is about.
+   * Looks up the inode that the arguments refer to.
    *
-   * @param path within the file system that is named; null: its root
+   * @param path a path within the named file system; null for its root
    */
   Inode find(InodeReads reads, @Nullable String path) throws IOException {
-    if (path != null && path.isEmpty()) { // an unset variable of a script is not to mean all
+    // an unset shell variable must not select the whole file system
+    if (path != null && path.isEmpty()) {
       throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
     }
     try {
@@ -129,7 +137,7 @@ abstract class PathCommand extends AdminCommand {
     }
   }
 
-  /** What {@link #find} was asked for, as it is printed. */
+  /** Formats the path given to {@link #find} for output. */
   String shown(@Nullable String path) {
     return mounted != null ? first : QuotaAdminCommand.shown(path == null ? "/" : path);
   }

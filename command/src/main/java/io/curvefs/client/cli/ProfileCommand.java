@@ -27,7 +27,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Says where the time of a mount's requests went, from its access log. */
+/** Breaks down the request latency of a mount from its access log. */
 @Command(
     name = "profile",
     description = {
@@ -71,7 +71,7 @@ final class ProfileCommand implements Callable<Integer> {
   @Option(names = "--json", description = "Print one JSON document.")
   private boolean json;
 
-  /** Intervals, for JSON. */
+  /** The intervals collected for JSON output. */
   private final List<JsonObject> intervals = new ArrayList<>();
 
   @Override
@@ -122,7 +122,8 @@ final class ProfileCommand implements Callable<Integer> {
   private void follow(MountHandle mount, AccessLogTail tail, int seconds, int tables)
       throws IOException {
     long next = System.nanoTime();
-    for (int table = 0; table < tables && !System.out.checkError(); table++) { // as head(1) ends it
+    // stop when the pipe closes, as with head(1)
+    for (int table = 0; table < tables && !System.out.checkError(); table++) {
       Instant begin = Instant.now();
       next += TimeUnit.SECONDS.toNanos(seconds);
       Interruptible.pause(next);

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** Brings a small cluster up on this machine and measures it. */
+/** Starts a small cluster on this machine and benchmarks it. */
 @Command(
     name = "quickstart",
     description = {

@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A subcommand of {@code curvefs quota}. */
 abstract class QuotaAdminCommand extends FileSystemCommand {
-  /** What is said of metaservers that know neither quotas nor clones. */
+  /** The error text for metaservers that support neither quotas nor clones. */
   static final String UPGRADE =
       "some metaservers run an older version: upgrade all of them, one at a time, and"
           + " try again";
@@ -45,7 +45,7 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
     return ByteString.copyFrom(RawText.bytes(path));
   }
 
-  /** With one slash before each name. */
+  /** Formats a path with exactly one slash before each component. */
   static String shown(ByteString path) {
     return RawText.names(path).stream()
         .map(each -> RawText.of(each.toByteArray()))
@@ -58,7 +58,7 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
 
   @CanIgnoreReturnValue
   InodeId directory(MetaClient meta, String path) throws IOException {
-    if (path.isEmpty()) { // an unset variable of a script is not to mean the whole file system
+    if (path.isEmpty()) { // an unset shell variable must not select the whole file system
       throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
     }
     try {
@@ -89,7 +89,10 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
     return meta.quotas().count(List.of(), AdminClient.BOUND);
   }
 
-  /** All sums, once they are counted; meanwhile that of one directory is shown. */
+  /**
+   * Waits until counting has finished and returns the usage of all quotas. Shows the usage of
+   * {@code watched} as progress.
+   */
   static Map<InodeId, QuotaUse> settled(MetaClient meta, InodeId watched) throws IOException {
     try (LiveProgress progress = new LiveProgress()) {
       return Counting.await(

@@ -17,7 +17,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Compares the sums of quotas with their trees. */
+/** Compares quota counters with the actual usage of their directory trees. */
 @Command(
     name = "check",
     description = {
@@ -83,7 +83,7 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
     try {
       meta.quotas().recount(directory);
     } catch (RefusedException e) {
-      if (e.refusal() != Refusal.ENOENT) { // else removed meanwhile
+      if (e.refusal() != Refusal.ENOENT) { // ENOENT: the directory was removed concurrently
         throw e;
       }
     }

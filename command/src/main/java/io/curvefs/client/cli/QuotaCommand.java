@@ -18,7 +18,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Limits of directory trees. */
+/** Parent of the commands that manage directory quotas. */
 @Command(
     name = "quota",
     description = {

@@ -17,15 +17,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 
 /**
- * Asks metaservers for what their raft groups count, and for their free disk space; who does not
- * answer soon is passed over.
+ * Queries metaservers for their Raft counters and free disk space. Servers that do not respond
+ * quickly are skipped.
  */
 final class RaftCounters implements AutoCloseable {
   private static final Duration ANSWER_MAX = Duration.ofSeconds(1);
   private static final Duration PROBE_MAX = Duration.ofSeconds(5);
   private static final String RAFT = "curvefs.raft.";
 
-  /** Bytes free where a server's data directory is. */
+  /** The metric for the free bytes on the disk of a server's data directory. */
   static final String DISK_FREE = "curvefs.server.disk.free.bytes";
 
   private final RpcClient rpc;
@@ -40,7 +40,7 @@ final class RaftCounters implements AutoCloseable {
     this.servers = servers;
   }
 
-  /** The counters of each server that answers. */
+  /** Returns the counters of each server that responds. */
   Map<HostPort, Map<String, Double>> read() {
     Map<HostPort, Map<String, Double>> counters = new LinkedHashMap<>();
     query(servers, ServerStatsRequest.getDefaultInstance(), ANSWER_MAX)
@@ -78,7 +78,7 @@ final class RaftCounters implements AutoCloseable {
           try {
             answers.put(server, answer.join());
           } catch (CompletionException e) {
-            return; // it is down, or slow: the others are shown
+            return; // skip a server that is down or slow
           }
         });
     return answers;

@@ -5,17 +5,17 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 
 /**
- * How fast a job is now. What was there already goes by much faster than the rest: with a job that
- * has begun with that, its average promises too much. For one thread.
+ * Measures the current rate of a warmup job over a sliding window. Files that are already cached go
+ * much faster, so the overall average can be too optimistic. Not thread-safe.
  */
 final class RecentRate {
   private static final long MILLIS_MAX = 20_000;
 
   private final Deque<JobStatus> looks = new ArrayDeque<>();
 
-  /** The rate of the last seconds, and the time that is left at this rate. */
+  /** Formats the recent rate, and the remaining time at that rate. */
   String at(JobStatus job) {
-    if (job.runningMillis() == 0) { // it waits for others, maybe for days
+    if (job.runningMillis() == 0) { // the job is queued behind others, possibly for days
       return WarmupReport.rate(job);
     }
     while (!looks.isEmpty()

@@ -7,8 +7,8 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 
 /**
- * A file that is written under another name, and replaces what has its name once it is whole and on
- * the disk. Only its owner may read it.
+ * Replaces a file atomically: the data is written under a temporary name, fsynced, and then
+ * renamed. Only the owner can read the new file.
  */
 final class ReplacedFile implements AutoCloseable {
   private final Path target;
@@ -22,7 +22,7 @@ final class ReplacedFile implements AutoCloseable {
     partial.toFile().deleteOnExit(); // also on Ctrl-C
   }
 
-  /** Where a symbolic link leads; never a device or a directory, which would be replaced. */
+  /** Resolves symbolic links. Rejects devices and directories, which the rename would replace. */
   private static Path target(Path file) throws IOException {
     if (!Files.exists(file)) {
       return file;
@@ -45,7 +45,7 @@ final class ReplacedFile implements AutoCloseable {
     return target;
   }
 
-  /** To be written to. */
+  /** Returns the temporary file to write to. */
   Path partial() {
     return partial;
   }

@@ -13,7 +13,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Makes a metaserver's data directory of a backup. */
+/** Restores a metaserver's data directory from a backup. */
 @Command(
     name = "restore",
     description = {

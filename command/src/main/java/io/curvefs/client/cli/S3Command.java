@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** The embedded S3 endpoint: for trying things out and for tests, not for data that must last. */
+/** Runs the embedded S3 server, for evaluation and tests. It is not durable. */
 @Command(
     name = "s3",
     description = {
@@ -85,7 +85,7 @@ final class S3Command implements Callable<Integer> {
     EmbeddedS3Server server = EmbeddedS3Server.start(options);
     Runtime.getRuntime().addShutdownHook(new Thread(server::close, "stop"));
     System.out.println("serving S3 at " + server.endpoint());
-    new CountDownLatch(1).await(); // until the process is ended
+    new CountDownLatch(1).await(); // until the process is stopped
     return 0;
   }
 }

@@ -6,18 +6,21 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 
-/** A block group as a line of cells, each darker the more of its blocks are used. Immutable. */
+/** Renders a block group as a line of cells, shaded by the fraction of used blocks. Immutable. */
 final class SpaceMap {
   static final int CELLS = 64;
 
-  /** What the cells mean, for the line above them. */
+  /** The legend printed above the maps. */
   static final String LEGEND = "  · free   ░ ▒ ▓ in part   █ full";
 
   private static final String SHADES = "░▒▓";
 
   private final int blocks;
 
-  /** Blocks of each cell that are free; there are fewer cells when there are fewer blocks. */
+  /**
+   * The free blocks per cell. A block group with fewer blocks than {@link #CELLS} has one cell per
+   * block.
+   */
   private final int[] free;
 
   private SpaceMap(int blocks, int[] free) {
@@ -49,8 +52,8 @@ final class SpaceMap {
   }
 
   /**
-   * What is free here or there. No block is free in both, unless it was given back in between; nor
-   * are there more blocks in one, unless the volume has grown.
+   * Combines the free blocks of two maps of one block group. A block is free in both only if it was
+   * returned between the two queries, and the sizes differ only if the volume has grown.
    */
   SpaceMap and(SpaceMap other) {
     if (blocks != other.blocks) {
@@ -88,7 +91,7 @@ final class SpaceMap {
     return used == blocks ? '█' : SHADES.charAt(used * SHADES.length() / blocks);
   }
 
-  /** The same in per cent of each cell's blocks, for scripts. */
+  /** Returns the percentage of used blocks in each cell, for JSON output. */
   List<Integer> percents() {
     List<Integer> percents = new ArrayList<>();
     for (int cell = 0; cell < free.length; cell++) {

@@ -16,17 +16,17 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * How much of a pool set is used. All in blocks. What nobody uses is free, whether or not it is in
- * a block group that a raft group holds.
+ * The space usage of a pool set, in blocks. Unused blocks count as free whether or not a Raft group
+ * holds their block group.
  *
- * @param total of all its volumes
- * @param used by files
- * @param reserved for what is being written
- * @param quarantined freed, and not to be used again yet
- * @param notGiven in no raft group's hands
- * @param largestFree that one extent can have
- * @param trashed of the used ones: of files in the trash
- * @param onTheWay free ones between two raft groups: lent by one, and not in the other's hands
+ * @param total the capacity of all its volumes
+ * @param used blocks used by files
+ * @param reserved blocks reserved for writes in progress
+ * @param quarantined freed blocks that cannot be reused yet
+ * @param notGiven blocks not assigned to any Raft group
+ * @param largestFree the largest extent that can be allocated
+ * @param trashed the used blocks that belong to files in the trash
+ * @param onTheWay free blocks lent by one Raft group and not held by the borrower
  */
 public record SpaceSums(
     String poolSet,
@@ -44,10 +44,10 @@ public record SpaceSums(
   }
 
   /**
-   * A line for each pool set.
+   * Returns the usage of each pool set.
    *
-   * @param given block groups that the coordinator has given out
-   * @param held what the data groups say
+   * @param given the block groups that the coordinator has assigned
+   * @param held the usage reported by the data groups
    */
   static List<SpaceSums> of(
       List<Volume> volumes, Collection<BlockGroup> given, Collection<SpaceUsage> held) {
@@ -108,12 +108,12 @@ public record SpaceSums(
     return blocks * VolumeLayout.BLOCK_BYTES;
   }
 
-  /** The size of so many blocks, for people. */
+  /** Formats a block count as a human-readable size. */
   static String text(long blocks) {
     return ByteSize.text((double) bytes(blocks));
   }
 
-  /** In bytes, for scripts. */
+  /** Returns the usage as JSON, in bytes. */
   JsonObject described() {
     return new JsonObject()
         .with("pool_set", poolSet)

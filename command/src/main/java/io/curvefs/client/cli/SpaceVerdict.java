@@ -10,17 +10,19 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the check of one raft group's space has found.
+ * The result of checking one Raft group's space.
  *
- * @param held blocks of the block groups that it says are its own
- * @param given blocks of those that the coordinator has given to it
- * @param stray of the held ones: blocks that the coordinator has not given to it
+ * @param held the blocks in the block groups that it reports as its own
+ * @param given the blocks in the block groups that the coordinator has assigned to it
+ * @param stray the held blocks that the coordinator has not assigned to it
  */
 public record SpaceVerdict(int group, SpaceCheck check, long held, long given, long stray) {
   /**
-   * @param checks what each raft group has found
-   * @param held what raft groups say is theirs
-   * @param given what the coordinator has given to them, by address
+   * Returns one result per Raft group.
+   *
+   * @param checks the check result of each Raft group
+   * @param held the block groups that the Raft groups report as their own
+   * @param given the coordinator's assignments, by address
    */
   static List<SpaceVerdict> of(
       Map<Integer, SpaceCheck> checks, List<Owned> held, Map<Long, Owned> given) {
@@ -44,7 +46,7 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
     return one == null || one.group() != group ? 0 : one.block().getBlocks();
   }
 
-  /** What is wrong, in words; empty: nothing. */
+  /** Returns descriptions of the problems found; empty if there are none. */
   List<String> problems() {
     List<String> problems = new ArrayList<>();
     if (check.getDoublyOwned() > 0) {
@@ -81,12 +83,15 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
     return problems.stream().map(problem -> "Raft group " + group + ": " + problem).toList();
   }
 
-  /** Blocks that it is given and does not hold: new, or of a volume that was expanded. */
+  /**
+   * Returns the blocks that are assigned but not yet held: new block groups, or parts of an
+   * expanded volume.
+   */
   private long onTheWay() {
     return given - (held - stray);
   }
 
-  /** For scripts. */
+  /** Returns the result as JSON. */
   JsonObject described() {
     return new JsonObject()
         .with("raft_group", group)
@@ -105,7 +110,7 @@ public record SpaceVerdict(int group, SpaceCheck check, long held, long given, l
         .with("problems", problems());
   }
 
-  /** All groups in one line. */
+  /** Summarizes all groups in one line. */
   static String sum(List<SpaceVerdict> verdicts) {
     List<SpaceCheck> checks = verdicts.stream().map(SpaceVerdict::check).toList();
     long onTheWay = verdicts.stream().mapToLong(SpaceVerdict::onTheWay).sum();

@@ -19,7 +19,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Shows what a mount counts: as it goes on, or once. */
+/** Shows a mount's counters, continuously or once. */
 @Command(
     name = "stats",
     description = {
@@ -83,7 +83,8 @@ final class StatsCommand implements Callable<Integer> {
       LiveTable table = new LiveTable(staged.isPresent());
       String header = "";
       Reading before = Reading.of(mount, raft);
-      for (int line = 0; line < lines && !System.out.checkError(); line++) { // head(1) has enough
+      // stop when the pipe closes, as with head(1)
+      for (int line = 0; line < lines && !System.out.checkError(); line++) {
         Interruptible.pause(before.nanos + TimeUnit.SECONDS.toNanos(seconds));
         Reading after = Reading.of(mount, raft);
         Interval interval = after.since(before);
@@ -102,9 +103,9 @@ final class StatsCommand implements Callable<Integer> {
   }
 
   /**
-   * A moment.
+   * The counters at one point in time.
    *
-   * @param nanos of {@link System#nanoTime}
+   * @param nanos that time, from {@link System#nanoTime}
    */
   private record Reading(
       long nanos, Map<String, Double> mount, Map<HostPort, Map<String, Double>> raft) {
@@ -123,7 +124,10 @@ final class StatsCommand implements Callable<Integer> {
       return new Interval(before.values(both), values(both), (nanos - before.nanos) / 1e9);
     }
 
-    /** The mount's values and those of some servers, kept apart by a tag. */
+    /**
+     * Returns the mount's values and those of the given servers, whose keys are suffixed with the
+     * server's address.
+     */
     private Map<String, Double> values(Set<HostPort> servers) {
       Map<String, Double> values = new HashMap<>(mount);
       for (HostPort server : servers) {

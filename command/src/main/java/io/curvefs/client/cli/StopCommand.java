@@ -10,7 +10,7 @@ import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** Ends what quickstart started. */
+/** Stops the processes that quickstart started. */
 @Command(
     name = "stop",
     description = "Unmount and stop the servers started by 'curvefs quickstart'.")

@@ -16,40 +16,45 @@ import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
 
-/** The subcommands of a program, as people type them. */
+/** Parses the command line and runs a subcommand of a program. */
 public final class Subcommands {
   private final Class<?> program;
 
   /**
-   * @param program has the annotation that names its subcommands
+   * Creates a runner.
+   *
+   * @param program the class whose annotation lists the subcommands
    */
   public Subcommands(Class<?> program) {
     this.program = program;
   }
 
-  /** Runs the one that this process was started for, and ends it. */
+  /** Runs the subcommand named by this process's arguments, and exits with its status. */
   public void runAndExit(String... args) {
-    Locale.setDefault(Locale.ROOT); // numbers are for scripts too
+    Locale.setDefault(Locale.ROOT); // scripts parse the numbers
     System.setOut(written(FileDescriptor.out));
     System.setErr(written(FileDescriptor.err));
     System.exit(run(asTyped(args)));
   }
 
-  /** What is printed of names are their bytes. */
+  /** Returns a stream that prints file names as their raw bytes. */
   private static PrintStream written(FileDescriptor descriptor) {
     return new PrintStream(
         new BufferedOutputStream(new FileOutputStream(descriptor)), true, RawText.CHARSET);
   }
 
-  /** Java reads arguments as text of the locale, and loses what is none. */
+  /**
+   * Rereads the arguments as raw bytes, because Java decodes them in the locale's charset and loses
+   * invalid bytes.
+   */
   private static String[] asTyped(String[] args) {
     try {
       List<String> all =
           List.of(RawText.of(Files.readAllBytes(Path.of("/proc/self/cmdline"))).split("\0", -1));
-      int end = all.size() - 1; // each ends with a NUL
+      int end = all.size() - 1; // each argument ends with a NUL
       return all.subList(end - args.length, end).toArray(new String[0]);
     } catch (IOException e) {
-      return args; // without /proc
+      return args; // /proc is unavailable
     }
   }
 
@@ -57,7 +62,10 @@ public final class Subcommands {
     return Printable.of(String.valueOf(failure.getMessage()));
   }
 
-  /** All commands; only the one that is named where one is, since reading them takes long. */
+  /**
+   * Builds the command line. Loads only the named subcommand if there is one, because loading all
+   * of them is slow.
+   */
   CommandLine named(String... args) {
     Command all = annotation(program);
     CommandSpec bare = CommandSpec.create().name(all.name());
@@ -76,7 +84,7 @@ public final class Subcommands {
     return Objects.requireNonNull(command.getAnnotation(Command.class));
   }
 
-  /** All commands have --help and --version, and are of one version. */
+  /** Adds --help and --version to all commands, which share one version. */
   private static CommandLine withStandardOptions(CommandLine command) {
     command.getCommandSpec().mixinStandardHelpOptions(true).versionProvider(Subcommands::version);
     CommandList.install(command);
@@ -90,7 +98,7 @@ public final class Subcommands {
   }
 
   /**
-   * Runs a command in this process; an expected failure is one line on standard error.
+   * Runs a command in this process. An expected failure is printed as one line on standard error.
    *
    * @return the exit status
    */

@@ -12,7 +12,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** How large a tree is, by subdirectory. */
+/** Shows the size of a directory tree by subdirectory. */
 @Command(
     name = "summary",
     description = {

@@ -2,9 +2,7 @@ package io.curvefs.client.cli;
 
 import java.time.Duration;
 
-/**
- * Spans of time as people write and read them: {@code 90s}, {@code 30m}, {@code 12h}, {@code 7d}.
- */
+/** Parses and formats durations such as {@code 90s}, {@code 30m}, {@code 12h} and {@code 7d}. */
 public final class TimeSpan {
   public static final String OFF = "off";
 
@@ -18,9 +16,9 @@ public final class TimeSpan {
   private TimeSpan() {}
 
   /**
-   * At least one second.
+   * Parses a duration of at least one second.
    *
-   * @throws IllegalArgumentException naming the option
+   * @throws IllegalArgumentException if the text is invalid; the message names the option
    */
   public static int seconds(String option, String text) {
     int digits = text.length() - 1;
@@ -38,12 +36,12 @@ public final class TimeSpan {
             .formatted(option, text));
   }
 
-  /** As {@link #seconds}, and 0 for {@code off}. */
+  /** Like {@link #seconds}, but returns 0 for {@code off}. */
   public static int secondsOrOff(String option, String text) {
     return text.equals(OFF) ? 0 : seconds(option, text);
   }
 
-  /** In the largest unit that it is a whole number of. */
+  /** Formats a duration in the largest unit that divides it evenly. */
   public static String text(int seconds) {
     int unit = SECONDS.length - 1;
     while (seconds % SECONDS[unit] != 0) {
@@ -53,7 +51,8 @@ public final class TimeSpan {
   }
 
   /**
-   * Rounded down, and so that it says enough: {@code 90s}, {@code 15m}, {@code 47h}, {@code 3d}.
+   * Formats a duration, rounded down, in the largest unit that gives at least 2: {@code 90s},
+   * {@code 15m}, {@code 47h}, {@code 3d}.
    */
   public static String about(Duration time) {
     int unit = SECONDS.length - 1;
@@ -63,7 +62,7 @@ public final class TimeSpan {
     return time.toSeconds() / SECONDS[unit] + UNITS.substring(unit, unit + 1);
   }
 
-  /** How long work takes: {@code 45 s}, {@code 2:05 min}. */
+  /** Formats a running time: {@code 45 s}, {@code 2:05 min}. */
   static String ofWork(long seconds) {
     return seconds < 60 ? seconds + " s" : "%d:%02d min".formatted(seconds / 60, seconds % 60);
   }

@@ -17,7 +17,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Who may enter. */
+/** Parent of the commands that manage authentication tokens. */
 @Command(
     name = "token",
     description = "Create, list and revoke the tokens that mounts and commands authenticate with.",
@@ -26,7 +26,7 @@ final class TokenCommand {
   private static final String UPGRADE =
       "upgrade all of them, then run 'curvefs cluster enable-auth'";
 
-  /** Asks the cluster for a new one. */
+  /** Requests a new token from the cluster. */
   static Token create(AdminClient client, Grant.Builder grant, String note) throws IOException {
     grant.setId(Token.drawId(new SecureRandom()));
     IssuedToken.Builder wanted = IssuedToken.newBuilder().setGrant(grant).setNote(note);
@@ -87,7 +87,7 @@ final class TokenCommand {
     public Integer call() throws IOException {
       Grant.Builder grant = Grant.newBuilder().setReadOnly(readOnly);
       if (fileSystem != null) {
-        if (fileSystem.isEmpty()) { // an unset variable of a script must not make an admin
+        if (fileSystem.isEmpty()) { // an unset shell variable must not create an admin token
           throw new IllegalArgumentException(
               "--fs needs the name of a file system: 'curvefs fs list' shows them");
         }

@@ -25,7 +25,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** What was removed from a file system. */
+/** Parent of the commands that list, restore and purge deleted files. */
 @Command(
     name = "trash",
     description = {

@@ -23,7 +23,10 @@ import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
-/** Walks the rows of a file system from its root, and writes what has a name. For one thread. */
+/**
+ * Walks a file system's metadata from the root and writes every reachable inode to a dump. Not
+ * thread-safe.
+ */
 final class TreeDump {
   private static final int NAMES_PER_PAGE = 256;
   private static final int CHUNKS_PER_PAGE = 16;
@@ -33,7 +36,7 @@ final class TreeDump {
   private final LiveBar bar;
   private final Deque<Listing> open = new ArrayDeque<>();
 
-  /** Inodes of which more names are to come. */
+  /** Hard-linked inodes whose remaining links have not been visited yet. */
   private final Map<Long, Linked> linked = new HashMap<>();
 
   private long inodes;
@@ -105,10 +108,14 @@ final class TreeDump {
     }
   }
 
-  /** Only what shows: objects that are hidden may be deleted at any time. */
+  /**
+   * Writes only the visible extents, because the objects of overwritten data may be deleted at any
+   * time.
+   */
   private void writeExtents(ByteString path, Inode inode) throws IOException {
     List<DumpEntry.Piece> pieces = new ArrayList<>();
-    Inode uncut = inode.toBuilder().clearCuts().build(); // so that only the last page is short
+    // ignore pending truncations, so that only the last page is short
+    Inode uncut = inode.toBuilder().clearCuts().build();
     int chunks = Layout.chunkCount(inode.getLength());
     for (int next = 0; next < chunks; ) {
       List<Namespace.IndexedChunk> page = rows.chunksFrom(uncut, next, CHUNKS_PER_PAGE);
@@ -133,7 +140,7 @@ final class TreeDump {
     }
   }
 
-  /** A directory of which not all names are written. */
+  /** A cursor over a directory whose entries have not all been written yet. */
   private final class Listing {
     final ByteString path;
     private final InodeId id;

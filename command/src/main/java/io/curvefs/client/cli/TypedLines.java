@@ -16,20 +16,22 @@ import java.nio.charset.Charset;
 import java.util.regex.Pattern;
 
 /**
- * How a list of file names was saved. Names are any bytes, which stay as they are; only what is
- * surely an editor's goes: a byte-order mark, UTF-16, and carriage returns if all lines end with
- * one.
+ * The text format of a list of file names. Names are arbitrary bytes and are preserved; only
+ * definite editor artifacts are removed: a byte-order mark, UTF-16 encoding, and carriage returns
+ * if every line ends with one.
  *
- * @param in how bytes become characters
- * @param out how these become bytes again
+ * @param in the charset for decoding
+ * @param out the charset for encoding again
  * @param hasMark whether the first character is a byte-order mark
- * @param hasReturns whether lines end with a carriage return, too
+ * @param hasReturns whether lines end with CRLF
  */
 record TypedLines(Charset in, Charset out, boolean hasMark, boolean hasReturns) {
   private static final Pattern PLAIN_END = Pattern.compile("[^\\r]\\n");
 
   /**
-   * @param beginning of the list
+   * Detects the format.
+   *
+   * @param beginning the first bytes of the list
    */
   static TypedLines of(byte[] beginning) {
     boolean isWide = !TypedText.encoding(beginning).equals(UTF_8);
@@ -43,7 +45,10 @@ record TypedLines(Charset in, Charset out, boolean hasMark, boolean hasReturns) 
         text.contains("\r\n") && !PLAIN_END.matcher(text).find());
   }
 
-  /** The mark as it is after decoding: of UTF-8 three characters, as bytes stand for themselves. */
+  /**
+   * Returns the decoded byte-order mark. A UTF-8 mark is three characters, because each byte is
+   * decoded as one character.
+   */
   private static String mark(Charset out) {
     return out.equals(UTF_8) ? "\uFEFF" : new String("\uFEFF".getBytes(UTF_8), ISO_8859_1);
   }

@@ -7,9 +7,12 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.nio.charset.Charset;
 import java.util.List;
 
-/** Text as editors save it: UTF-8 or UTF-16, with or without a byte-order mark, any line ends. */
+/**
+ * Decodes text as editors save it: UTF-8 or UTF-16, with or without a byte-order mark, and with any
+ * line endings.
+ */
 final class TypedText {
-  /** Stands where bytes were no text in its encoding. */
+  /** The replacement character for bytes that are invalid in the encoding. */
   static final char UNREADABLE = '\uFFFD';
 
   private static final String BYTE_ORDER_MARK = "\uFEFF";
@@ -23,7 +26,10 @@ final class TypedText {
         : text.lines().toList();
   }
 
-  /** Text that begins with an ASCII character has a zero byte in UTF-16, and never in UTF-8. */
+  /**
+   * Detects the encoding. Text that starts with an ASCII character has a zero byte in UTF-16, but
+   * never in UTF-8.
+   */
   static Charset encoding(byte[] bytes) {
     if (bytes.length < 2) {
       return UTF_8;

@@ -21,7 +21,10 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Unmounts and waits until everything written is in the object store and the process is gone. */
+/**
+ * Unmounts, and waits until all written data is in the object store and the mount process has
+ * exited.
+ */
 @Command(
     name = "umount",
     description =
@@ -31,7 +34,7 @@ final class UmountCommand implements Callable<Integer> {
   private static final int SECONDS_MAX = 300;
   private static final int NOTICE_SECONDS = 5;
 
-  /** What a mount takes to end that has nothing to write. */
+  /** How long a mount with no dirty data takes to exit. */
   private static final Duration END_MAX = Duration.ofSeconds(3);
 
   private static final Duration LOOK = Duration.ofMillis(200);
@@ -57,7 +60,7 @@ final class UmountCommand implements Callable<Integer> {
       description = "Maximum time to wait for the upload of the write-back journal. Default: 300")
   private int waitSecondsMax = SECONDS_MAX;
 
-  /** The mount answers questions; during an outage of the metaservers it does not. */
+  /** Whether the mount responds to control requests. It does not during a metaserver outage. */
   private boolean answering;
 
   @Override
@@ -122,9 +125,9 @@ final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * Takes the mount out of the tree, and waits until nothing is being written there.
+   * Detaches the mount (lazy unmount), and waits until it has no dirty data.
    *
-   * @return whether its process stays for a while, because something there is in use
+   * @return whether its process keeps running because the mount is still in use
    */
   private boolean detach(Path mountPoint, Optional<ProcessHandle> process)
       throws IOException, InterruptedException {
@@ -151,7 +154,9 @@ final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * @return false: the mount has not said so in time
+   * Waits until the mount has no dirty data.
+   *
+   * @return false if the mount did not confirm that in time
    */
   private static boolean awaitWritten(MountHandle.Held mount, ProcessHandle process)
       throws InterruptedException {
@@ -171,7 +176,7 @@ final class UmountCommand implements Callable<Integer> {
       }
       return true;
     } catch (IOException e) {
-      return false; // its end will tell
+      return false; // the caller falls back to waiting for the process to exit
     }
   }
 
@@ -180,11 +185,14 @@ final class UmountCommand implements Callable<Integer> {
         "curvefs: unmounted; process " + process.pid() + " is still writing to the object store");
   }
 
-  /** The unmounted process could not be asked what it has in its journal, nor told to leave it. */
+  /**
+   * Waits for an unmounted process that was unresponsive, so its journal could not be queried and
+   * it could not be told to skip the upload.
+   */
   private void goOnWithoutAnswer(MountTable.Entry mounted, ProcessHandle process, Path journal)
       throws IOException, InterruptedException, ExecutionException {
     if (noWait) {
-      process.destroy(); // SIGTERM: what is in the journal stays there
+      process.destroy(); // SIGTERM: the data stays in the journal
       await(mounted, process, SECONDS_MAX);
       return;
     }
@@ -195,7 +203,10 @@ final class UmountCommand implements Callable<Integer> {
     await(mounted, process, waitSecondsMax);
   }
 
-  /** Empty also when the mount cannot tell: what it has in its journal stays safe there. */
+  /**
+   * Returns the journal's status. Also empty if the mount does not respond; the data then stays
+   * safely in the journal.
+   */
   private Optional<MountHandle.Staged> staged(Path mountPoint) {
     if (!answering) {
       return Optional.empty();
@@ -207,15 +218,15 @@ final class UmountCommand implements Callable<Integer> {
     }
   }
 
-  /** What the journal's disk has lost will not be uploaded by any mount. */
+  /** Reports data that the journal's disk has lost and that no mount can upload. */
   static void tellOfDamage(MountHandle.Staged staged) {
     staged.damaged().forEach(damaged -> System.err.println("curvefs: " + Printable.of(damaged)));
   }
 
   /**
-   * Waits, before the unmount, until the journal is uploaded.
+   * Waits before the unmount until the journal is uploaded.
    *
-   * @return what the mount said last
+   * @return the last status that the mount reported
    */
   private MountHandle.Staged upload(Path mountPoint, MountHandle.Staged first)
       throws IOException, InterruptedException {
@@ -246,10 +257,11 @@ final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * What is left now.
+   * Queries the journal's current status.
    *
-   * @param before what was
-   * @throws IOException when the mount has ceased to answer: one line that says what was left
+   * @param before the previous status
+   * @throws IOException if the mount has stopped responding; the one-line message includes the
+   *     previous status
    */
   private static MountHandle.Staged now(Path mountPoint, MountHandle.Staged before)
       throws IOException {
@@ -271,9 +283,9 @@ final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * Bytes of a journal.
+   * Returns the size of a journal in bytes.
    *
-   * @throws IOException also if its disk does not answer
+   * @throws IOException also if its disk is unresponsive
    */
   private static long bytesIn(Path journal) throws IOException {
     return OwnThread.await(
@@ -283,9 +295,9 @@ final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * Says what the process has left in its journal.
+   * Reports the data that the process has left in its journal.
    *
-   * @throws IOException when that was not asked for
+   * @throws IOException if data is left and {@code --no-wait} was not given
    */
   private void tellWhatIsLeft(Path mountPoint, Path journal) throws IOException {
     long bytes = bytesIn(journal);
@@ -303,10 +315,10 @@ final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * Who serves the mount; empty when it cannot be known. During an outage of the metaservers the
-   * mount answers every question with an error, and is as alive as before.
+   * Returns the process that serves the mount, or empty if it cannot be determined. During a
+   * metaserver outage the mount fails every control request although it is still alive.
    *
-   * @throws DeadMountException when nobody does
+   * @throws DeadMountException if no process serves the mount
    */
   private Optional<ProcessHandle> process(Path mountPoint) throws DeadMountException {
     try {

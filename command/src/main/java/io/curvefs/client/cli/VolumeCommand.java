@@ -10,7 +10,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Volumes of a file system. */
+/** Parent of the commands that manage a file system's volumes. */
 @Command(
     name = "volume",
     description = "Manage a file system's block volumes.",
@@ -24,14 +24,14 @@ import picocli.CommandLine.Parameters;
       VolumeDefragCommand.class
     })
 final class VolumeCommand {
-  /** What {@code BlockDevices} can open, as a format. */
+  /** Help text for the URIs that {@code BlockDevices} can open, escaped as a format string. */
   static final String URIS =
       "Volume URIs that every host can open: file:///path, block:///dev/name,"
           + " nbd://host[:port]/export, nbd+unix:///export?socket=/path,"
           + " iscsi://[user%%password@]host[:port]/target/lun. Append '?nodiscard' to"
           + " disable discard (TRIM)";
 
-  /** Why a command about volumes does nothing with a bucket. */
+  /** The hint shown when a volume command is used on a file system in a bucket. */
   static final String BUCKET = "see 'curvefs fs info' for its settings";
 
   private VolumeCommand() {}

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** Moves what lies in pieces on volumes. */
+/** Defragments files on volumes. */
 @Command(
     name = "defrag",
     description = {

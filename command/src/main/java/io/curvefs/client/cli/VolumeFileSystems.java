@@ -34,22 +34,23 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Makes, enlarges and removes file systems on volumes: the headers on the devices first, then the
- * coordinator's row, and the other way round when they go. Each can be repeated after a crash.
+ * Creates, expands and removes file systems on volumes. Device headers are written before the
+ * coordinator's record, and removed after it. Each operation can be rerun after a crash.
  */
 final class VolumeFileSystems {
-  /** The pool set of volumes of which nothing else is said. */
+  /** The default pool set. */
   static final String POOL_SET = "default";
 
-  /** Long enough for an election and for all partitions to be made. */
+  /** Long enough for a leader election and for creating all partitions. */
   private static final Duration BOUND = Duration.ofSeconds(90);
 
-  /** So much is soon discarded. */
+  /** Small enough for one discard to finish quickly. */
   private static final long DISCARD_BYTES_MAX = 1L << 30;
 
   /**
-   * Of storage that others hold back writes for, two thirds of this: iSCSI's replacement_timeout is
-   * 120 s; and a failover of NBD or iSCSI servers, which may take a quarter of this, often 30 s.
+   * The default quarantine for storage whose writes can be delayed. Two thirds of it cover iSCSI's
+   * replacement_timeout of 120 s. A quarter of it is the I/O timeout, which covers an NBD or iSCSI
+   * server failover (often 30 s).
    */
   private static final int QUARANTINE_SECONDS = 180;
 
@@ -61,10 +62,10 @@ final class VolumeFileSystems {
   private VolumeFileSystems() {}
 
   /**
-   * Formats volumes and makes a file system of them.
+   * Formats volumes and creates a file system on them.
    *
-   * @param request what is to be said beside the volumes
-   * @return what was done, in words
+   * @param request the settings other than the volumes
+   * @return a message that describes the result
    */
   static String create(
       AdminClient client, CreateFsRequest.Builder request, VolumeCreateOptions given)
@@ -121,7 +122,7 @@ final class VolumeFileSystems {
         CoordinateRequest.newBuilder().setCreateFs(request.setVolumeStorage(storage)), BOUND);
   }
 
-  /** How long freed blocks rest on such volumes, if nothing else is said. */
+  /** Returns the default quarantine period for these volumes. */
   static int quarantineSeconds(List<String> uris) {
     return uris.stream().allMatch(uri -> uri.startsWith("file:"))
         ? QUARANTINE_SECONDS_OF_FILES
@@ -149,8 +150,9 @@ final class VolumeFileSystems {
   }
 
   /**
-   * The upper half of the uuids of file systems of this name in this cluster, so that the headers
-   * of an attempt that did not come to an end are known again. (RFC 9562, version 8)
+   * Returns the upper half of the UUID for file systems with this name in this cluster. It is
+   * deterministic, so headers left by an unfinished attempt can be recognized. (RFC 9562, version
+   * 8)
    */
   private static long family(AdminClient client, String name) throws IOException {
     String cluster = client.route("", BOUND).getClusterUuid();
@@ -184,14 +186,15 @@ final class VolumeFileSystems {
     return client.fileSystems("", BOUND).stream().map(FileSystemStatus::getFileSystem).toList();
   }
 
-  /** Formats and tells the coordinator. */
+  /** Formats the devices and registers them with the coordinator. */
   @FunctionalInterface
   private interface Work {
     void run() throws IOException;
   }
 
   /**
-   * Takes the headers back when the coordinator refused; not when it may have taken the volumes.
+   * Runs the work, and rolls the headers back on failure, unless the coordinator may have
+   * registered the volumes.
    */
   private static void takingBack(AdminClient client, NewVolumes devices, Work work)
       throws IOException {
@@ -227,9 +230,9 @@ final class VolumeFileSystems {
   }
 
   /**
-   * The file system, when it is on volumes.
+   * Returns the file system if it is on volumes.
    *
-   * @throws IOException when it is not
+   * @throws IOException if it is not
    */
   static FileSystem require(FileSystem fileSystem, String why) throws IOException {
     if (!fileSystem.hasVolumeStorage()) {
@@ -241,9 +244,9 @@ final class VolumeFileSystems {
   }
 
   /**
-   * Formats more volumes for a file system.
+   * Formats additional volumes and adds them to a file system.
    *
-   * @return what was done, in words
+   * @return a message that describes the result
    */
   static String add(
       AdminClient client, String name, List<String> uris, @Nullable String poolSet, boolean force)
@@ -311,10 +314,10 @@ final class VolumeFileSystems {
   }
 
   /**
-   * Takes over the sizes of devices that have grown.
+   * Grows volumes to the current size of their devices.
    *
-   * @param which number or URI of a volume; null: all
-   * @return whether none has failed; standard error says what has
+   * @param which a volume's number or URI; null for all
+   * @return whether all succeeded; failures are printed to standard error
    */
   static boolean expand(AdminClient client, String name, @Nullable String which)
       throws IOException {
@@ -345,11 +348,11 @@ final class VolumeFileSystems {
   }
 
   /**
-   * Tells where a volume is now.
+   * Records a volume's new URI.
    *
-   * @param which its number, or the URI it had
-   * @return what was done, in words
-   * @throws IOException when that volume is not there
+   * @param which its number or previous URI
+   * @return a message that describes the result
+   * @throws IOException if the volume is not at the new URI
    */
   static String move(AdminClient client, String name, String which, String uri) throws IOException {
     FileSystem fileSystem =
@@ -391,10 +394,10 @@ final class VolumeFileSystems {
   }
 
   /**
-   * Discards the volumes of a file system that is going, so that thin devices shrink, and wipes
-   * their headers. Devices that are something else by now are left alone.
+   * Discards the volumes of a file system that is being deleted, so that thin-provisioned devices
+   * shrink, and wipes their headers. Devices that have been reused are skipped.
    *
-   * @return whether all are wiped; standard error says what is not, and what to do
+   * @return whether all were wiped; failures and remedies are printed to standard error
    */
   static boolean wipe(FileSystem fileSystem) {
     boolean all = true;
@@ -414,7 +417,10 @@ final class VolumeFileSystems {
     return all;
   }
 
-  /** Looks before each piece: somebody may make the device another volume meanwhile. */
+  /**
+   * Rechecks the header before each range, because another command may reformat the device
+   * concurrently.
+   */
   private static void discard(BlockDevice device, Volume volume) throws IOException {
     boolean supported = true;
     for (long at = Volumes.RESERVED_BYTES;

@@ -27,25 +27,27 @@ import java.util.TreeSet;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.BiConsumer;
 
-/** Asks the coordinator and every data group how the volumes of a file system are used. */
+/** Queries the coordinator and all data groups for the space usage of a file system's volumes. */
 public final class VolumeSpace {
   private static final Duration BOUND = Duration.ofSeconds(60);
 
-  /** A group looks at each extent of each file. */
+  /** A group checks every extent of every file. */
   private static final Duration CHECK_MAX = Duration.ofHours(1);
 
   private final AdminClient client;
   private final Routing routing;
 
   /**
-   * @param routing names the file system
+   * Creates a client.
+   *
+   * @param routing identifies the file system
    */
   VolumeSpace(AdminClient client, Routing routing) {
     this.client = client;
     this.routing = routing;
   }
 
-  /** Of a file system that must have volumes. */
+  /** Creates a client for a file system, which must be on volumes. */
   public static VolumeSpace of(AdminClient client, String fileSystem) throws IOException {
     Routing routing = client.route(fileSystem, AdminClient.BOUND);
     VolumeFileSystems.require(routing.getFileSystem(), VolumeCommand.BUCKET);
@@ -56,9 +58,10 @@ public final class VolumeSpace {
     return fileSystem().getVolumeStorage().getVolumesList();
   }
 
-  /** How each pool set is used. */
+  /** Returns the usage of each pool set. */
   public List<SpaceSums> sums() throws IOException {
-    // In this order: what a group got meanwhile is rather missed than counted twice.
+    // The order matters: space that a group acquires in between is missed rather than counted
+    // twice.
     ReadRequest.Builder request =
         ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance());
     List<SpaceUsage> held =
@@ -69,14 +72,14 @@ public final class VolumeSpace {
     return SpaceSums.of(volumes(), given, held);
   }
 
-  /** A block group, and the raft group whose it is. */
+  /** A block group and the Raft group that owns it. */
   record Owned(BlockGroup block, int group) {}
 
   private FileSystem fileSystem() {
     return routing.getFileSystem();
   }
 
-  /** All block groups that the coordinator has given out, by address. */
+  /** Returns all block groups that the coordinator has assigned, by address. */
   SortedMap<Long, Owned> given() throws IOException {
     SortedMap<Long, Owned> given = new TreeMap<>();
     long after = 0;
@@ -96,10 +99,10 @@ public final class VolumeSpace {
   }
 
   /**
-   * Tells of every block group that a data group holds, or of which it has borrowed blocks: some at
-   * a time, since the bitmaps of all are 32 MiB for each TiB.
+   * Visits every block group that a data group holds or has borrowed blocks from. Fetches them in
+   * pages, because the bitmaps take 32 MiB per TiB.
    *
-   * @param each is given the data group too
+   * @param each also receives the data group's ID
    */
   void blockGroups(BiConsumer<Integer, BlockGroupUsage> each) throws IOException {
     for (int group : new TreeSet<>(fileSystem().getPartitionGroupsList())) {
@@ -117,7 +120,10 @@ public final class VolumeSpace {
     }
   }
 
-  /** All block groups that data groups say are theirs; two may say so of one. */
+  /**
+   * Returns all block groups that the data groups report as their own. Two groups may claim the
+   * same one.
+   */
   List<Owned> owned() throws IOException {
     List<Owned> owned = new ArrayList<>();
     blockGroups(
@@ -131,7 +137,7 @@ public final class VolumeSpace {
     return owned;
   }
 
-  /** Lets each data group check its space. */
+  /** Has each data group check its space. */
   Map<Integer, SpaceCheck> check() throws IOException {
     Map<Integer, SpaceCheck> checks = new LinkedHashMap<>();
     long number = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);

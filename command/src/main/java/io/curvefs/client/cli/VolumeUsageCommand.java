@@ -15,7 +15,7 @@ import java.util.TreeMap;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-/** How the volumes of a file system are used. */
+/** Shows the space usage of a file system's volumes. */
 @Command(
     name = "usage",
     description = {
@@ -59,7 +59,7 @@ final class VolumeUsageCommand extends FileSystemCommand {
       printGroups(lines);
     }
     if (map) {
-      // In UTF-8, whatever the locale says of letters.
+      // Always UTF-8, regardless of the locale.
       PrintStream out = new PrintStream(System.out, true, StandardCharsets.UTF_8);
       printMap(volumes, lines).forEach(out::println);
     }
@@ -121,7 +121,7 @@ final class VolumeUsageCommand extends FileSystemCommand {
     }
   }
 
-  /** The picture: block groups by address, and a line for each row of them that nobody holds. */
+  /** Renders the block groups in address order, with one line for each run of unassigned ones. */
   static List<String> printMap(List<Volume> volumes, SortedMap<Long, BlockGroupLine> lines) {
     List<String> picture = new ArrayList<>(List.of("", SpaceMap.LEGEND));
     for (Volume volume : volumes) {

@@ -20,7 +20,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Begins a warmup, and watches it. */
+/** Starts a warmup job and shows its progress. */
 @Command(
     name = "add",
     description = {

@@ -8,7 +8,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Ends a job. */
+/** Cancels a warmup job. */
 @Command(name = "cancel", description = "Cancel a job. Data that it has cached stays cached.")
 final class WarmupCancelCommand implements Callable<Integer> {
   @Parameters(

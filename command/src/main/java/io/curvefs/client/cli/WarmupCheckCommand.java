@@ -14,7 +14,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Counts what is cached. */
+/** Counts how many of the given files and bytes are cached. */
 @Command(
     name = "check",
     description = {

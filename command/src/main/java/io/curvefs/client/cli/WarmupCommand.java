@@ -15,7 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 
-/** Brings files near before they are read. */
+/** Parent of the commands that prefetch files into the caches. */
 @Command(
     name = "warmup",
     description = {
@@ -42,9 +42,9 @@ final class WarmupCommand {
   record Found(WarmupHandle mount, JobStatus job) {}
 
   /**
-   * The job with a number.
+   * Finds a job by its number.
    *
-   * @param directory in its mount; null: look in every mount of this host
+   * @param directory any path in the job's mount; null searches all mounts on this host
    */
   static Found find(int id, @Nullable Path directory) throws IOException {
     List<Found> found = new ArrayList<>();
@@ -74,16 +74,16 @@ final class WarmupCommand {
     return found.get(0);
   }
 
-  /** What is asked of a mount. */
+  /** A query to one mount. */
   @FunctionalInterface
   interface Question<T> {
     T ask(WarmupHandle mount) throws IOException;
   }
 
   /**
-   * Asks all mounts at the same time; one that does not answer within seconds is passed over.
+   * Queries all mounts in parallel, and skips any that does not respond within seconds.
    *
-   * @return the answers, in the order of the mounts; standard error has the others' failures
+   * @return the responses in the order of the mounts; failures are printed to standard error
    */
   static <T> Map<WarmupHandle, T> ofEach(List<MountHandle> mounts, Question<T> question) {
     Map<WarmupHandle, CompletableFuture<T>> asked = new LinkedHashMap<>();

@@ -14,7 +14,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Takes files out of the caches. */
+/** Evicts files from the caches. */
 @Command(name = "evict", description = "Evict files from the caches, even if they are pinned.")
 final class WarmupEvictCommand implements Callable<Integer> {
   @Parameters(paramLabel = "PATH", arity = "1..*", description = "Files or directories in a mount.")

@@ -15,7 +15,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Lists jobs. */
+/** Lists warmup jobs. */
 @Command(name = "list", description = "List the jobs of one mount, or of all mounts on this host.")
 final class WarmupListCommand implements Callable<Integer> {
   @Parameters(

@@ -10,7 +10,7 @@ import io.curvefs.client.warmup.Storage;
 import java.io.IOException;
 import java.util.List;
 
-/** Has a mount look at files, and waits for what it finds. */
+/** Runs a check or evict job in a mount, and waits for its result. */
 final class WarmupLook {
   private WarmupLook() {}
 
@@ -27,7 +27,9 @@ final class WarmupLook {
   }
 
   /**
-   * @throws IOException when the job came to another end: what it counted says nothing then
+   * Checks that the job completed.
+   *
+   * @throws IOException if it ended in another state, which makes its counts meaningless
    */
   static void requireDone(JobStatus job) throws IOException {
     if (job.state() != JobState.DONE) {

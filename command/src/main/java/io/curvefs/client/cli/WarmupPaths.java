@@ -16,8 +16,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Paths as users give them, which may be any bytes, and as the mount knows them. Text stands for
- * bytes here, one for one (ISO 8859-1).
+ * Translates between paths as users give them and paths within the mount. Paths may contain any
+ * bytes, so each byte is held as one ISO 8859-1 character.
  */
 final class WarmupPaths {
   private static final int LINE_BYTES_MAX = 64 << 10;
@@ -35,7 +35,7 @@ final class WarmupPaths {
     return new String(RawText.bytes(path), BYTES);
   }
 
-  /** The mount that the first of the paths lies in that lies in one. */
+  /** Returns the mount of the first path that is inside a mount. */
   static MountHandle mountOf(List<String> arguments, @Nullable InputStream list, char end)
       throws IOException {
     IOException refused = new IOException("no files given: pass a PATH or --filelist");
@@ -66,13 +66,13 @@ final class WarmupPaths {
     }
   }
 
-  /** With links followed on the way, but not at the end: that one is the mount's to follow. */
+  /** Resolves symbolic links in all but the last component, which the mount resolves. */
   private static Path real(Path path) throws IOException {
     Path parent = path.getParent();
     return parent == null ? path : parent.toRealPath().resolve(path.getFileName());
   }
 
-  /** Arguments of the command line, as the bytes that were typed. */
+  /** Adds command-line arguments to the request, as the raw bytes that were typed. */
   void arguments(List<String> arguments, WarmupHandle.Request request) throws IOException {
     for (String argument : arguments) {
       request.add(listed(new String(RawText.bytes(argument), BYTES)).getBytes(BYTES));
@@ -80,9 +80,9 @@ final class WarmupPaths {
   }
 
   /**
-   * The lines of a list.
+   * Adds the lines of a list to the request.
    *
-   * @param end of a line: newline or NUL
+   * @param end the line terminator: newline or NUL
    */
   void list(InputStream list, char end, WarmupHandle.Request request) throws IOException {
     for (String line = line(list, end); line != null; line = line(list, end)) {
@@ -90,7 +90,7 @@ final class WarmupPaths {
     }
   }
 
-  /** The next line that is not empty; null: there is none. */
+  /** Returns the next non-empty line, or null at the end. */
   private static @Nullable String line(InputStream list, char end) throws IOException {
     ByteArrayOutputStream line = new ByteArrayOutputStream();
     while (true) {
@@ -152,7 +152,7 @@ final class WarmupPaths {
     return "/" + String.join("/", names);
   }
 
-  /** The path of a file that the mount tells of, as this host has it. */
+  /** Converts a path that the mount reports to a path on this host. */
   byte[] shown(byte[] path) {
     String listed = new String(path, BYTES);
     boolean outside = listed.indexOf(PathList.OUTSIDE) == 0;

@@ -11,19 +11,21 @@ import java.io.IOException;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
-/** Watches a job to its end: a bar on a terminal, else a line every few seconds. */
+/**
+ * Shows a job's progress until it ends: a bar on a terminal, otherwise a line every few seconds.
+ */
 final class WarmupProgress {
   private static final ExponentialBackoff POLL_MILLIS = new ExponentialBackoff(20, 500);
 
-  /** Without a bar to show, something is said after so long, then after twice as long. */
+  /** Without a bar, the first progress line is printed after this time, which then doubles. */
   private static final long SILENCE_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   private WarmupProgress() {}
 
   /**
-   * Waits for a job's end.
+   * Waits for a job to end.
    *
-   * @param quiet say nothing meanwhile
+   * @param quiet print no progress
    */
   static JobStatus await(WarmupHandle mount, int id, boolean quiet)
       throws IOException, InterruptedException {
@@ -42,7 +44,8 @@ final class WarmupProgress {
           System.err.println(
               "%s files, %s; job %s"
                   .formatted(job.filesTotal(), ByteSize.text((double) job.bytesTotal()), id));
-          if (!job.message().isEmpty() && !job.state().isEnd()) { // else it is told with the end
+          // otherwise the final report includes it
+          if (!job.message().isEmpty() && !job.state().isEnd()) {
             System.err.println("curvefs: " + Printable.of(job.message()));
           }
           bar =
@@ -71,7 +74,7 @@ final class WarmupProgress {
     }
   }
 
-  /** Why there is nothing to show yet. */
+  /** Explains why the job has no progress to show yet. */
   private static String patience(JobStatus job) {
     return job.state() == JobState.WAITING
         ? " is waiting for other jobs to finish: 'curvefs warmup list' shows them"

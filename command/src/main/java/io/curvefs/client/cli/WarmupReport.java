@@ -19,9 +19,12 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 
-/** What is said of a job. */
+/** Formats and prints the status and results of warmup jobs. */
 final class WarmupReport {
-  /** Failures that are named on standard error; all of them are in the list. */
+  /**
+   * The maximum number of failures printed to standard error; {@code --failed-to} lists all of
+   * them.
+   */
   private static final int NAMED_MAX = 20;
 
   private static final int JSON_NAMES_MAX = 10_000;
@@ -29,7 +32,7 @@ final class WarmupReport {
 
   private WarmupReport() {}
 
-  /** For example {@code 3 of 12 files, 1.2 MiB of 4.0 MiB}. */
+  /** Formats the progress, such as {@code 3 of 12 files, 1.2 MiB of 4.0 MiB}. */
   static String progress(JobStatus job) {
     String done = ByteSize.text((double) job.bytesDone());
     String all = ByteSize.text((double) job.bytesTotal());
@@ -37,16 +40,17 @@ final class WarmupReport {
         .formatted(job.filesEndedOfTotal(), job.filesTotal(), done, all);
   }
 
-  /** Rate since the job began, and the time that is left at this rate. */
+  /** Formats the rate since the job started, and the remaining time at that rate. */
   static String rate(JobStatus job) {
     return rate(job.runningMillis(), job.bytesDone(), job.filesEnded(), job);
   }
 
-  /** The same since an earlier look. */
+  /** Formats the rate since an earlier status, and the remaining time at that rate. */
   static String rate(JobStatus before, JobStatus job) {
     return rate(
         job.runningMillis() - before.runningMillis(),
-        Math.max(0, job.bytesDone() - before.bytesDone()), // what has failed is counted anew
+        // can decrease, because failed files are recounted on retry
+        Math.max(0, job.bytesDone() - before.bytesDone()),
         Math.max(0, job.filesEnded() - before.filesEnded()),
         job);
   }
@@ -70,7 +74,7 @@ final class WarmupReport {
     return job.state().name().toLowerCase(Locale.ROOT);
   }
 
-  /** One line for one job. */
+  /** Formats a job as one line. */
   static String line(JobStatus job) {
     return "%-5d %-6s %-9s %-9s %s%s  %s"
         .formatted(
@@ -83,12 +87,12 @@ final class WarmupReport {
             Printable.of(job.request().title()));
   }
 
-  /** To stand behind something else. */
+  /** Returns the failure count as a suffix for other text; empty if there are no failures. */
   static String failures(JobStatus job) {
     return job.filesFailed() == 0 ? "" : ", " + job.filesFailed() + " failed";
   }
 
-  /** What a job came to, on standard output; its failures on standard error. */
+  /** Prints a job's result to standard output, and its failures to standard error. */
   static void end(WarmupHandle mount, JobStatus job) throws IOException {
     if (job.state() == JobState.DONE) {
       System.out.printf(
@@ -111,13 +115,13 @@ final class WarmupReport {
     }
   }
 
-  /** Takes files, as this host names them, until it has enough. */
+  /** Receives files by their paths on this host, and returns false to stop. */
   @FunctionalInterface
   private interface Visitor {
     boolean goesOn(byte[] path, String reason) throws IOException;
   }
 
-  /** Goes through the files that have failed, or were skipped; false: the visitor had enough. */
+  /** Visits the failed or skipped files. Returns false if the visitor stopped early. */
   private static boolean visit(
       WarmupHandle mount, JobStatus job, RecordSource source, Visitor visitor) throws IOException {
     WarmupPaths paths = new WarmupPaths(mount.mount().root());
@@ -154,7 +158,7 @@ final class WarmupReport {
     return Printable.of(new String(path, StandardCharsets.UTF_8));
   }
 
-  /** Names the files that were skipped, on standard output. */
+  /** Prints the skipped files to standard output. */
   static void skipped(WarmupHandle mount, JobStatus job) throws IOException {
     visit(
         mount,
@@ -167,9 +171,9 @@ final class WarmupReport {
   }
 
   /**
-   * Writes the files that have failed, as {@code --filelist} takes them.
+   * Writes the failed files in the format of {@code --filelist}.
    *
-   * @param nulls separated by NULs, else by newlines
+   * @param nulls separate them with NULs instead of newlines
    */
   static void failedTo(WarmupHandle mount, JobStatus job, Path file, boolean nulls)
       throws IOException {
@@ -194,7 +198,7 @@ final class WarmupReport {
     }
   }
 
-  /** For scripts: the job, and the first ten thousand of its failures and skips. */
+  /** Returns the job and its first 10,000 failed and skipped files as JSON. */
   static JsonObject json(WarmupHandle mount, JobStatus job) throws IOException {
     return new JsonObject()
         .with("mount", RawText.of(mount.mount().root()))
@@ -217,7 +221,7 @@ final class WarmupReport {
     return all;
   }
 
-  /** What the command's exit status tells of a job that has ended. */
+  /** Returns the command's exit status for a job that has ended. */
   static int exit(JobStatus job) {
     return job.state() == JobState.DONE && job.filesFailed() == 0 ? 0 : 1;
   }

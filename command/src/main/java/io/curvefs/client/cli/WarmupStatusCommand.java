@@ -12,7 +12,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Tells of one job. */
+/** Shows the status of one warmup job. */
 @Command(
     name = "status",
     description = {

@@ -13,7 +13,7 @@ import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
-/** Ends pins that no path leads to any more, and all others. */
+/** Removes all pins, including those of files that no longer have a path. */
 @Command(
     name = "unpin",
     description = {

@@ -1,4 +1,7 @@
-/** The curvefs command. Each command one class; what they do lives elsewhere. */
+/**
+ * The curvefs command line, with one class per command. The logic behind the commands is in other
+ * packages.
+ */
 @NullMarked
 package io.curvefs.client.cli;
 

@@ -16,14 +16,14 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * The system calls of a clone that Java lacks. Names may be any bytes, and links are not followed.
- * Thread-safe.
+ * System calls that cloning needs and Java lacks. Names may be any bytes, and symbolic links are
+ * not followed. Thread-safe.
  */
 final class InodeCalls {
   private static final int O_NOFOLLOW =
       System.getProperty("os.arch", "").equals("aarch64") ? 0x8000 : 0x20000;
 
-  /** With O_NONBLOCK and O_CLOEXEC: a pipe may have taken the place of the file. */
+  /** Includes O_NONBLOCK and O_CLOEXEC, because a FIFO may have replaced the file. */
   private static final int READ = O_NOFOLLOW | 0x80800;
 
   /** O_WRONLY, O_CREAT, O_EXCL and O_CLOEXEC. */
@@ -33,7 +33,7 @@ final class InodeCalls {
   private static final int AT_SYMLINK_NOFOLLOW = 0x100;
   private static final long CALL_BYTES_MAX = 1L << 30;
 
-  /** Of the value of an extended attribute, and of all names; see xattr(7). */
+  /** The maximum size of an extended attribute's value, and of the list of names; see xattr(7). */
   private static final int XATTR_BYTES_MAX = 64 << 10;
 
   private static final LibC LIBC = LibC.INSTANCE;
@@ -43,7 +43,7 @@ final class InodeCalls {
   private InodeCalls() {}
 
   /**
-   * Makes a file with the content of another.
+   * Creates a file that shares the data of another.
    *
    * @return its length
    */
@@ -53,7 +53,7 @@ final class InodeCalls {
       int to = (int) require(LIBC.open(text(copy), CREATE, mode), copy);
       long length = 0;
       try {
-        require(LIBC.fsync(from), original); // only what is committed can be shared
+        require(LIBC.fsync(from), original); // only committed data can be shared
         long bytes;
         do {
           long[] offset = {length};
@@ -75,14 +75,16 @@ final class InodeCalls {
     require(LIBC.mknod(text(path), typeAndMode, device), path);
   }
 
-  /** Not for links. */
+  /** Sets the mode. Must not be used on symbolic links. */
   static void setMode(Path path, int mode) throws IOException {
     require(LIBC.chmod(text(path), mode), path);
   }
 
   /**
-   * @param uid -1: it stays
-   * @return false: not permitted
+   * Sets the owner and group.
+   *
+   * @param uid -1 keeps the current owner
+   * @return false if not permitted
    */
   static boolean setOwner(Path path, int uid, int gid) throws IOException {
     return isDone(LIBC.lchown(text(path), uid, gid), path, Errno.EPERM, Errno.EINVAL);
@@ -105,7 +107,7 @@ final class InodeCalls {
     return all;
   }
 
-  /** Returns false where that is not permitted. */
+  /** Copies an extended attribute. Returns false if that is not permitted. */
   static boolean copyAttribute(Path original, Path copy, String name) throws IOException {
     byte[] value = BUFFER.get();
     long length = LIBC.lgetxattr(text(original), text(name), value, value.length);
@@ -117,7 +119,7 @@ final class InodeCalls {
             Errno.EOPNOTSUPP);
   }
 
-  /** Also where it has none of that name. */
+  /** Removes an extended attribute. Succeeds if it does not exist. */
   static void removeAttribute(Path path, String name) throws IOException {
     isDone(LIBC.lremovexattr(text(path), text(name)), path, Errno.ENODATA, Errno.EOPNOTSUPP);
   }
@@ -136,7 +138,7 @@ final class InodeCalls {
     return result;
   }
 
-  /** False for the tolerated errors; throws the others. */
+  /** Returns true on success and false for a tolerated errno; throws for any other error. */
   @CanIgnoreReturnValue
   private static boolean isDone(long result, Path path, int... tolerated) throws IOException {
     if (result >= 0) {

@@ -8,7 +8,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.atomic.LongAdder;
 
-/** Makes one inode like another, and counts that. Thread-safe. */
+/** Copies single inodes with their attributes, and counts them. Thread-safe. */
 final class InodeCopies {
   private static final String ACCESS_ACL = "system.posix_acl_access";
   private static final String DEFAULT_ACL = "system.posix_acl_default";
@@ -32,7 +32,7 @@ final class InodeCopies {
         attributesLost.sum());
   }
 
-  /** Nobody else can enter it before {@link #finish}. */
+  /** Creates a directory that only the owner can enter until {@link #finish}. */
   void makeDirectory(Path copy) throws IOException {
     Files.createDirectory(
         copy, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
@@ -40,9 +40,9 @@ final class InodeCopies {
   }
 
   /**
-   * Anything but a directory.
+   * Copies an inode that is not a directory.
    *
-   * @param isHidden whether it is made where nobody else can enter yet
+   * @param isHidden whether the copy is in a directory that other users cannot enter yet
    */
   void make(Path original, InodeStatus status, Path copy, boolean isHidden) throws IOException {
     if (status.isRegular()) {
@@ -63,7 +63,7 @@ final class InodeCopies {
     others.increment();
   }
 
-  /** Takes from a new inode the ACLs that it got from its directory. */
+  /** Removes the ACLs that a new inode inherited from its directory. */
   void disinherit(Path copy) throws IOException {
     for (String name : InodeCalls.attributeNames(copy)) {
       if (name.equals(ACCESS_ACL) || name.equals(DEFAULT_ACL)) {
@@ -73,8 +73,9 @@ final class InodeCopies {
   }
 
   /**
-   * Owner first, since a new one takes setuid and capabilities away; the ACL and the mode late,
-   * since they may take the right to set attributes.
+   * Copies the attributes. The owner is set first, because chown clears setuid bits and
+   * capabilities. The ACL and mode are set late, because they may revoke the permission to set
+   * attributes.
    */
   void finish(Path original, InodeStatus status, Path copy) throws IOException {
     InodeStatus made = InodeStatus.of(copy);
@@ -84,7 +85,7 @@ final class InodeCopies {
       ownersLost.increment();
       boolean hasGroup = made.gid() == status.gid() || InodeCalls.setOwner(copy, -1, status.gid());
       if (!hasGroup || !status.isDirectory()) {
-        mode &= ~SETUID_AND_SETGID; // they would give the rights of somebody else
+        mode &= ~SETUID_AND_SETGID; // they would grant the privileges of a different user or group
       }
     }
 

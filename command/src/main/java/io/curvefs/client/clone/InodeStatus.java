@@ -10,11 +10,11 @@ import java.util.Map;
 import java.util.Objects;
 
 /**
- * What lstat(2) says.
+ * The result of lstat(2).
  *
- * @param mode with the type
- * @param device of the file system
- * @param rdev that a special file stands for
+ * @param mode the permissions and file type
+ * @param device the device of the file system
+ * @param rdev the device that a special file represents
  */
 public record InodeStatus(
     long device,

@@ -23,10 +23,10 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Copies a file or a tree within one file system by copy_file_range(2). The calling thread walks
- * and makes directories; others make the rest, and whoever ends last in a directory gives it its
- * attributes. What may not be read, or is gone meanwhile, is left out; any other failure ends all.
- * To be run once.
+ * Clones a file or tree within one file system using copy_file_range(2). The calling thread walks
+ * the tree and creates directories; workers create everything else, and the last thread to finish
+ * in a directory sets its attributes. Unreadable or concurrently deleted entries are skipped; any
+ * other failure aborts the clone. Single use.
  */
 public final class TreeClone {
   private static final int WAITING_MAX = 1024;
@@ -38,15 +38,18 @@ public final class TreeClone {
   private final Queue<IOException> leftOut = new ConcurrentLinkedQueue<>();
   private final AtomicReference<@Nullable Exception> failure = new AtomicReference<>();
 
-  /** By the inode of an original with several names, the name of its copy; null: it has none. */
+  /**
+   * Maps the inode number of a hard-linked original to the path of its copy, which is null if
+   * copying failed.
+   */
   private final Map<Long, CompletableFuture<@Nullable Path>> linked = new ConcurrentHashMap<>();
 
   /**
-   * What was made.
+   * Counts of what a clone created.
    *
-   * @param others symbolic links, further names of files, special files
-   * @param ownersLost inodes whose owner or group the caller may not give
-   * @param attributesLost extended attributes that the caller may not read or set
+   * @param others symbolic links, additional hard links and special files
+   * @param ownersLost inodes whose owner or group the caller is not permitted to set
+   * @param attributesLost extended attributes that the caller is not permitted to read or set
    */
   public record Cloned(
       long files, long bytes, long directories, long others, long ownersLost, long attributesLost) {
@@ -55,7 +58,7 @@ public final class TreeClone {
     }
   }
 
-  /** Is called by the thread that runs the clone. */
+  /** Receives progress on the thread that runs the clone. */
   public interface Listener {
     void progressed(Cloned soFar);
 
@@ -67,14 +70,14 @@ public final class TreeClone {
     void run() throws IOException;
   }
 
-  /** A directory that is being filled. */
+  /** A directory whose entries are still being copied. */
   private final class Filling {
     final Path original;
     final InodeStatus status;
     final Path copy;
     final @Nullable Filling parent;
 
-    /** Entries under way, and one while it is listed. */
+    /** The number of entries in progress, plus one while the directory is being listed. */
     final AtomicInteger unfinished = new AtomicInteger(1);
 
     Filling(Path original, InodeStatus status, Path copy, @Nullable Filling parent) {
@@ -107,7 +110,9 @@ public final class TreeClone {
   }
 
   /**
-   * @param copy does not exist; after a failure, what was made of it stays
+   * Runs the clone.
+   *
+   * @param copy must not exist; a partial copy remains after a failure
    */
   public Cloned run(Path original, Path copy) throws IOException {
     InodeStatus status = InodeStatus.of(original);
@@ -160,7 +165,7 @@ public final class TreeClone {
       leftOut.add(
           new FileSystemException(
               RawText.of(original), null, "another file system is mounted there"));
-    } else if (status.inode() == top.inode()) { // by a bind mount, or moved there meanwhile
+    } else if (status.inode() == top.inode()) { // through a bind mount or a concurrent rename
       throw new FileSystemException(
           RawText.of(original), null, "the destination is inside the source");
     } else if (status.isDirectory()) {

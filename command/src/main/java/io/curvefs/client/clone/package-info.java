@@ -1,6 +1,6 @@
 /**
- * Copies of trees that share their objects, made by system calls with the rights of the caller.
- * Knows nothing of the inside of a mount.
+ * Clones directory trees so that the copies share their objects. Uses system calls with the
+ * caller's permissions, and does not depend on mount internals.
  */
 @NullMarked
 package io.curvefs.client.clone;

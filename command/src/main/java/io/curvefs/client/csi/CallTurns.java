@@ -9,8 +9,8 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
- * One call at a time for each volume or path. A call that hangs so keeps one thread, however often
- * it is repeated. Thread-safe.
+ * Allows one call at a time per volume or path, so a hung call ties up only one thread however
+ * often it is retried. Thread-safe.
  */
 final class CallTurns {
   private static final Duration WAIT_MAX = Duration.ofSeconds(20);
@@ -18,20 +18,22 @@ final class CallTurns {
   @GuardedBy("this")
   private final Set<Object> taken = new HashSet<>();
 
-  /** What is done in a turn. */
+  /** Work that runs while the lock is held. */
   @FunctionalInterface
   interface Work<T> {
     T run() throws IOException;
   }
 
-  /** The same without a result. */
+  /** Like {@link Work}, without a result. */
   @FunctionalInterface
   interface Task {
     void run() throws IOException;
   }
 
   /**
-   * @throws CsiRefusal ABORTED when an earlier call goes on for long
+   * Runs the work while holding the subject's lock.
+   *
+   * @throws CsiRefusal ABORTED if an earlier call holds the lock for too long
    */
   <T> T get(Object subject, Work<T> work) throws IOException {
     take(subject);
@@ -42,7 +44,7 @@ final class CallTurns {
     }
   }
 
-  /** As {@link #get}. */
+  /** Like {@link #get}, without a result. */
   void run(Object subject, Task task) throws IOException {
     take(subject);
     try {

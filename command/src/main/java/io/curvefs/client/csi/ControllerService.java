@@ -22,7 +22,10 @@ import java.util.Map;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Makes, grows and deletes dynamic volumes. It mounts nothing and remembers nothing. */
+/**
+ * The CSI controller service, which creates, expands and deletes dynamic volumes. It is stateless
+ * and mounts nothing.
+ */
 public final class ControllerService {
   private static final Logger log = LoggerFactory.getLogger(ControllerService.class);
 
@@ -84,7 +87,7 @@ public final class ControllerService {
         .build();
   }
 
-  /** An id that names no dynamic volume has nothing to be deleted, which is success. */
+  /** Deletes a dynamic volume. Any other ID succeeds without deleting anything. */
   private void delete(DeleteVolumeRequest request) throws IOException {
     CsiRefusal.require(!request.getVolumeId().isEmpty(), "volume_id");
     VolumeHandle handle;
@@ -134,7 +137,7 @@ public final class ControllerService {
     return response.build();
   }
 
-  /** Mounts notice the new quota by themselves, so nodes have nothing to do. */
+  /** Raises the quota. Mounts pick it up automatically, so no node expansion is needed. */
   private ControllerExpandVolumeResponse expand(ControllerExpandVolumeRequest request)
       throws IOException {
     VolumeHandle handle = VolumeHandle.parse(request.getVolumeId());
@@ -167,7 +170,7 @@ public final class ControllerService {
         });
   }
 
-  /** The quota for a range; 0: none is asked for. */
+  /** Returns the quota for a capacity range; 0 if none is requested. */
   private static long bytes(CapacityRange range) throws CsiRefusal {
     long required = range.getRequiredBytes();
     if (required < 0 || range.getLimitBytes() < 0 || !fits(required, range)) {

@@ -17,7 +17,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 
-/** Calls to a driver's socket. Connects anew when the driver was restarted. Thread-safe. */
+/** A gRPC client for a driver's Unix socket. Reconnects after the driver restarts. Thread-safe. */
 public final class CsiClient implements AutoCloseable {
   private final EventLoopGroup loop =
       new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
@@ -28,20 +28,23 @@ public final class CsiClient implements AutoCloseable {
         NettyChannelBuilder.forAddress(new DomainSocketAddress(socket.toString()))
             .channelType(EpollDomainSocketChannel.class, DomainSocketAddress.class)
             .eventLoopGroup(loop)
-            .withOption(ChannelOption.SO_KEEPALIVE, null) // of TCP
+            .withOption(ChannelOption.SO_KEEPALIVE, null) // a TCP-only option
             .overrideAuthority("localhost")
             .usePlaintext()
             .build();
   }
 
   /**
-   * @throws StatusRuntimeException the driver's refusal; UNAVAILABLE when nobody listens
+   * Makes a blocking call.
+   *
+   * @throws StatusRuntimeException with the driver's error, or UNAVAILABLE if no process is
+   *     listening
    */
   @CanIgnoreReturnValue
   public <Q, A> A call(MethodDescriptor<Q, A> method, Q request, Duration bound) {
     if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-      channel.enterIdle(); // or calls fail without an attempt until a pause of up to minutes has
-      // passed
+      // otherwise calls fail without connecting during a backoff of up to minutes
+      channel.enterIdle();
     }
     CallOptions options =
         CallOptions.DEFAULT.withDeadlineAfter(bound.toMillis(), TimeUnit.MILLISECONDS);

@@ -25,7 +25,7 @@ import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import java.io.InputStream;
 
-/** The methods of the specification that the driver has; gRPC answers UNIMPLEMENTED to others. */
+/** The CSI methods that the driver implements. gRPC responds to all others with UNIMPLEMENTED. */
 public final class CsiMethods {
   static final Nothing NOTHING = Nothing.getDefaultInstance();
 
@@ -96,7 +96,7 @@ public final class CsiMethods {
         .build();
   }
 
-  /** The wire form of messages of the prototype's class. */
+  /** Serializes and parses messages of the prototype's class. */
   private record Bytes<T extends MessageLite>(T prototype)
       implements MethodDescriptor.Marshaller<T> {
     @Override
@@ -105,7 +105,7 @@ public final class CsiMethods {
     }
 
     @Override
-    @SuppressWarnings("unchecked") // a message's parser makes messages of its class
+    @SuppressWarnings("unchecked") // a message's parser returns messages of the same class
     public T parse(InputStream stream) {
       try {
         return (T) prototype.getParserForType().parseFrom(stream);

@@ -7,7 +7,7 @@ import java.io.IOException;
 import java.io.Serial;
 import java.nio.file.FileSystemException;
 
-/** A call's failure with the status code that the specification wants for it. */
+/** A failed CSI call, with the gRPC status code that the specification requires. */
 final class CsiRefusal extends IOException {
   @Serial private static final long serialVersionUID = 1;
 
@@ -28,7 +28,7 @@ final class CsiRefusal extends IOException {
     }
   }
 
-  /** The status of any failure. */
+  /** Maps any failure to a gRPC status. */
   static Status status(IOException failure) {
     if (failure instanceof RefusedException refused && refused.refusal() == Refusal.NO_TOKEN) {
       return Status.UNAUTHENTICATED.withDescription(

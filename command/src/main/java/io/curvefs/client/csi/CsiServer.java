@@ -22,9 +22,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** The driver's services on a Unix socket that only its own user may connect to. */
+/**
+ * Serves the driver's gRPC services on a Unix socket that only the driver's user can connect to.
+ */
 public final class CsiServer implements AutoCloseable {
-  /** Callers repeat what was cut off. */
+  /** The shutdown grace period. Callers retry calls that are aborted. */
   private static final Duration END_MAX = Duration.ofSeconds(10);
 
   private static final Duration WARM_UP_MAX = Duration.ofMinutes(1);
@@ -34,9 +36,9 @@ public final class CsiServer implements AutoCloseable {
   private final Server server;
 
   /**
-   * Serves when this returns.
+   * Starts the server, which accepts calls once this returns.
    *
-   * @param socket what a killed driver has left there is replaced
+   * @param socket a stale socket left by a killed driver is replaced
    */
   public CsiServer(Path socket, List<ServerServiceDefinition> services) throws IOException {
     prepare(socket);
@@ -45,7 +47,7 @@ public final class CsiServer implements AutoCloseable {
             .channelType(EpollServerDomainSocketChannel.class)
             .bossEventLoopGroup(loop)
             .workerEventLoopGroup(loop)
-            .withChildOption(ChannelOption.SO_KEEPALIVE, null) // of TCP
+            .withChildOption(ChannelOption.SO_KEEPALIVE, null) // a TCP-only option
             .addServices(services)
             .build()
             .start();
@@ -53,8 +55,9 @@ public final class CsiServer implements AutoCloseable {
   }
 
   /**
-   * Answers a first call on a socket that nobody else knows. Kubernetes' sidecars exit when their
-   * connection is not greeted within a second, and a busy node needs longer for a JVM's first.
+   * Warms up the JVM with one call on a private socket. Kubernetes sidecars exit if their
+   * connection handshake takes over a second, and a JVM's first handshake takes longer on a busy
+   * node.
    */
   public static void warmUp() throws IOException {
     Path directory = Files.createTempDirectory("csi");

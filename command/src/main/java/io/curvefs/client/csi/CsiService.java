@@ -11,13 +11,13 @@ import java.io.IOException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One gRPC service that is being put together of handlers. */
+/** Builds a gRPC service from handlers. */
 final class CsiService {
   private static final Logger log = LoggerFactory.getLogger(CsiService.class);
 
   private final ServerServiceDefinition.Builder definition;
 
-  /** Answers one call; may wait. It is not interrupted when the caller gives up. */
+  /** Handles one call, and may block. It is not interrupted when the caller cancels. */
   @FunctionalInterface
   interface Handler<Q, A> {
     A answer(Q request) throws IOException;

@@ -4,17 +4,19 @@ import io.curvefs.client.meta.MetaClient;
 import java.io.IOException;
 import java.util.Map;
 
-/** The way to the one cluster that a driver serves. */
+/** Opens sessions with the one cluster that a driver serves. */
 @FunctionalInterface
 public interface CsiSessions {
   /**
-   * Concurrent: yes. The caller closes the session.
+   * Opens a session, which the caller must close. Thread-safe.
    *
-   * @param token empty: whatever the driver's process has
+   * @param token if empty, the driver process's own token is used
    */
   MetaClient open(String fileSystem, String token) throws IOException;
 
-  /** The token among the secrets of a call, without the line end that files have; empty: none. */
+  /**
+   * Returns the token from a call's secrets, without a trailing newline; empty if there is none.
+   */
   static String token(Map<String, String> secrets) {
     return secrets.getOrDefault("token", "").strip();
   }

@@ -7,15 +7,18 @@ import io.grpc.ServerServiceDefinition;
 import java.util.regex.Pattern;
 
 /**
- * Who the driver is. Its probe asks no metaserver: a restart of the driver would not bring one
- * back.
+ * The CSI identity service. Its probe does not contact the metaservers, because restarting the
+ * driver would not fix their outage.
  */
 public final class IdentityService {
   private static final Pattern NAME = Pattern.compile("[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?");
 
   private IdentityService() {}
 
-  /** Capabilities are those of the whole driver, whichever part of it this process is. */
+  /**
+   * Builds the service. It reports the capabilities of the whole driver, whichever component this
+   * process runs.
+   */
   public static ServerServiceDefinition of(String name, String version) {
     if (!NAME.matcher(name).matches()) {
       throw new IllegalArgumentException(

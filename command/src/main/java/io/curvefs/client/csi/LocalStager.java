@@ -22,22 +22,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Mounts with {@code mount.curvefs} below this process. All that it knows is in the mount table and
- * in its state directory, so it may be restarted while the mounts go on:
+ * Stages volumes by running {@code mount.curvefs} as a child of this process. All state is in the
+ * mount table and the state directory, so the process can restart while the mounts keep running:
  *
  * <ul>
- *   <li>{@code staged/PATH}: which volume was last mounted at a staging path, and how;
- *   <li>{@code logs/VOLUME/}: the mount's log, kept unless it ended in order;
+ *   <li>{@code staged/PATH}: the volume last mounted at a staging path, and its access mode;
+ *   <li>{@code logs/VOLUME/}: the mount's log, kept unless the mount exited cleanly;
  *   <li>{@code journals/VOLUME/}: its write-back journal, since mounts cannot share one.
  * </ul>
  */
 public final class LocalStager implements Stager {
   private static final Logger log = LoggerFactory.getLogger(LocalStager.class);
 
-  /** Both commands have bounds of their own, but for the reading of a large journal. */
+  /**
+   * The timeout for mount and umount. Both have their own timeouts, except while reading a large
+   * journal.
+   */
   static final Duration BOUND = Duration.ofMinutes(11);
 
-  /** Of the options that are the driver's to set. */
+  /** The names of the mount options that only the driver may set. */
   private static final List<String> OWN =
       List.of("subdir", "log_file", "writeback_dir", "token_file", "remount", "ro");
 
@@ -46,10 +49,13 @@ public final class LocalStager implements Stager {
   private final CallTurns turns = new CallTurns();
 
   /**
+   * The stager's configuration.
+   *
    * @param commands the directory of {@code curvefs} and {@code mount.curvefs}
-   * @param state outlives the container
-   * @param options of every mount, unless its volume says otherwise
-   * @param tokenFile for calls without a token; null: a mount looks where it always does
+   * @param state a directory that outlives the container
+   * @param options default mount options, which a volume can override
+   * @param tokenFile used for calls without a token; if null, mounts use their default token
+   *     locations
    */
   public record Settings(
       List<HostPort> metaservers,
@@ -102,7 +108,7 @@ public final class LocalStager implements Stager {
       return;
     }
     try (VolumeDirectory directory = new VolumeDirectory(sessions, handle, secrets)) {
-      directory.require(); // says with a code what the mount would say in words
+      directory.require(); // fails with a status code, where the mount would only print a message
     }
     if (mounted != null) {
       log.warn(
@@ -141,9 +147,11 @@ public final class LocalStager implements Stager {
             "-o",
             String.join(",", options));
     if (!token.isEmpty()) {
-      mount.environment().put(TokenSource.VARIABLE, token); // arguments are for all to read
+      // command-line arguments are visible to all users
+      mount.environment().put(TokenSource.VARIABLE, token);
     }
-    // What bin/curvefs has put in front for this process would slow a mount down.
+    // Remove the JIT flag that bin/curvefs prepended for this process: it would slow the mount
+    // down.
     mount
         .environment()
         .computeIfPresent(
@@ -207,7 +215,7 @@ public final class LocalStager implements Stager {
     }
   }
 
-  /** Empty: nothing was staged there. */
+  /** Reads the record of the volume staged at this path; empty if there is none. */
   private String noted(Path staging) throws IOException {
     return Files.exists(note(staging)) ? Files.readString(note(staging)) : "";
   }

@@ -9,7 +9,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 
-/** The paths that the orchestrator names, and what is mounted at them. */
+/**
+ * Validates the paths that the orchestrator passes, and inspects and changes the mounts at them.
+ */
 final class NodeMounts {
   private NodeMounts() {}
 
@@ -22,9 +24,10 @@ final class NodeMounts {
   }
 
   /**
-   * The mount of a volume's file system at a path; null: nothing is mounted there.
+   * Returns the mount of a volume's file system at a path, or null if nothing is mounted there.
    *
-   * @param otherwise the code for when something else is, which is never touched
+   * @param otherwise the status code to fail with if something else is mounted; that mount is never
+   *     touched
    */
   static MountTable.@Nullable Entry at(Path path, VolumeHandle handle, Status.Code otherwise)
       throws IOException {
@@ -37,7 +40,10 @@ final class NodeMounts {
     return entry;
   }
 
-  /** A mount that answers with an error has a process, which may have bytes to write. */
+  /**
+   * Returns whether the mount's process is gone. A mount that responds with an error is alive and
+   * may have dirty data.
+   */
   static boolean isDead(MountTable.Entry mount) {
     try {
       MountHandle.containing(mount.point()).pid();
@@ -47,18 +53,19 @@ final class NodeMounts {
     }
   }
 
-  /** Takes a dead mount out of the tree, whoever still holds files of it. */
+  /** Lazily unmounts a dead mount, even if files are still open in it. */
   static void detach(MountTable.Entry mount) throws IOException {
     NodePrograms.run("umount", "-i", "-c", "-l", mount.point());
   }
 
-  /** Shows a mount at another place too, with all its flags. */
+  /** Bind-mounts a mount at another path, with all its flags. */
   static void bind(Path source, Path target, boolean readOnly) throws IOException {
     if (!readOnly) {
       NodePrograms.run("mount", "-i", "--bind", source, target);
       return;
     }
-    // A remount is not propagated to other namespaces: the node would keep a writable copy.
+    // Remount at a temporary path first: a remount does not propagate to other mount namespaces, so
+    // the node would keep a writable copy.
     Path between = Files.createTempDirectory("curvefs-csi");
     try {
       bind(source, between, false);

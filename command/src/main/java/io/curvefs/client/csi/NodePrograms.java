@@ -10,26 +10,30 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
-/** Runs programs of the node, within a bound. */
+/** Runs external programs on the node, with a timeout. */
 final class NodePrograms {
   private static final Duration SHORT = Duration.ofSeconds(90);
 
   private NodePrograms() {}
 
-  /** As {@link #run(ProcessBuilder, Duration)}, for what waits for one request at most. */
+  /**
+   * Like {@link #run(ProcessBuilder, Duration)}, for programs that wait for at most one request.
+   */
   @CanIgnoreReturnValue
   static String run(Object... words) throws IOException {
     return run(command(words), SHORT);
   }
 
   /**
-   * @return what it printed, as one line
-   * @throws IOException with what it printed, when it fails
+   * Runs a program and waits for it to exit.
+   *
+   * @return its output, joined into one line
+   * @throws IOException with its output, if it fails
    */
   @CanIgnoreReturnValue
   static String run(ProcessBuilder command, Duration bound) throws IOException {
     String program = command.command().get(0);
-    Path output = Files.createTempFile("curvefs-csi", ".out"); // a pipe would stay open in a daemon
+    Path output = Files.createTempFile("curvefs-csi", ".out"); // a daemon would keep a pipe open
     try {
       Process process = command.redirectErrorStream(true).redirectOutput(output.toFile()).start();
       process.getOutputStream().close();

@@ -20,8 +20,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Gives volumes to the pods of a node: one mount for each volume, at its staging path, and a bind
- * mount of that for each pod. It remembers nothing.
+ * The CSI node service. Each volume is mounted once at its staging path, and bind-mounted from
+ * there for each pod. Stateless.
  */
 public final class NodeService {
   private static final Logger log = LoggerFactory.getLogger(NodeService.class);
@@ -45,7 +45,7 @@ public final class NodeService {
         .build();
   }
 
-  /** The part of the service that a {@link RemoteStager} calls. */
+  /** Builds the part of the service that a {@link RemoteStager} calls. */
   public static ServerServiceDefinition ofMounter(Stager stager) {
     return staging(stager).build();
   }
@@ -67,7 +67,10 @@ public final class NodeService {
     return can.build();
   }
 
-  /** Stages first: the kubelet does not do so again while any pod has the volume, dead or not. */
+  /**
+   * Stages the volume again first, because the kubelet does not restage it while any pod uses it,
+   * even if the mount is dead.
+   */
   private void publish(NodePublishVolumeRequest request) throws IOException {
     Path target = NodeMounts.path(request.getTargetPath(), "target_path");
     VolumeAccess access = VolumeAccess.of(request.getVolumeCapability());
@@ -138,12 +141,15 @@ public final class NodeService {
             log.info("{} is unpublished from {}", handle, target);
           }
           if (Files.isDirectory(target, LinkOption.NOFOLLOW_LINKS)) {
-            Files.delete(target); // only if it is empty
+            Files.delete(target); // succeeds only if it is empty
           }
         });
   }
 
-  /** What statfs(2) says: of the tightest quota at or above the volume, else of the file system. */
+  /**
+   * Returns the statfs(2) values: those of the tightest quota at or above the volume, otherwise
+   * those of the file system.
+   */
   private NodeGetVolumeStatsResponse stats(NodeGetVolumeStatsRequest request) throws IOException {
     CsiRefusal.require(!request.getVolumePath().isEmpty(), "volume_path");
     VolumeHandle handle = VolumeHandle.parse(request.getVolumeId());

@@ -11,8 +11,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 
 /**
- * The mounter in its own pod. It is asked with the specification's messages, so it may be of
- * another version than the driver.
+ * Forwards staging to the mounter, which runs in its own pod. Uses CSI messages, so the mounter's
+ * version may differ from the driver's.
  */
 public final class RemoteStager implements Stager {
   private static final Duration BOUND = LocalStager.BOUND.plusMinutes(2);

@@ -4,14 +4,16 @@ import io.curvefs.proto.Csi.NodeStageVolumeRequest;
 import io.curvefs.proto.Csi.NodeUnstageVolumeRequest;
 import java.io.IOException;
 
-/** Whoever starts and ends the mount processes of a node. They live as long as its container. */
+/** Starts and stops the mount processes of a node. They live as long as the stager's container. */
 public interface Stager {
   /**
-   * Concurrent: yes. Repeatable: yes, and a dead mount is replaced. After a failure nothing may be
-   * mounted there.
+   * Mounts a volume at its staging path, replacing a dead mount. Thread-safe. Idempotent. A failure
+   * may leave the path unmounted.
    */
   void stage(NodeStageVolumeRequest request) throws IOException;
 
-  /** Concurrent: yes. Repeatable: yes. Returns when what was written is in the store. */
+  /**
+   * Unmounts a volume, and returns once all written data is in the store. Thread-safe. Idempotent.
+   */
   void unstage(NodeUnstageVolumeRequest request) throws IOException;
 }

@@ -17,9 +17,9 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
-/** Removes a directory with all in it, as {@code rm -r} does, without a mount. */
+/** Removes a directory recursively, like {@code rm -r}, without a mount. */
 final class TreeRemoval {
-  /** Requests under way at once: they share entries of the raft log. */
+  /** The number of requests in flight. Concurrent requests share Raft log entries. */
   private static final int THREADS = 16;
 
   /** A directory is visited twice: to empty it, and then to remove it. */
@@ -28,8 +28,10 @@ final class TreeRemoval {
   private TreeRemoval() {}
 
   /**
-   * @throws RefusedException ENOTEMPTY when somebody goes on writing there; a repetition removes
-   *     the rest
+   * Removes a directory and its contents.
+   *
+   * @throws RefusedException ENOTEMPTY if another client keeps writing there; a retry removes the
+   *     rest
    */
   static void remove(NamespaceClient namespace, InodeId parent, ByteString name, InodeId directory)
       throws IOException {
@@ -84,7 +86,7 @@ final class TreeRemoval {
     return subdirectories;
   }
 
-  /** Each request has a bound of its own. */
+  /** Waits without a timeout, because each request has its own. */
   private static void await(Future<?> removal) throws IOException {
     try {
       removal.get();

@@ -9,14 +9,17 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * How a volume is to be mounted.
+ * The access mode and mount options of a CSI volume.
  *
- * @param options of the mount, each by itself; without {@code ro} and {@code rw}
+ * @param options one mount option per element, without {@code ro} and {@code rw}
  */
 record VolumeAccess(boolean readOnly, List<String> options) {
   private static final Set<String> TYPES = Set.of("", "curvefs", "fuse.curvefs");
 
-  /** Options that lead to other directories, or to files of the node. */
+  /**
+   * Options that volumes may not set, because they give access to other directories or to files on
+   * the node.
+   */
   private static final Set<String> NOT_OF_VOLUMES =
       Set.of(
           "subdir",
@@ -28,7 +31,9 @@ record VolumeAccess(boolean readOnly, List<String> options) {
           "remount");
 
   /**
-   * @throws CsiRefusal INVALID_ARGUMENT, saying what no mount can do
+   * Converts a CSI volume capability.
+   *
+   * @throws CsiRefusal INVALID_ARGUMENT, naming the unsupported setting
    */
   static VolumeAccess of(VolumeCapability capability) throws CsiRefusal {
     CsiRefusal.require(capability.hasMount() || capability.hasBlock(), "volume_capability");
@@ -72,7 +77,7 @@ record VolumeAccess(boolean readOnly, List<String> options) {
     };
   }
 
-  /** Options that may stand several in a text, each by itself. */
+  /** Splits comma-separated strings into single options. */
   static List<String> split(List<String> texts) {
     return texts.stream()
         .flatMap(text -> Stream.of(text.split(",")))
@@ -81,18 +86,23 @@ record VolumeAccess(boolean readOnly, List<String> options) {
   }
 
   /**
-   * @throws IllegalArgumentException naming the option that a mount would refuse
+   * Validates mount options.
+   *
+   * @throws IllegalArgumentException naming the option that a mount would reject
    */
   static void check(List<String> options) {
     MountOptions.parse(String.join(",", options), true, Path.of("/"));
   }
 
-  /** All options of the mount; those of the volume come last, and so prevail. */
+  /**
+   * Returns all options for the mount. The volume's options come last, so they override the node's.
+   */
   List<String> after(List<String> ofNode) {
     List<String> all = new ArrayList<>(ofNode);
     all.addAll(options);
     if (readOnly) {
-      all.removeAll(List.of("rw", "writeback")); // one class may serve writers and readers
+      // one storage class may serve both writers and readers
+      all.removeAll(List.of("rw", "writeback"));
       all.add("ro");
     }
     return all;

@@ -20,9 +20,10 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The directory of a volume, through a session of its own. That of a dynamic volume bears a mark,
- * an extended attribute with the volume's id, from the moment it has its name: nothing without the
- * mark is handed out as a new volume, resized or deleted. Links are never followed.
+ * Accesses the directory of a CSI volume through its own session. A dynamic volume's directory has
+ * a marker, an extended attribute with the volume ID, before it gets its final name. A directory
+ * without the marker is never returned as a new volume, resized or deleted. Symbolic links are
+ * never followed.
  */
 final class VolumeDirectory implements AutoCloseable {
   private static final ByteString MARK = ByteString.copyFromUtf8("trusted.csi.volume");
@@ -39,7 +40,7 @@ final class VolumeDirectory implements AutoCloseable {
     this.namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
   }
 
-  /** Null: there is no such directory. */
+  /** Returns the directory, or null if it does not exist. */
   private @Nullable InodeId find() throws RefusedException {
     try {
       return new DirectoryPaths(namespace).find(ByteString.copyFromUtf8(handle.path()));
@@ -53,7 +54,9 @@ final class VolumeDirectory implements AutoCloseable {
   }
 
   /**
-   * @throws CsiRefusal NOT_FOUND
+   * Returns the directory.
+   *
+   * @throws CsiRefusal NOT_FOUND if it does not exist
    */
   @CanIgnoreReturnValue
   InodeId require() throws IOException {
@@ -69,11 +72,11 @@ final class VolumeDirectory implements AutoCloseable {
   }
 
   /**
-   * Makes the volume unless it is there. It is built under a hidden name, where a repeated call
-   * goes on.
+   * Creates the volume unless it exists. It is built under a hidden name, where a retried call
+   * resumes.
    *
-   * @param bytesMax 0: no limit
-   * @return the limit that it has
+   * @param bytesMax 0 for no limit
+   * @return the volume's actual limit
    */
   long create(VolumeParameters parameters, long bytesMax) throws IOException {
     InodeId existing = find();
@@ -132,9 +135,9 @@ final class VolumeDirectory implements AutoCloseable {
   }
 
   /**
-   * Raises the limit; never lowers it, and sets none where there is none.
+   * Raises the limit. Never lowers it, and leaves an unlimited volume unlimited.
    *
-   * @return the bytes that the volume can hold at least
+   * @return the capacity in bytes that the volume has at least
    */
   long expand(long bytesMax) throws IOException {
     InodeId directory = require();
@@ -146,7 +149,7 @@ final class VolumeDirectory implements AutoCloseable {
     return Math.max(bytesMax, quota.getBytesMax());
   }
 
-  /** Removes the volume with all in it, if it is there. The mark goes last. */
+  /** Removes the volume and its contents, if it exists. The marker is removed last. */
   void delete() throws IOException {
     InodeId directory = find();
     if (directory != null) {

@@ -11,17 +11,17 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * A volume's id, {@code [LABEL:]FSNAME/PATH}. It names no metaserver, and its path cannot lead
- * upward or end a mount option.
+ * The ID of a CSI volume, {@code [LABEL:]FSNAME/PATH}. It contains no metaserver address, and its
+ * path can neither escape upward nor terminate a mount option.
  *
- * @param label tells volumes of one directory apart; empty: none
- * @param names from the root of the file system down; none: the root
+ * @param label distinguishes volumes that share a directory; empty if none
+ * @param names the path components from the file system's root; empty for the root
  */
 record VolumeHandle(String label, String fileSystem, List<String> names) {
-  /** The label of the volumes that the driver makes, and may delete. */
+  /** The label of the volumes that the driver creates and may delete. */
   static final String DYNAMIC = "dynamic";
 
-  /** What the specification allows strings. */
+  /** The CSI specification's size limit for strings. */
   static final int BYTES_MAX = 128;
 
   private static final Pattern WORD = Pattern.compile("[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?");
@@ -47,7 +47,9 @@ record VolumeHandle(String label, String fileSystem, List<String> names) {
   }
 
   /**
-   * @throws CsiRefusal INVALID_ARGUMENT for an empty id; NOT_FOUND for one that no volume can have
+   * Parses a volume ID.
+   *
+   * @throws CsiRefusal INVALID_ARGUMENT if it is empty; NOT_FOUND if it is malformed
    */
   static VolumeHandle parse(String id) throws CsiRefusal {
     CsiRefusal.require(!id.isEmpty(), "volume_id");
@@ -65,9 +67,9 @@ record VolumeHandle(String label, String fileSystem, List<String> names) {
   }
 
   /**
-   * The volume that is made for a name of the orchestrator's.
+   * Returns the handle of the dynamic volume for a name chosen by the orchestrator.
    *
-   * @param directory that it lies in
+   * @param directory the volume's parent directory
    */
   static VolumeHandle dynamic(String fileSystem, String directory, String name) throws CsiRefusal {
     List<String> names = new ArrayList<>(split(directory));
@@ -93,12 +95,15 @@ record VolumeHandle(String label, String fileSystem, List<String> names) {
     return Stream.of(path.split("/")).filter(name -> !name.isEmpty()).toList();
   }
 
-  /** A file name for any text: its beginning, and a hash that no plain name can be taken for. */
+  /**
+   * Derives a file name from any text: a prefix of the text and a hash, in a form that cannot
+   * collide with a plain name.
+   */
   static String shortened(String text) {
     return hashed(text, text);
   }
 
-  /** Of the volume's files on a node. */
+  /** Returns the name used for the volume's files on a node. */
   String fileName() {
     return hashed(names.isEmpty() ? fileSystem : names.get(names.size() - 1), toString());
   }
@@ -114,7 +119,7 @@ record VolumeHandle(String label, String fileSystem, List<String> names) {
     return label.equals(DYNAMIC);
   }
 
-  /** From the root of the file system, with a slash in front. */
+  /** Returns the path from the file system's root, with a leading slash. */
   String path() {
     return "/" + String.join("/", names);
   }

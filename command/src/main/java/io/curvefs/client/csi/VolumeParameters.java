@@ -6,16 +6,16 @@ import java.util.Map;
 /**
  * The parameters of a storage class.
  *
- * @param directory that its volumes lie in
- * @param mode of a new volume's root, as are uid and gid
- * @param inodesMax 0: no limit
+ * @param directory the parent directory of its volumes
+ * @param mode the mode of a new volume's root directory, which {@code uid} and {@code gid} own
+ * @param inodesMax 0 for no limit
  */
 record VolumeParameters(
     String fileSystem, String directory, int mode, int uid, int gid, long inodesMax) {
   private static final List<String> KEYS =
       List.of("fileSystem", "directory", "mode", "uid", "gid", "inodes");
 
-  /** What Kubernetes adds by itself. */
+  /** The prefix of the parameters that Kubernetes adds automatically. */
   private static final String RESERVED = "csi.storage.k8s.io/";
 
   private static final long ID_MAX = 0xFFFF_FFFEL;

@@ -1,7 +1,7 @@
 /**
- * The driver for the Container Storage Interface: directories of file systems as volumes of
- * Kubernetes. It changes directories through a session and sees mounts from outside; knows neither
- * FUSE nor the options of commands. docs/operating/kubernetes.md has the picture.
+ * The Container Storage Interface driver, which provides file system directories as Kubernetes
+ * volumes. It changes directories through a metadata session and manages mounts from outside, and
+ * depends on neither FUSE nor command options. See docs/operating/kubernetes.md for an overview.
  */
 @NullMarked
 package io.curvefs.client.csi;

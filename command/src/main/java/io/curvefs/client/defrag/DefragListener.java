@@ -1,10 +1,10 @@
 package io.curvefs.client.defrag;
 
-/** Who watches files being defragmented. Told by one thread, which it holds up. */
+/** Receives defragmentation progress. Called synchronously by a single thread. */
 public interface DefragListener {
-  /** A file that was fragmented has come to its end. */
+  /** Reports the outcome for a fragmented file. */
   void ended(FileEnd end);
 
-  /** So many bytes were copied since it was last told. */
+  /** Reports the bytes copied since the last call. */
   void copied(long bytes);
 }

@@ -20,15 +20,14 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * Walks through the tree of a file system on volumes and moves what lies in pieces. Files are moved
- * as they are met, so that those of a directory come to lie near each other and nothing has to be
- * remembered of a million of them. For one thread.
+ * Walks a file system on volumes and defragments its files. Files are moved in walk order, so those
+ * of one directory end up close together and no per-file state accumulates. Not thread-safe.
  */
 public final class Defragmenter {
-  /** Files that share a request. */
+  /** The number of files whose layouts are fetched in one request. */
   private static final int FILES_PER_REQUEST = 256;
 
-  /** Failures one behind the other: metaservers or volumes are not there any more. */
+  /** This many consecutive failures mean that the metaservers or volumes are unavailable. */
   private static final int FAILURES_MAX = 10;
 
   /** The most hard-linked files that are remembered; others may be visited once per name. */
@@ -45,25 +44,25 @@ public final class Defragmenter {
   }
 
   /**
-   * Adds up how the files lie; changes nothing.
+   * Measures the fragmentation of all files, and changes nothing.
    *
-   * @throws IOException when some could not be looked at
+   * @throws IOException if some files could not be examined
    */
   public Totals survey() throws IOException, InterruptedException {
     return new Survey().run();
   }
 
   /**
-   * Moves what is fragmented.
+   * Defragments all fragmented files.
    *
-   * @return how the files lie now
-   * @throws IOException when it was given up, because nothing works any more
+   * @return the fragmentation afterwards
+   * @throws IOException if the run was aborted after repeated failures
    */
   public Totals run(Mover mover, DefragListener listener) throws IOException, InterruptedException {
     return new Moving(mover, listener).run();
   }
 
-  /** One walk through the tree, which adds up what it finds. */
+  /** One walk of the tree that sums up the file layouts. */
   private class Survey {
     private final Map<InodeId, ByteString> waiting = new LinkedHashMap<>();
     private final Set<InodeId> linked = new HashSet<>();
@@ -120,14 +119,14 @@ public final class Defragmenter {
       throw new IOException(text(path) + ": " + reason.getMessage(), reason);
     }
 
-    /** Does whatever is to be done with a file; returns how it lies then. */
+    /** Processes a file, and returns its layout afterwards. */
     FileLayout treat(ByteString path, InodeId inode, FileLayout layout)
         throws IOException, InterruptedException {
       return layout;
     }
 
     private void flush() throws IOException, InterruptedException {
-      namespace.forgetAll(); // what it keeps is for those who come back
+      namespace.forgetAll(); // each file is visited once, so caching does not help
       Map<InodeId, FileLayout> layouts;
       try {
         layouts = FileLayout.of(namespace, waiting.keySet());
@@ -148,7 +147,7 @@ public final class Defragmenter {
     }
   }
 
-  /** Moves files. */
+  /** A walk that also moves fragmented files. */
   private final class Moving extends Survey {
     private final Mover mover;
     private final DefragListener listener;
@@ -205,7 +204,7 @@ public final class Defragmenter {
     }
   }
 
-  /** Whether other chunks of the file may fare better. */
+  /** Returns whether the file's remaining chunks are worth trying. */
   private static boolean mayGoOn(FileMover.Moved moved) {
     return switch (moved) {
       case DONE, WHOLE, NO_ROOM, ROOM_RESTS -> true;
@@ -213,7 +212,7 @@ public final class Defragmenter {
     };
   }
 
-  /** Why a chunk was left; empty: it was not. */
+  /** Returns why a chunk was skipped; empty if it was not. */
   private static String reason(FileMover.Moved moved) {
     return switch (moved) {
       case DONE, WHOLE -> "";

@@ -1,16 +1,16 @@
 package io.curvefs.client.defrag;
 
 /**
- * What became of a fragmented file, or of a directory that could not be listed.
+ * The outcome for a fragmented file, or for a directory that could not be listed.
  *
- * @param path from the file system's root, as UTF-8
- * @param reason why it was skipped or has failed, in one line; empty: it was moved
+ * @param path the path from the file system's root, as UTF-8
+ * @param reason one line on why it was skipped or failed; empty if it was moved
  */
 public record FileEnd(String path, Kind kind, String reason) {
-  /** How it ended. */
+  /** Whether the file was moved, was skipped or failed. */
   public enum Kind {
     MOVED,
-    /** It was left, or part of it, for a good reason. */
+    /** All or part of the file was not moved, for an expected reason. */
     SKIPPED,
     FAILED
   }

@@ -15,17 +15,17 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * How the blocks of a file lie.
+ * The layout of a file's blocks on the volumes.
  *
- * @param pieces that do not go on where the one before ends, over all of the file
- * @param fragmented indexes of the chunks that lie in more than one piece
- * @param blocksToMove of these
+ * @param pieces the number of contiguous runs in the whole file
+ * @param fragmented the indexes of the chunks that consist of more than one run
+ * @param blocksToMove the blocks in those chunks
  */
 record FileLayout(long blocks, long pieces, List<Integer> fragmented, long blocksToMove) {
-  /** Chunks of each file that come with the first answer: files of up to 256 MiB are whole. */
+  /** The chunks per file in the first response, which covers files of up to 256 MiB. */
   private static final int FIRST_CHUNKS = 4;
 
-  /** Chunks of a large file that are asked for at once: 4 GiB of it. */
+  /** The chunks of a large file fetched per request (4 GiB). */
   private static final int CHUNKS_PER_REQUEST = 64;
 
   static final FileLayout NOTHING = new FileLayout(0, 0, List.of(), 0);
@@ -34,7 +34,10 @@ record FileLayout(long blocks, long pieces, List<Integer> fragmented, long block
     fragmented = List.copyOf(fragmented);
   }
 
-  /** Of those of the files that exist: one request for each group, and more for long files. */
+  /**
+   * Fetches the layouts of the files that exist, with one request per Raft group and more for large
+   * files.
+   */
   static Map<InodeId, FileLayout> of(NamespaceClient namespace, Collection<InodeId> inodes)
       throws RefusedException {
     Map<InodeId, FileLayout> layouts = new HashMap<>();

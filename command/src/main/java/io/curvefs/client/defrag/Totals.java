@@ -3,13 +3,13 @@ package io.curvefs.client.defrag;
 import io.curvefs.space.VolumeLayout;
 
 /**
- * How the files of a file system lie, added up.
+ * Fragmentation totals for a file system.
  *
- * @param files regular ones, however many names they have
- * @param fragmentedFiles with a chunk in more than one piece
- * @param extents pieces of files
- * @param bytes of their blocks
- * @param bytesToMove of the chunks that lie in more than one piece
+ * @param files regular files, each counted once regardless of hard links
+ * @param fragmentedFiles files with a non-contiguous chunk
+ * @param extents the contiguous runs of all files
+ * @param bytes the size of their blocks
+ * @param bytesToMove the size of the non-contiguous chunks
  */
 public record Totals(long files, long fragmentedFiles, long extents, long bytes, long bytesToMove) {
   static final Totals NONE = new Totals(0, 0, 0, 0, 0);

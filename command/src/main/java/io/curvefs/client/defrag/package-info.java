@@ -1,7 +1,7 @@
 /**
- * Defragmenting the files of a file system on volumes: walking its tree, counting the pieces that
- * files lie in, and telling what became of each that was to be moved. Moves blocks through {@link
- * io.curvefs.client.volume.Mover}. Knows neither FUSE nor commands.
+ * Defragments a file system on volumes: walks its tree, measures fragmentation, and reports the
+ * outcome for each fragmented file. Blocks are moved by {@link io.curvefs.client.volume.Mover}.
+ * Depends on neither FUSE nor the commands.
  */
 @NullMarked
 package io.curvefs.client.defrag;

@@ -7,26 +7,26 @@ import io.curvefs.slice.Layout;
 import java.util.List;
 
 /**
- * A line of a dump between the first and the last. Their order is that of a walk from the root: an
- * inode, its extents, its extended attributes, and what is in it, by the bytes of the names.
+ * A line of a dump between the header and the trailer. Entries are in depth-first order: an inode,
+ * its extents, its extended attributes, then its children sorted by the bytes of their names.
  */
 public sealed interface DumpEntry {
-  /** The path of the root; all others begin with it. */
+  /** The path of the root, and the prefix of all other paths. */
   ByteString ROOT = ByteString.copyFromUtf8("/");
 
   ByteString path();
 
-  /** An inode with its first name. Its id, versions and sums are not part of a dump. */
+  /** An inode under its first path. Its ID, versions and usage totals are not dumped. */
   record Node(ByteString path, Inode inode) implements DumpEntry {}
 
   /**
-   * A further name of an inode.
+   * An additional hard link to an inode.
    *
-   * @param target its first
+   * @param target the inode's first path
    */
   record Link(ByteString path, ByteString target) implements DumpEntry {}
 
-  /** Some bytes of the last node, in their order; what none has is a hole. */
+  /** Extents of the preceding inode, in file order. Ranges without an extent are holes. */
   record Extents(ByteString path, List<Piece> pieces) implements DumpEntry {
     public static final int PIECES_MAX = 1000;
 
@@ -35,12 +35,12 @@ public sealed interface DumpEntry {
     }
   }
 
-  /** An extended attribute of the last node. */
+  /** An extended attribute of the preceding inode. */
   record Xattr(ByteString path, ByteString name, ByteString value) implements DumpEntry {}
 
-  /** An extent that shows, and the index of its chunk. */
+  /** A visible extent and the index of its chunk. */
   record Piece(int chunk, Extent extent) {
-    /** In the file. */
+    /** Returns the extent's offset in the file. */
     long offset() {
       return (long) chunk * Layout.CHUNK_BYTES + extent.getChunkOffset();
     }
@@ -50,12 +50,12 @@ public sealed interface DumpEntry {
     return (directory.equals(ROOT) ? ROOT : directory.concat(ROOT)).concat(name);
   }
 
-  /** The last part of the path; empty for the root. */
+  /** Returns the last path component; empty for the root. */
   default ByteString lastName() {
     return path().substring(lastSlash(path()) + 1);
   }
 
-  /** The path of its directory; the root is its own. */
+  /** Returns the path of the parent directory. The root is its own parent. */
   default ByteString directory() {
     return path().substring(0, Math.max(1, lastSlash(path())));
   }

@@ -6,7 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.function.LongConsumer;
 
-/** A dump on a disk that was found whole, and can be read again. */
+/** A dump file that has been validated and can be read again. */
 public final class DumpFile {
   private final String source;
   private final Path file;
@@ -14,7 +14,7 @@ public final class DumpFile {
   private final DumpTotals totals;
   private final DumpedObjects objects;
 
-  /** What somebody does with each entry. */
+  /** Receives each entry of a dump. */
   @FunctionalInterface
   public interface Entries {
     void take(DumpEntry entry) throws IOException;
@@ -29,11 +29,11 @@ public final class DumpFile {
   }
 
   /**
-   * Reads all of it.
+   * Reads and validates the whole dump.
    *
-   * @param source what messages call it
-   * @param progress hears how many lines are read
-   * @throws IOException as {@link DumpReader}
+   * @param source its name in messages
+   * @param progress receives the number of lines read
+   * @throws IOException as for {@link DumpReader}
    */
   public static DumpFile check(String source, Path file, LongConsumer progress) throws IOException {
     DumpedObjects.Gatherer objects = new DumpedObjects.Gatherer();
@@ -55,9 +55,9 @@ public final class DumpFile {
   }
 
   /**
-   * Reads it again; what was taken counts only if this returns.
+   * Reads the dump again. The entries are valid only if this returns normally.
    *
-   * @param progress as above
+   * @param progress receives the number of lines read
    */
   public void read(Entries entries, LongConsumer progress) throws IOException {
     if (!read(source, file, entries, progress).totals().equals(totals)) {

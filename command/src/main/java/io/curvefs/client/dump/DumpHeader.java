@@ -6,12 +6,12 @@ import org.jspecify.annotations.Nullable;
 /**
  * The first line of a dump.
  *
- * @param uuid prefix of the file system's objects
- * @param cluster uuid of the one that it was in
- * @param time the moment that the dump shows
- * @param bucket null: it is on volumes
- * @param nextSession no session of that cluster had this id, or a higher one
- * @param release names the release of its objects; null: it still owned them
+ * @param uuid the prefix of the file system's objects
+ * @param cluster the UUID of the source cluster
+ * @param time the point in time that the dump captures
+ * @param bucket null for a file system on volumes
+ * @param nextSession higher than every session ID of the source cluster
+ * @param release the ID of the release of its objects; null if the file system still owned them
  */
 public record DumpHeader(
     String name,
@@ -22,9 +22,9 @@ public record DumpHeader(
     int trashSeconds,
     int nextSession,
     @Nullable String release) {
-  /** Of the format. */
+  /** The version of the dump format. */
   static final int VERSION = 1;
 
-  /** Where the objects were; it has no place for keys. */
+  /** The location of the objects. It never includes access keys. */
   public record Bucket(String name, String endpoint, String region, boolean virtualHost) {}
 }

@@ -18,8 +18,8 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * What one line of a dump says. Every method throws {@link IllegalArgumentException} with what is
- * wrong with it. Pure.
+ * Parses one line of a dump. Every method throws {@link IllegalArgumentException} with the reason
+ * if the line is invalid. No side effects.
  */
 final class DumpLine {
   private static final JsonMapper MAPPER = new JsonMapper();
@@ -48,7 +48,7 @@ final class DumpLine {
 
   DumpHeader header() {
     String uuid = text("uuid");
-    ObjectKeys.prefix(uuid); // refuses what is no uuid
+    ObjectKeys.prefix(uuid); // rejects an invalid UUID
     return new DumpHeader(
         text("name"),
         uuid,
@@ -181,7 +181,7 @@ final class DumpLine {
     return DumpText.bytes(text(key));
   }
 
-  /** Empty where it is absent. */
+  /** Decodes a base64 value; empty if the key is absent. */
   private ByteString base64(String key) {
     try {
       return json.has(key)

@@ -8,28 +8,35 @@ import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** Checks that the entries of a dump are the walk of a tree. Pure; for one thread. */
+/**
+ * Validates that the entries of a dump are in the order of a tree walk. Does no I/O. Not
+ * thread-safe.
+ */
 final class DumpOrder {
   private static final int NAME_BYTES_MAX = 255;
 
-  /** The directories from the last one up to the root. */
+  /** The current directory and its ancestors, innermost first. */
   private final Deque<Directory> open = new ArrayDeque<>();
 
-  /** How many names are still to come, by the first. */
+  /** The number of hard links still expected, by the inode's first path. */
   private final Map<ByteString, Integer> linked = new HashMap<>();
 
   private DumpEntry.@Nullable Node last;
 
-  /** Behind the last extent of it. */
+  /** The end offset of the last extent of the current inode. */
   private long written;
 
   /**
-   * @param lastName of those in it so far
+   * A directory that is being read.
+   *
+   * @param lastName the last entry name seen in it
    */
   private record Directory(ByteString path, ByteString lastName) {}
 
   /**
-   * @throws IllegalArgumentException with why it cannot come now
+   * Accepts the next entry.
+   *
+   * @throws IllegalArgumentException with the reason if it is out of order
    */
   void add(DumpEntry entry) {
     if (entry instanceof DumpEntry.Node node) {
@@ -92,7 +99,7 @@ final class DumpOrder {
         && text.indexOf(0) < 0;
   }
 
-  /** As {@link #add}, for the last line. */
+  /** Like {@link #add}, for the trailer. */
   void end() {
     require(!open.isEmpty(), "the root directory is missing");
   }

@@ -16,14 +16,14 @@ import java.util.zip.ZipException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a dump, compressed or not, and checks all of it. What editors and transfers add is passed
- * over: a byte order mark, carriage returns, blanks around lines, empty lines. Every failure is one
- * line that names the place and the remedy. For one thread.
+ * Reads and fully validates a plain or compressed dump. Ignores what editors and file transfers
+ * add: a byte order mark, carriage returns, whitespace around lines, and empty lines. Every error
+ * message is one line with the location and the fix. Not thread-safe.
  */
 public final class DumpReader {
   private static final int BUFFER_BYTES = 1 << 16;
 
-  /** An extended attribute takes 400 KB at most; the rest is for its path. */
+  /** An extended attribute takes at most 400 KB; the rest is for its path. */
   private static final int LINE_BYTES_MAX = 8 << 20;
 
   private static final byte[] GZIP = {0x1f, (byte) 0x8b};
@@ -43,16 +43,16 @@ public final class DumpReader {
   private int limit;
   private long lineNumber;
 
-  /** Whether the last line had no line feed. */
+  /** Whether the end of the input was reached, so the last line read had no line feed. */
   private boolean isExhausted;
 
   private @Nullable DumpTotals totals;
 
   /**
-   * Reads the first line.
+   * Reads the header line.
    *
-   * @param source what messages call it
-   * @param bytes stays the caller's to close
+   * @param source the dump's name in messages
+   * @param bytes the input, which the caller must close
    */
   public DumpReader(String source, InputStream bytes) throws IOException {
     this.source = source;
@@ -114,7 +114,10 @@ public final class DumpReader {
     return header;
   }
 
-  /** Null: that was all, and it is whole. Until then, what was read may be damaged. */
+  /**
+   * Returns the next entry, or null at the end of a valid dump. Until null is returned, the entries
+   * read may still turn out to be corrupt.
+   */
   public @Nullable DumpEntry next() throws IOException {
     try {
       String text = readLine();
@@ -155,7 +158,7 @@ public final class DumpReader {
     totals = found;
   }
 
-  /** Once {@link #next} has found the end. */
+  /** Returns the totals. Available once {@link #next} has returned null. */
   public DumpTotals totals() {
     return Objects.requireNonNull(totals, "the end was not read");
   }
@@ -196,7 +199,7 @@ public final class DumpReader {
     }
   }
 
-  /** Whether there are more bytes. */
+  /** Refills the buffer if it is empty, and returns whether more bytes are available. */
   private boolean fill() throws IOException {
     if (position == limit) {
       try {

@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
-/** How a dump spells types, times and bytes, both ways. Pure. */
+/** Converts file types, times and bytes to and from their text form in a dump. Stateless. */
 final class DumpText {
   private static final Map<FileType, String> TYPES =
       Map.of(
@@ -45,7 +45,10 @@ final class DumpText {
     return BY_NAME.get(name);
   }
 
-  /** ISO 8601, as far as it has years. */
+  /**
+   * Formats a time as ISO 8601, or as raw seconds and nanoseconds if it is outside the range of
+   * {@code Instant}.
+   */
   static String of(Timestamp time) {
     long seconds = time.getSeconds();
     return seconds < Instant.MIN.getEpochSecond() || seconds > Instant.MAX.getEpochSecond()
@@ -53,7 +56,7 @@ final class DumpText {
         : Instant.ofEpochSecond(seconds, time.getNanos()).toString();
   }
 
-  /** Null: it is none. */
+  /** Parses a time; null if the text is invalid. */
   static @Nullable Timestamp time(String text) {
     try {
       if (!text.startsWith("@")) {
@@ -71,7 +74,7 @@ final class DumpText {
     }
   }
 
-  /** As {@link RawText}. */
+  /** Converts bytes to text as {@link RawText} does. */
   static String of(ByteString bytes) {
     return bytes.isValidUtf8() ? bytes.toStringUtf8() : RawText.of(bytes.toByteArray());
   }

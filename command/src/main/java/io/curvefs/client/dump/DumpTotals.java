@@ -7,18 +7,18 @@ import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 
 /**
- * The last line of a dump.
+ * The trailer of a dump.
  *
- * @param lines before it
- * @param inodes of all types, each once however many names it has
- * @param files regular ones
- * @param lengthBytes the sum of their lengths, at most {@link Long#MAX_VALUE}
- * @param sha256 of the lines before it, each with a line feed
+ * @param lines the number of lines before the trailer
+ * @param inodes inodes of all types, each counted once regardless of hard links
+ * @param files regular files
+ * @param lengthBytes the sum of their lengths, capped at {@link Long#MAX_VALUE}
+ * @param sha256 the digest of the preceding lines, each followed by a line feed
  */
 public record DumpTotals(
     long lines, long inodes, long directories, long files, long lengthBytes, String sha256) {
 
-  /** Adds up the lines that are written or read. For one thread. */
+  /** Accumulates the totals of the lines written or read. Not thread-safe. */
   static final class Counter {
     private final MessageDigest digest = newDigest();
     private long lines;
@@ -28,7 +28,9 @@ public record DumpTotals(
     private long lengthBytes;
 
     /**
-     * @param line without its end
+     * Adds a line to the digest.
+     *
+     * @param line the text without its terminator
      */
     void add(String line) {
       digest.update(line.getBytes(StandardCharsets.UTF_8));
@@ -48,7 +50,7 @@ public record DumpTotals(
       }
     }
 
-    /** Once. */
+    /** Returns the totals. Call only once. */
     DumpTotals totals() {
       String sha256 = HexFormat.of().formatHex(digest.digest());
       return new DumpTotals(lines, inodes, directories, files, lengthBytes, sha256);

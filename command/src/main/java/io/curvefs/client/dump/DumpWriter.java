@@ -17,8 +17,8 @@ import java.util.List;
 import java.util.StringJoiner;
 
 /**
- * Writes the lines of a dump. It spells JSON itself: the same tree gives the same bytes, whatever
- * version a library has. For one thread.
+ * Writes the lines of a dump. Generates the JSON itself, so the same tree yields the same bytes
+ * regardless of library versions. Not thread-safe.
  */
 public final class DumpWriter {
   private static final int BUFFER_BYTES = 1 << 16;
@@ -28,7 +28,9 @@ public final class DumpWriter {
   private final DumpTotals.Counter counter = new DumpTotals.Counter();
 
   /**
-   * @param out stays the caller's to close
+   * Writes the header line.
+   *
+   * @param out the output, which the caller must close
    */
   public DumpWriter(OutputStream out, DumpHeader header) throws IOException {
     this.out = new BufferedOutputStream(out, BUFFER_BYTES);
@@ -58,7 +60,7 @@ public final class DumpWriter {
     counter.add(entry);
   }
 
-  /** Writes the last line, and all that was buffered. */
+  /** Writes the trailer and flushes the output. */
   public DumpTotals end() throws IOException {
     DumpTotals totals = counter.totals();
     write(
@@ -176,7 +178,9 @@ public final class DumpWriter {
     }
 
     /**
-     * @param value whose text is JSON
+     * Appends a member without quoting.
+     *
+     * @param value an object whose string form is valid JSON
      */
     @CanIgnoreReturnValue
     Line plain(String key, Object value) {
@@ -211,7 +215,10 @@ public final class DumpWriter {
       return this;
     }
 
-    /** What a terminal acts on, some programs end a line at, or UTF-8 does not have. */
+    /**
+     * Returns whether a character must be escaped: control characters, line separators, and
+     * surrogates, which UTF-8 cannot encode.
+     */
     private static boolean isUnsafe(int point) {
       return Character.isISOControl(point)
           || point == 0x2028

@@ -10,9 +10,9 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Says in the bucket who has taken the objects of a release or of a copy, so that no second cluster
- * does: {@code <uuid>/loads/<occasion>/<cluster>_<token>}. Of two that write their notes at the
- * same time, at least one sees the other's.
+ * Records in the bucket which cluster has claimed the objects of a release or a copy, so that no
+ * second cluster does: {@code <uuid>/loads/<occasion>/<cluster>_<token>}. If two clusters write
+ * claims concurrently, at least one sees the other's.
  */
 public final class LoadNotes {
   private static final int NOTES_MAX = 1000;
@@ -22,8 +22,10 @@ public final class LoadNotes {
   private final String cluster;
 
   /**
-   * @param occasion names the release, or the copy
-   * @param cluster uuid of the one that is to own the objects
+   * Accesses the claims for one release or copy.
+   *
+   * @param occasion the ID of the release or copy
+   * @param cluster the UUID of the cluster that will own the objects
    */
   public LoadNotes(ObjectStore store, String uuid, String occasion, String cluster) {
     this.store = store;
@@ -32,8 +34,11 @@ public final class LoadNotes {
   }
 
   /**
-   * @param token of a load into this cluster that has not come to its end; null: there is none
-   * @throws IOException when somebody else has taken the objects
+   * Checks that the objects are unclaimed.
+   *
+   * @param token that of an unfinished load into this cluster, whose claim is ignored; null if
+   *     there is none
+   * @throws IOException if another load has claimed the objects
    */
   public void requireUntaken(@Nullable String token) throws IOException {
     IOException taken = taken(token);
@@ -57,7 +62,7 @@ public final class LoadNotes {
     return null;
   }
 
-  /** Leaves a note, unless somebody else has. */
+  /** Claims the objects, and fails if another load has claimed them. */
   public void take(String token) throws IOException {
     write(token);
     IOException taken = taken(token);
@@ -67,13 +72,13 @@ public final class LoadNotes {
     }
   }
 
-  /** Leaves a note, whoever else has. */
+  /** Writes a claim regardless of other claims. */
   public void write(String token) throws IOException {
     byte[] body = ("{\"cluster\": \"" + cluster + "\"}\n").getBytes(StandardCharsets.UTF_8);
     store.putAndWait(key(token), List.of(ByteBuffer.wrap(body)));
   }
 
-  /** For a load that will never own the objects. */
+  /** Removes the claim of a load that will never own the objects. */
   public void remove(String token) throws IOException {
     store.delete(List.of(key(token)));
   }

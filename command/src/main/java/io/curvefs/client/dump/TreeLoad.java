@@ -34,19 +34,19 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.LongConsumer;
 
 /**
- * Makes the tree of a dump in an empty file system, by the requests that mounts make. One thread
- * reads the dump and lines up steps; each runs when those that it needs have, and ends within the
- * bound of its requests. An inode gets its rights and times last, so that nothing inherits them or
- * changes them again.
+ * Recreates a dump's tree in an empty file system, using the same requests as a mount. One thread
+ * reads the dump and schedules steps. Each step runs once its dependencies have finished, and is
+ * limited by the timeouts of its requests. An inode's permissions and times are set last, so that
+ * nothing inherits or overwrites them.
  */
 public final class TreeLoad {
-  /** Requests in flight: a raft group writes those that arrive together at once. */
+  /** The number of requests in flight. A Raft group batches those that arrive together. */
   private static final int THREADS = 96;
 
-  /** Lined up and not done. */
+  /** The maximum number of steps that are scheduled but not finished. */
   private static final int STEPS_MAX = 2048;
 
-  /** Nothing is asked that was said before. */
+  /** Disables caching, because the load never rereads metadata. */
   private static final MetaOptions FORGETFUL =
       new MetaOptions(
           Duration.ZERO,
@@ -66,24 +66,24 @@ public final class TreeLoad {
   private final Semaphore room = new Semaphore(STEPS_MAX);
   private final AtomicReference<Throwable> failure = new AtomicReference<>();
 
-  /** The last node, then its directories up to the root. */
+  /** The current inode, followed by its ancestors up to the root. */
   private final Deque<Unfinished> open = new ArrayDeque<>();
 
-  /** Those of which more names are to come, by the first. */
+  /** Hard-linked inodes with links still to come, by their first path. */
   private final Map<ByteString, Unfinished> linked = new HashMap<>();
 
-  /** A node for which more steps may be lined up. */
+  /** An inode for which more steps may be scheduled. */
   private static final class Unfinished {
     final DumpEntry.Node node;
     final CompletableFuture<InodeId> id = new CompletableFuture<>();
 
-    /** Done when all steps so far are that change its inode. */
+    /** Completes when all steps scheduled so far that change the inode have finished. */
     CompletableFuture<?> steps = NOTHING;
 
     int namesLeft;
     boolean hasExtents;
 
-    /** Whether the last of these steps leaves its length and times as they are to be. */
+    /** Whether the last scheduled step leaves the final length and times in place. */
     boolean isStamped;
 
     Unfinished(DumpEntry.Node node) {
@@ -92,7 +92,7 @@ public final class TreeLoad {
           node.inode().getType() == FileType.DIRECTORY ? 0 : node.inode().getNlink() - 1;
     }
 
-    /** For steps that come after its creation. */
+    /** Returns the inode number. Only for steps that run after the creation. */
     long inode() {
       return id.join().value();
     }
@@ -110,9 +110,9 @@ public final class TreeLoad {
   }
 
   /**
-   * After a failure any part of the tree may be there.
+   * Loads the tree. After a failure, any part of it may exist.
    *
-   * @param progress hears how many lines are read
+   * @param progress receives the number of lines read
    */
   public static void load(DumpFile dump, MetaClient meta, LongConsumer progress)
       throws IOException {
@@ -153,7 +153,7 @@ public final class TreeLoad {
       then(made, () -> created(made, create(parent.inode(), node)));
       parent.steps = CompletableFuture.allOf(parent.steps, made.steps);
     }
-    // If it was not created, neither is what waits for it.
+    // If the creation failed, cancel the steps that depend on it.
     made.steps.whenCompleteAsync((done, failed) -> made.id.cancel(false), threads);
     open.push(made);
   }
@@ -168,7 +168,7 @@ public final class TreeLoad {
     leave(file);
   }
 
-  /** Leaves what the walk is done with. */
+  /** Returns the entry's parent directory, and finishes the inodes that the walk has left. */
   private Unfinished directoryOf(DumpEntry entry) throws IOException {
     ByteString directory = entry.directory();
     while (!open.element().node.path().equals(directory)) {
@@ -189,13 +189,13 @@ public final class TreeLoad {
     while (!open.isEmpty()) {
       leave(open.pop());
     }
-    for (Unfinished file : linked.values()) { // it has fewer names than it says
+    for (Unfinished file : linked.values()) { // the dump has fewer links than its link count says
       then(file, () -> finish(file));
     }
     awaitRoom(STEPS_MAX);
   }
 
-  /** Lines up a step behind the others of a node. */
+  /** Schedules a step after the inode's earlier steps. */
   private void then(Unfinished node, Step step) throws IOException {
     awaitRoom(1);
     node.isStamped = false;
@@ -245,7 +245,7 @@ public final class TreeLoad {
             .setParent(parent)
             .setName(node.lastName())
             .setType(inode.getType())
-            // What is created in a directory with the set-group-id bit would take its group.
+            // Entries created in a set-group-ID directory would inherit its group.
             .setMode(inode.getType() == FileType.DIRECTORY ? 0 : inode.getMode())
             .setUid(inode.getUid())
             .setGid(inode.getGid())
@@ -254,7 +254,7 @@ public final class TreeLoad {
     return namespace.names().create(create).id();
   }
 
-  /** A quota comes before what is to count for it. */
+  /** Publishes the inode's ID, after setting its quota so that its children are charged to it. */
   private void created(Unfinished node, InodeId id) throws RefusedException {
     InodeExtras extras = node.node.inode().getExtras();
     if (extras.hasQuota()) {
@@ -293,7 +293,10 @@ public final class TreeLoad {
         .setMtime(inode.getMtime());
   }
 
-  /** In this order: a change of bytes or of promised space ends a capability. */
+  /**
+   * Sets the remaining attributes. The order matters: writing or preallocating clears file
+   * capabilities.
+   */
   private void finish(Unfinished node) throws RefusedException {
     Inode inode = node.node.inode();
     InodeExtras extras = inode.getExtras();

@@ -1,6 +1,7 @@
 /**
- * A file system's metadata as text (docs/operating/dump.md): writing and reading it, comparing it
- * with a bucket, making its tree again. Knows neither metaservers' rows nor FUSE nor commands.
+ * A file system's metadata as text (docs/operating/dump.md): writes and reads dumps, compares them
+ * with a bucket, and recreates their trees. Does not depend on the metaservers' storage format,
+ * FUSE or the commands.
  */
 @NullMarked
 package io.curvefs.client.dump;

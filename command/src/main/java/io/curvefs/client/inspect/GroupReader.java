@@ -8,21 +8,24 @@ import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** The metaservers of one file system. Concurrent: yes. Every call ends within a bound. */
+/** Reads from the metaservers of one file system. Thread-safe. Every call has a timeout. */
 public interface GroupReader {
-  /** As it was last asked for. */
+  /** Returns the most recently fetched routing. */
   Routing routing();
 
   /**
-   * Asks for it anew.
+   * Fetches the routing again.
    *
-   * @throws IOException also when the name is another file system's by now
+   * @throws IOException also if the name now belongs to another file system
    */
   Routing latestRouting() throws IOException;
 
-  /** Those of the file system that live now. */
+  /** Returns the file system's live sessions. */
   List<Session> sessions() throws IOException;
 
-  /** Asks the leader of a data group; does not wait. Fails with a {@code RefusedException}. */
+  /**
+   * Sends a read to the leader of a data group, without blocking. The future fails with a {@code
+   * RefusedException}.
+   */
   CompletableFuture<ReadReply> read(int group, ReadRequest.Builder request);
 }

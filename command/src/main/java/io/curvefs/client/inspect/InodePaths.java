@@ -24,19 +24,20 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * The paths of inodes. A file knows none of its names, so all names of the file system are looked
- * at, once for many files; a directory knows its parent, whose names are looked at. For one thread.
+ * Finds the paths of inodes. A file does not record its names, so all directory entries of the file
+ * system are scanned, once for many files. A directory records its parent, so only that is scanned.
+ * Not thread-safe.
  */
 public final class InodePaths {
   private static final int INODES_PER_SCAN = 10_000;
 
-  /** Stands for a directory that is gone, or was moved while it was looked for. */
+  /** The placeholder for a directory that was deleted, or moved during the search. */
   private static final String UNKNOWN = "?";
 
   private final InodeReads reads;
   private final WorkProgress progress;
 
-  /** Of the directories that were looked for, and all above them. */
+  /** The entries of the directories resolved so far, and of all their ancestors. */
   private final Map<Long, FoundName> directories = new HashMap<>();
 
   public InodePaths(InodeReads reads, WorkProgress progress) {
@@ -45,8 +46,8 @@ public final class InodePaths {
   }
 
   /**
-   * By inode, in order, as {@link RawText}. What is in the trash has the path that it had; what was
-   * removed otherwise has none.
+   * Returns the sorted paths of each inode, as {@link RawText}. An inode in the trash has its
+   * former path; other unlinked inodes have none.
    */
   public Map<Long, List<String>> of(Collection<Inode> inodes) throws IOException {
     List<FoundName> names = names(inodes);
@@ -62,7 +63,7 @@ public final class InodePaths {
     return paths;
   }
 
-  /** The path of one name of a directory. */
+  /** Returns the path of one entry of a directory. */
   public String of(InodeId directory, ByteString name) throws IOException {
     FoundName known = FoundName.newBuilder().setParent(directory.value()).setName(name).build();
     findDirectories(List.of(known));
@@ -82,7 +83,7 @@ public final class InodePaths {
 
   private List<FoundName> names(Collection<Inode> inodes) throws IOException {
     List<FoundName> names = new ArrayList<>();
-    Map<Long, List<Long>> byDirectory = new TreeMap<>(); // 0: it may be any
+    Map<Long, List<Long>> byDirectory = new TreeMap<>(); // key 0: the directory is unknown
     for (Inode inode : inodes) {
       if (inode.hasTrashed()) {
         Trashed last = inode.getTrashed();
@@ -124,7 +125,7 @@ public final class InodePaths {
 
   private String path(FoundName name) {
     Deque<String> names = new ArrayDeque<>();
-    Set<Long> passed = new HashSet<>(); // names of different moments may lead in a circle
+    Set<Long> passed = new HashSet<>(); // entries read at different times may form a cycle
     for (FoundName at = name;
         at != null && passed.add(at.getParent());
         at = directories.get(at.getParent())) {

@@ -32,9 +32,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
 
-/** Inodes, names and chunks as they are now. Remembers nothing. Thread-safe. */
+/** Reads current inodes, directory entries and chunks, without caching. Thread-safe. */
 public final class InodeReads {
-  /** What is said when a request is not understood. */
+  /** The error text for a request that the metaservers do not support. */
   public static final String UPGRADE =
       "some metaservers run an older version: upgrade all of them, one at a time, and"
           + " try again";
@@ -42,7 +42,7 @@ public final class InodeReads {
   private static final int INODES_PER_REQUEST = 1000;
   private static final int CHUNKS_PER_REQUEST = 64;
 
-  /** Groups that are asked at once for a page. */
+  /** The number of groups with a page request in flight. */
   private static final int GROUPS_AT_ONCE = 8;
 
   private final GroupReader reader;
@@ -51,7 +51,7 @@ public final class InodeReads {
     this.reader = reader;
   }
 
-  /** Takes one thing after the other. */
+  /** Receives results one at a time. */
   @FunctionalInterface
   public interface Visitor<T> {
     void visit(T each) throws IOException;
@@ -65,13 +65,15 @@ public final class InodeReads {
     return reader.routing().getFileSystem();
   }
 
-  /** The data groups of the file system. */
+  /** Returns the data groups of the file system. */
   public List<Integer> groups() {
     return fileSystem().getPartitionGroupsList().stream().distinct().sorted().toList();
   }
 
   /**
-   * @throws RefusedException ENOENT when no inode can have that number
+   * Returns the Raft group that stores an inode.
+   *
+   * @throws RefusedException ENOENT if no inode can have that number
    */
   public int groupOf(InodeId inode) throws IOException {
     if (inode.partition() >= fileSystem().getPartitionGroupsCount()
@@ -82,7 +84,9 @@ public final class InodeReads {
   }
 
   /**
-   * @throws RefusedException what the answer was refused with
+   * Waits for a response.
+   *
+   * @throws RefusedException if the request was rejected
    */
   static ReadReply await(CompletableFuture<ReadReply> answer) throws IOException {
     try {
@@ -99,7 +103,7 @@ public final class InodeReads {
     return await(reader.read(groupOf(where), request));
   }
 
-  /** The answers of all groups, by group. */
+  /** Sends a request to all groups, and returns the responses by group. */
   public Map<Integer, ReadReply> askAll(ReadRequest.Builder request) throws IOException {
     Map<Integer, CompletableFuture<ReadReply>> asked = new TreeMap<>();
     groups().forEach(group -> asked.put(group, reader.read(group, request.clone())));
@@ -110,7 +114,7 @@ public final class InodeReads {
     return answers;
   }
 
-  /** How many inodes the file system has. */
+  /** Returns the number of inodes in the file system. */
   public long count() throws IOException {
     return askAll(ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()))
         .values()
@@ -122,9 +126,9 @@ public final class InodeReads {
   private record Asked(int group, CompletableFuture<ReadReply> page) {}
 
   /**
-   * Visits all pages of a scan, those of each group in their order.
+   * Visits all pages of a scan, in order within each group.
    *
-   * @param request makes that for the page behind a place
+   * @param request builds the request for the page after a cursor
    */
   public void scan(
       List<Integer> groups,
@@ -148,7 +152,7 @@ public final class InodeReads {
     }
   }
 
-  /** Visits all chunks of all groups, or all their garbage. */
+  /** Visits all chunks, or all garbage, of all groups. */
   public void scan(ScanChunks.Builder scan, Visitor<ReadReply> visitor) throws IOException {
     scan(
         groups(),
@@ -157,7 +161,9 @@ public final class InodeReads {
   }
 
   /**
-   * @throws RefusedException ENOENT
+   * Reads an inode.
+   *
+   * @throws RefusedException ENOENT if it does not exist
    */
   public Inode inode(InodeId id) throws IOException {
     List<Inode> found = inodes(List.of(id.value()));
@@ -167,7 +173,7 @@ public final class InodeReads {
     return found.get(0);
   }
 
-  /** Those that exist, in any order. */
+  /** Returns the given inodes that exist, in any order. */
   public List<Inode> inodes(Collection<Long> ids) throws IOException {
     List<Inode> found = new ArrayList<>();
     for (Map.Entry<Integer, List<Long>> group : byGroup(ids).entrySet()) {
@@ -193,9 +199,9 @@ public final class InodeReads {
   }
 
   /**
-   * What is at a path from the root. Links are not followed.
+   * Resolves a path from the root, without following symbolic links.
    *
-   * @throws RefusedException ENOENT, ENOTDIR, ESTALE
+   * @throws RefusedException ENOENT, ENOTDIR or ESTALE
    */
   public Inode find(ByteString path) throws IOException {
     InodeId at = InodeId.ROOT;
@@ -206,7 +212,7 @@ public final class InodeReads {
     return inode(at);
   }
 
-  /** Those of some chunks that are no holes; none when the file is gone. */
+  /** Returns the chunks in a range, without holes; empty if the file no longer exists. */
   public List<IndexedChunk> chunks(InodeId file, int first, int count) throws IOException {
     GetChunks.Builder get =
         GetChunks.newBuilder().setInode(file.value()).setFirst(first).setCount(count);
@@ -220,7 +226,7 @@ public final class InodeReads {
     }
   }
 
-  /** Visits the chunks of a file that are no holes, in order. */
+  /** Visits a file's chunks in order, skipping holes. */
   public void chunks(Inode file, Visitor<IndexedChunk> visitor) throws IOException {
     if (file.getType() == FileType.REGULAR) {
       scan(
@@ -242,13 +248,13 @@ public final class InodeReads {
     }
   }
 
-  /** Takes a chunk of a file. */
+  /** Receives a chunk of a file. */
   @FunctionalInterface
   public interface ChunkVisitor {
     void visit(InodeId file, IndexedChunk chunk) throws IOException;
   }
 
-  /** The same of many files, with one request for up to 1000 of those that are not long. */
+  /** Visits the chunks of many files. Small files are batched, up to 1000 per request. */
   public void chunks(List<Inode> files, ChunkVisitor visitor) throws IOException {
     List<Long> together = new ArrayList<>();
     for (Inode file : files) {

@@ -24,10 +24,10 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Lists all directories of a tree, several at once. It is no picture of one moment: what is moved
- * meanwhile may be seen twice, or not at all. For one thread.
+ * Lists all directories of a tree, several in parallel. Not a snapshot: an entry that is moved
+ * concurrently may be seen twice or not at all. Not thread-safe.
  *
- * @param <T> what the visitor knows a directory by
+ * @param <T> the visitor's handle for a directory
  */
 public final class TreeListing<T> {
   private static final int PAGES_AT_ONCE = 16;
@@ -37,14 +37,17 @@ public final class TreeListing<T> {
   private final Visitor<T> visitor;
   private final WorkProgress progress;
 
-  /** Files with several names that were seen. */
+  /** The hard-linked files seen so far. */
   private final Set<Long> linked = new HashSet<>();
 
-  /** Hears of all that is below the top. */
+  /** Receives everything below the top directory. */
   public interface Visitor<T> {
     T directory(T parent, ByteString name);
 
-    /** Some of what is no directory. What has several names comes with the first that is seen. */
+    /**
+     * Receives a batch of non-directory inodes. A hard-linked inode is reported only for the first
+     * link seen.
+     */
     void files(T parent, List<Inode> files) throws IOException;
   }
 
@@ -88,7 +91,7 @@ public final class TreeListing<T> {
                 ReadRequest.newBuilder().setListDirectory(list)));
   }
 
-  /** Returns how many names there were. */
+  /** Processes a response, and returns its number of entries. */
   private int take(PagedTreeWalker<Directory<T>> walker, Asked<T> asked) throws IOException {
     ReadReply reply;
     try {
@@ -97,7 +100,7 @@ public final class TreeListing<T> {
       if (e.refusal() != Refusal.ENOENT) {
         throw e;
       }
-      return 0; // removed meanwhile
+      return 0; // removed concurrently
     }
     T known = asked.page.directory().known;
     List<Directory<T>> subdirectories = new ArrayList<>();

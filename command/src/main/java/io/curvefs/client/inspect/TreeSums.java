@@ -11,7 +11,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 
-/** What a directory has, at any depth, and the same of its subdirectories down to some level. */
+/** The recursive usage of a directory, and of its subdirectories down to a given depth. */
 public final class TreeSums {
   private final String name;
   private final int levelsBelow;
@@ -27,8 +27,10 @@ public final class TreeSums {
   }
 
   /**
-   * @param top a file is a tree of its own
-   * @param depth levels of subdirectories that get sums of their own
+   * Computes the usage of a tree.
+   *
+   * @param top a directory or a single file
+   * @param depth the levels of subdirectories that get their own totals
    */
   public static TreeSums of(InodeReads reads, Inode top, int depth, WorkProgress progress)
       throws IOException {
@@ -68,7 +70,9 @@ public final class TreeSums {
     }
   }
 
-  /** A few hundred sparse files can be longer than a number. */
+  /**
+   * Adds with saturation, because the lengths of a few hundred sparse files can overflow a long.
+   */
   private static long sum(long one, long other) {
     return one + other < 0 ? Long.MAX_VALUE : one + other;
   }
@@ -85,32 +89,32 @@ public final class TreeSums {
         Comparator.comparingLong(TreeSums::bytes).reversed().thenComparing(TreeSums::name));
   }
 
-  /** As {@link RawText}; empty for the top. */
+  /** Returns the name as {@link RawText}; empty for the top directory. */
   public String name() {
     return name;
   }
 
-  /** The lengths of regular files. */
+  /** Returns the total length of the regular files. */
   public long bytes() {
     return bytes;
   }
 
-  /** The same without holes. */
+  /** Returns the total length of the regular files, excluding holes. */
   public long allocatedBytes() {
     return allocatedBytes;
   }
 
-  /** All that is no directory. */
+  /** Returns the number of non-directory inodes. */
   public long files() {
     return files;
   }
 
-  /** Without itself. */
+  /** Returns the number of directories, excluding this one. */
   public long directories() {
     return directories;
   }
 
-  /** The largest first. */
+  /** Returns the subdirectories, largest first. */
   public List<TreeSums> subdirectories() {
     return Collections.unmodifiableList(subdirectories);
   }

@@ -1,13 +1,15 @@
 package io.curvefs.client.inspect;
 
-/** Hears how far long work has come, on the thread that began it. */
+/** Receives the progress of a long operation, on the thread that started it. */
 @FunctionalInterface
 public interface WorkProgress {
   WorkProgress NONE = (task, done, total) -> {};
 
   /**
+   * Reports progress.
+   *
    * @param task what is being counted, such as "checking files"
-   * @param total about; 0: not known
+   * @param total an estimate; 0 if unknown
    */
   void show(String task, long done, long total);
 }

@@ -1,6 +1,6 @@
 /**
- * What the metadata says of files and trees, asked of the raft groups without a session or a cache.
- * Knows neither FUSE nor commands nor the bucket.
+ * Inspects the metadata of files and trees by querying the Raft groups, without a session or a
+ * cache. Does not depend on FUSE, the commands or the bucket.
  */
 @NullMarked
 package io.curvefs.client.inspect;

@@ -8,13 +8,13 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 
-/** A mount that nobody needs any more, alive or dead. */
+/** Forcibly removes a mount that is no longer needed, whether its process is alive or dead. */
 public final class AbandonedMount {
   private static final Duration END_MAX = Duration.ofSeconds(30);
 
   private AbandonedMount() {}
 
-  /** Takes a mount away, whatever becomes of what was written through it. May be repeated. */
+  /** Kills the mount's process and detaches the mount. Unflushed writes may be lost. Idempotent. */
   public static void remove(Path root) throws IOException {
     if (MountTable.at(root).isEmpty()) {
       return;
@@ -23,7 +23,7 @@ public final class AbandonedMount {
     try {
       process = ProcessHandle.of(MountHandle.containing(root).pid());
     } catch (IOException e) {
-      // Nobody serves it.
+      // No process serves the mount.
     }
     process.ifPresent(ProcessHandle::destroyForcibly);
     if (!MountPoint.detach(root)) {

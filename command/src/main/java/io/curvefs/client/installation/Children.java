@@ -19,11 +19,11 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Processes that end with us. Each has a session of its own, so that Ctrl-C reaches us alone and we
- * end them in order. Thread-safe; closed from any thread.
+ * Child processes that are stopped when this process exits. Each runs in its own session, so Ctrl-C
+ * reaches only this process, which then stops them in order. Thread-safe; any thread may close it.
  */
 public final class Children implements AutoCloseable {
-  /** Many start at once, on few cores, beside others that work as fast as they can. */
+  /** Generous, because many processes start at once on a few busy cores. */
   private static final Duration START_MAX = Duration.ofMinutes(3);
 
   private static final Duration END_MAX = Duration.ofSeconds(10);
@@ -37,13 +37,15 @@ public final class Children implements AutoCloseable {
   private boolean closed;
 
   /**
-   * @param logs directory of what each process says
+   * Creates an empty set of processes.
+   *
+   * @param logs the directory for their output
    */
   public Children(Path logs) {
     this.logs = logs;
   }
 
-  /** Starts a server and returns once it answers at its port of the loopback address. */
+  /** Starts a server, and returns once it accepts connections on its loopback port. */
   public void serve(String name, int port, List<String> command) throws IOException {
     Process process = start(command, Redirect.from(NOTHING), logOf(name), logOf(name));
     awaitAnswer(name, port, process::isAlive);
@@ -68,10 +70,10 @@ public final class Children implements AutoCloseable {
   }
 
   /**
-   * A server that can be started again and again while this process has files of a mount open that
-   * needs it. A child that we start has copies of these files and closes them; closing waits for
-   * the mount, and that for the server. So a shell starts it, which is made before there are such
-   * files. One thread at a time.
+   * A server that can be restarted while this process has open files in a mount that depends on it.
+   * A direct child would inherit these descriptors and close them; the close would wait for the
+   * mount, and the mount for the server. The server is therefore launched by a shell that is
+   * started before the files are opened. Not thread-safe.
    */
   public final class Restartable {
     private static final String ONE_RUN_PER_LINE = "while read -r line; do \"$@\"; done";
@@ -81,7 +83,7 @@ public final class Children implements AutoCloseable {
     private final Process shell;
     private @Nullable ProcessHandle server;
 
-    /** Does not start the server yet. */
+    /** Starts the shell, but not yet the server. */
     public Restartable(String name, int port, List<String> command) throws IOException {
       this.name = name;
       this.port = port;
@@ -90,7 +92,7 @@ public final class Children implements AutoCloseable {
       shell = start(loop, Redirect.PIPE, logOf(name), logOf(name));
     }
 
-    /** Starts it, and returns once it answers at its port. */
+    /** Starts the server, and returns once it accepts connections. */
     public void begin() throws IOException {
       shell.getOutputStream().write('\n');
       shell.getOutputStream().flush();
@@ -102,7 +104,7 @@ public final class Children implements AutoCloseable {
       return server != null && server.isAlive();
     }
 
-    /** SIGKILL, unless it is dead. */
+    /** Sends SIGKILL, unless the server is already dead. */
     public void kill() throws IOException {
       if (server == null) {
         throw new IllegalStateException("the " + name + " is not running");
@@ -119,16 +121,16 @@ public final class Children implements AutoCloseable {
   }
 
   /**
-   * How a command ended.
+   * The result of a command.
    *
    * @param text its standard output
    */
   public record Ended(int status, String text) {}
 
   /**
-   * Runs a command that may end with that status or a lower one.
+   * Runs a command, accepting any exit status up to {@code statusMax}.
    *
-   * @throws IOException with what it said, if it fails otherwise or takes longer
+   * @throws IOException if it times out, or with its output if it exits with a higher status
    */
   public Ended run(Duration max, int statusMax, List<String> command) throws IOException {
     Path out = Files.createTempFile(logs, "command-", ".out");
@@ -187,7 +189,7 @@ public final class Children implements AutoCloseable {
     return text.substring(Math.max(0, text.length() - LAST_WORDS_MAX));
   }
 
-  /** Ends whatever still runs, what began last first. May be repeated. */
+  /** Stops all running processes in reverse start order. Idempotent. */
   @Override
   public synchronized void close() throws IOException {
     closed = true;
@@ -195,7 +197,7 @@ public final class Children implements AutoCloseable {
       ProcessHandle process = running.pop().toHandle();
       List<ProcessHandle> all = Stream.concat(process.descendants(), Stream.of(process)).toList();
       all.forEach(ProcessHandle::destroy);
-      for (ProcessHandle one : all) { // each may hold files that are to be removed
+      for (ProcessHandle one : all) { // each may hold open files that are about to be deleted
         if (!ProcessEnd.await(one, END_MAX)) {
           one.destroyForcibly();
           ProcessEnd.await(one, END_MAX);

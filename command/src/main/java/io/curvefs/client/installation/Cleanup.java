@@ -8,8 +8,8 @@ import java.util.Deque;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a measurement has opened: closed at its end, or when the process is ended before that, the
- * newest first. Thread-safe.
+ * Closes registered resources in reverse order, either on close or when the process exits first.
+ * Thread-safe.
  */
 public final class Cleanup implements AutoCloseable {
   @GuardedBy("this")
@@ -21,7 +21,7 @@ public final class Cleanup implements AutoCloseable {
     Runtime.getRuntime().addShutdownHook(hook);
   }
 
-  /** Takes over the duty to close it. */
+  /** Registers a resource to be closed. */
   @CanIgnoreReturnValue
   public synchronized <T extends AutoCloseable> T add(T resource) {
     open.push(resource);
@@ -31,7 +31,7 @@ public final class Cleanup implements AutoCloseable {
   private void closeAtExit() {
     try {
       closeAll();
-    } catch (IOException e) { // the process ends all the same
+    } catch (IOException e) { // the process exits anyway
       System.err.println("curvefs: benchmark cleanup is incomplete: " + e.getMessage());
     }
   }
@@ -41,7 +41,7 @@ public final class Cleanup implements AutoCloseable {
     while (!open.isEmpty()) {
       try {
         open.pop().close();
-      } catch (Exception e) { // the others are to be closed all the same
+      } catch (Exception e) { // the remaining resources must still be closed
         failure = e instanceof IOException known ? known : new IOException(e);
       }
     }
@@ -51,9 +51,9 @@ public final class Cleanup implements AutoCloseable {
   }
 
   /**
-   * Closes everything. May be repeated.
+   * Closes all resources. Idempotent.
    *
-   * @throws IOException what the last to fail failed with
+   * @throws IOException the last failure
    */
   @Override
   public void close() throws IOException {
@@ -61,7 +61,7 @@ public final class Cleanup implements AutoCloseable {
     try {
       Runtime.getRuntime().removeShutdownHook(hook);
     } catch (IllegalStateException e) {
-      // the process is ending already
+      // the JVM is already shutting down
     }
   }
 }

@@ -7,16 +7,16 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * The arguments of {@code curvefs} that bring a cluster up on the loopback address. A quickstart
- * knows its processes of an earlier run by them, so their order stays as it is.
+ * Builds the {@code curvefs} arguments that start a cluster on the loopback address. Do not reorder
+ * them: quickstart recognizes the processes of an earlier run by their arguments.
  */
 public final class Commands {
-  /** Of a metaserver: clients' and raft's. */
+  /** A metaserver uses one port for clients and one for Raft. */
   public static final int METASERVER_PORTS = 2;
 
   private Commands() {}
 
-  /** A command line; a list among the words stands for its elements. */
+  /** Builds a command line. Lists among the words are flattened. */
   public static List<String> line(Object... words) {
     return Stream.of(words)
         .flatMap(word -> word instanceof List<?> list ? list.stream() : Stream.of(word))
@@ -28,7 +28,7 @@ public final class Commands {
     return "127.0.0.1:" + port;
   }
 
-  /** Separated by commas. */
+  /** Returns the loopback addresses of the ports, separated by commas. */
   public static String addresses(List<Integer> ports) {
     return ports.stream().map(Commands::address).collect(Collectors.joining(","));
   }
@@ -45,14 +45,14 @@ public final class Commands {
     return line("metaserver", "--id", id, "--listen", address(port), "--data-dir", data);
   }
 
-  /** The option that forms a cluster of metaservers, whose ids count from 1. */
+  /** Returns the option that forms a cluster of metaservers, with IDs starting at 1. */
   public static List<String> peers(List<Integer> ports) {
     Stream<String> peers =
         IntStream.range(0, ports.size()).mapToObj(i -> (i + 1) + "=" + address(ports.get(i)));
     return line("--peers", peers.collect(Collectors.joining(",")));
   }
 
-  /** The options that put a new file system into a bucket of {@link #s3}. */
+  /** Returns the options that create a file system in a bucket of {@link #s3}. */
   public static List<String> bucket(String bucket, int port) {
     return line("--bucket", bucket, "--endpoint", endpoint(port));
   }

@@ -7,13 +7,13 @@ import java.nio.file.Path;
 /**
  * The checkout whose commands are run.
  *
- * @param directory that holds {@code bin}
+ * @param directory the parent of {@code bin}
  */
 public record Home(Path directory) {
   /** The main class by which running CurveFS processes of every version are recognized. */
   public static final String MAIN_CLASS = "io.curvefs.client.cli.Curvefs";
 
-  /** The one that this process was started from. */
+  /** Returns the checkout that this process was started from. */
   public static Home ofThisProcess() throws IOException {
     String home = System.getProperty("curvefs.home");
     if (home == null || !Files.isExecutable(Path.of(home, "bin", "curvefs"))) {
@@ -24,12 +24,12 @@ public record Home(Path directory) {
     return new Home(Path.of(home));
   }
 
-  /** The command. */
+  /** Returns the path of the curvefs command. */
   public String curvefs() {
     return directory.resolve("bin/curvefs").toString();
   }
 
-  /** The command that mounts in the background. */
+  /** Returns the path of the command that mounts in the background. */
   public String mountCurvefs() {
     return directory.resolve("bin/mount.curvefs").toString();
   }

@@ -9,9 +9,9 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Servers and mounts on this machine, with a directory for all their files. Whatever happens, and
- * at Ctrl-C too, nothing that was started or made remains, unless the files are to be kept.
- * Thread-safe. Words of commands are as {@link Commands#line} takes them.
+ * Servers and mounts on this machine, with one directory for all their files. All processes, mounts
+ * and files are removed at the end, even after a failure or Ctrl-C, unless the files are to be
+ * kept. Thread-safe. Command words are given as for {@link Commands#line}.
  */
 public final class Installation implements AutoCloseable {
   private final long began = System.nanoTime();
@@ -23,12 +23,13 @@ public final class Installation implements AutoCloseable {
   private final List<Path> mountPoints = new ArrayList<>();
 
   /**
-   * Prepares the directory, and starts nothing yet.
+   * Prepares the directory without starting anything.
    *
-   * @param directory new, or somebody else's empty one, which is only emptied at the end
-   * @param keep leave the files behind
-   * @param commandMax how long a command may take
-   * @throws IOException if the directory cannot be used or is not empty; nothing is left then
+   * @param directory a new directory, or an existing empty one, which is emptied but not removed at
+   *     the end
+   * @param keep keep the files at the end
+   * @param commandMax the timeout for a command
+   * @throws IOException if the directory is unusable or not empty; nothing is left behind
    */
   public Installation(Home home, Path directory, boolean keep, Duration commandMax)
       throws IOException {
@@ -52,23 +53,23 @@ public final class Installation implements AutoCloseable {
     return children;
   }
 
-  /** Takes over the duty to close it, which is done before the processes end. */
+  /** Registers a resource to be closed before the processes are stopped. */
   public <T extends AutoCloseable> T own(T resource) {
     return open.add(resource);
   }
 
-  /** The line of a curvefs command. */
+  /** Builds the command line of a curvefs command. */
   public List<String> curvefs(Object... words) {
     return Commands.line(home.curvefs(), Commands.line(words));
   }
 
-  /** Runs a command to its end, and returns what it prints. */
+  /** Runs a command to completion, and returns its output. */
   @CanIgnoreReturnValue
   public String run(Object... words) throws IOException {
     return children.run(commandMax, 0, Commands.line(words)).text();
   }
 
-  /** Makes a directory, from which whatever is mounted there is taken away at the end. */
+  /** Creates a mount point that is forcibly unmounted at the end. */
   public synchronized Path mountPoint(String name) throws IOException {
     Path root = Files.createDirectories(path("mount-" + name));
     mountPoints.add(root);
@@ -76,10 +77,10 @@ public final class Installation implements AutoCloseable {
   }
 
   /**
-   * The line of a command that mounts.
+   * Builds the command line for a mount.
    *
    * @param root a {@link #mountPoint}
-   * @param options separated by commas; at least one
+   * @param options at least one mount option, separated by commas
    */
   public List<String> mounting(String source, Path root, String options) {
     Path log = path("logs").resolve(root.getFileName() + ".log");
@@ -87,12 +88,12 @@ public final class Installation implements AutoCloseable {
         home.mountCurvefs(), source, root, "-o", "log_file=" + log + "," + options);
   }
 
-  /** Since its beginning. */
+  /** Returns the seconds since this object was created. */
   public double seconds() {
     return (System.nanoTime() - began) / 1e9;
   }
 
-  /** Tells of a step on standard error. */
+  /** Logs a step to standard error. */
   public void say(String step) {
     System.err.println("[%4.0f s] ".formatted(seconds()) + step);
   }
@@ -100,7 +101,7 @@ public final class Installation implements AutoCloseable {
   private synchronized void end(boolean keep, boolean made) throws IOException {
     abandonMounts();
     children.close();
-    abandonMounts(); // those that had only begun
+    abandonMounts(); // mounts that were still starting
     if (keep) {
       return;
     }
@@ -116,7 +117,7 @@ public final class Installation implements AutoCloseable {
     }
   }
 
-  /** May be repeated. */
+  /** Unmounts, stops the processes and removes the files. Idempotent. */
   @Override
   public void close() throws IOException {
     open.close();

@@ -6,7 +6,7 @@ import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 
-/** TCP ports of this host's loopback address. */
+/** Finds and probes TCP ports on this host's loopback address. */
 public final class Ports {
   private static final int TRIES = 100;
   private static final int CONNECT_MILLIS_MAX = 1_000;
@@ -14,9 +14,9 @@ public final class Ports {
   private Ports() {}
 
   /**
-   * The first of so many neighbouring ports that are free.
+   * Returns the first of {@code count} consecutive free ports.
    *
-   * @param preferred where to begin to look
+   * @param preferred where the search starts
    */
   public static int free(int preferred, int count) throws IOException {
     for (int port = preferred; port < preferred + TRIES * count; port += count) {
@@ -28,11 +28,11 @@ public final class Ports {
   }
 
   /**
-   * Neighbouring ports that nobody else takes who asks here too, until this is closed: by then
-   * servers listen at them.
+   * Consecutive ports that other callers of {@link Ports#reserve} skip until this is closed, by
+   * which time servers should be listening on them.
    *
-   * @param first of them
-   * @param guard listens at the port behind them
+   * @param first the first port
+   * @param guard listens on the port after the last one
    */
   public record Reserved(int first, ServerSocket guard) implements AutoCloseable {
     @Override
@@ -41,14 +41,14 @@ public final class Ports {
     }
   }
 
-  /** As {@link #free}, for several who look at the same time. */
+  /** Like {@link #free}, but safe for concurrent callers. */
   public static Reserved reserve(int preferred, int count) throws IOException {
     for (int port = preferred; port < preferred + TRIES * (count + 1); port += count + 1) {
       ServerSocket guard;
       try {
         guard = listen(port + count);
       } catch (IOException e) {
-        continue; // somebody else's
+        continue; // in use by another process
       }
       if (areFree(port, count)) {
         return new Reserved(port, guard);
@@ -61,7 +61,7 @@ public final class Ports {
   private static ServerSocket listen(int port) throws IOException {
     ServerSocket socket = new ServerSocket();
     try {
-      socket.setReuseAddress(true); // what was closed a moment ago counts as free
+      socket.setReuseAddress(true); // a recently closed port counts as free
       socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), port));
       return socket;
     } catch (IOException e) {
@@ -81,7 +81,7 @@ public final class Ports {
     return true;
   }
 
-  /** Somebody listens there. */
+  /** Returns whether a process is listening on the port. */
   public static boolean answers(int port) {
     try (Socket socket = new Socket()) {
       socket.connect(

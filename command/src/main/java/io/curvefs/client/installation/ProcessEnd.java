@@ -7,14 +7,14 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
-/** Waits for processes to end. */
+/** Waits for processes to exit. */
 public final class ProcessEnd {
   private ProcessEnd() {}
 
   /**
-   * Whether the process ended within the bound.
+   * Returns whether the process exited within the timeout.
    *
-   * @throws IOException when interrupted
+   * @throws IOException if interrupted
    */
   public static boolean await(ProcessHandle process, Duration bound) throws IOException {
     try {
@@ -30,7 +30,10 @@ public final class ProcessEnd {
     }
   }
 
-  /** The same for a child whose exit status is wanted: its handle's end may be told before that. */
+  /**
+   * Like {@link #await}, for a child whose exit status is needed. Its handle may report the exit
+   * before the status is available.
+   */
   public static boolean awaitStatus(Process process, Duration bound) throws IOException {
     try {
       return process.waitFor(bound.toMillis(), TimeUnit.MILLISECONDS);

@@ -14,8 +14,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Directories that others work in meanwhile: what is not there is no failure. Links are not
- * followed.
+ * Operations on directory trees that other processes may change concurrently. Missing entries are
+ * ignored, and symbolic links are not followed.
  */
 public final class Trees {
   private Trees() {}
@@ -30,7 +30,10 @@ public final class Trees {
     }
   }
 
-  /** Regular files and their lengths; those that come or go meanwhile may be missing. */
+  /**
+   * Returns the regular files and their lengths. Files created or deleted concurrently may be
+   * omitted.
+   */
   public static Map<Path, Long> files(Path tree) throws IOException {
     Map<Path, Long> found = new TreeMap<>();
     Files.walkFileTree(
@@ -47,7 +50,7 @@ public final class Trees {
     return found;
   }
 
-  /** Removes it with everything in it. */
+  /** Removes a tree recursively. */
   public static void remove(Path tree) throws IOException {
     if (!Files.exists(tree)) {
       return;
@@ -74,14 +77,14 @@ public final class Trees {
         });
   }
 
-  /** Removes everything in it. */
+  /** Removes the contents of a directory. */
   public static void empty(Path directory) throws IOException {
     for (Path entry : entries(directory)) {
       remove(entry);
     }
   }
 
-  /** What lies directly in it. */
+  /** Returns the direct children of a directory. */
   public static List<Path> entries(Path directory) throws IOException {
     try (Stream<Path> entries = Files.list(directory)) {
       return entries.toList();

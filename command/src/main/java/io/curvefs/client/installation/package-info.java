@@ -1,8 +1,8 @@
 /**
- * Our own commands as processes on this machine: where they are, what they listen on, and their
- * end. For what needs a whole installation: a quickstart, a benchmark, a trial.
+ * Runs CurveFS commands as processes on this machine: locates them, assigns their ports, and stops
+ * them. Used where a complete installation is needed: quickstart, benchmarks and crash tests.
  *
- * <p>Must not know: what happens within these processes.
+ * <p>Must not depend on the internals of these processes.
  */
 @NullMarked
 package io.curvefs.client.installation;

@@ -28,44 +28,47 @@ import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds out whether every object that a file needs is in the bucket, and whole. One counts as
- * damaged only if its file refers to it both before and after the bucket has said so: what is
- * written, removed or compacted meanwhile raises no alarm. For one thread, and one check.
+ * Verifies that every object referenced by a file exists in the bucket and is intact. An object
+ * counts as damaged only if its file references it both before and after the bucket reported the
+ * problem, so concurrent writes, deletions and compactions cause no false alarms. Not thread-safe;
+ * single use.
  */
 public final class BucketCheck {
-  /** So many are told one by one; all are counted. */
+  /** The maximum number of damaged objects that are listed individually. All are counted. */
   public static final int DAMAGES_MAX = 10_000;
 
   private static final int THREADS = 16;
   private static final int SUSPECTS_MAX = 1000;
 
-  /** A clone whose original has lost its objects meanwhile is taken back within this time. */
+  /** A clone is rolled back within this time if its source lost its objects concurrently. */
   private static final Duration CLONE_TAKEN_BACK = Duration.ofSeconds(1);
 
-  /** What is wrong with an object. */
+  /** The kind of damage to an object. */
   public enum Problem {
     MISSING,
-    /** Shorter, or longer, than its key says. */
+    /** Its length differs from the one in its key. */
     WRONG_LENGTH,
-    /** Its bytes do not match its checksum. */
+    /** Its data does not match its checksum. */
     CORRUPT
   }
 
   /**
-   * An object that a file needs and cannot have.
+   * A missing or damaged object that a file references.
    *
-   * @param offset of the first byte of the file that lies in it
-   * @param length up to the last one
-   * @param foundBytes how long the object is
+   * @param offset the file offset of the first byte stored in it
+   * @param length the length of the file range up to the last such byte
+   * @param foundBytes the object's actual length
    */
   public record Damage(
       InodeId file, BlockKey object, Problem problem, long offset, long length, long foundBytes) {}
 
   /**
-   * @param files that have bytes, those in the trash included
-   * @param objects that these need
-   * @param damaged objects, once for each chunk that needs one
-   * @param damages the first {@link #DAMAGES_MAX}
+   * The result of the check.
+   *
+   * @param files the files that have data, including those in the trash
+   * @param objects the objects that they reference
+   * @param damaged the damaged objects, counted once per referencing chunk
+   * @param damages the first {@link #DAMAGES_MAX} of them
    */
   public record Findings(
       long files, long objects, long bytes, long bytesRead, long damaged, List<Damage> damages) {}
@@ -81,7 +84,9 @@ public final class BucketCheck {
       InodeId file, int index, boolean shared, BlockKey object, boolean corrupt) {}
 
   /**
-   * @param problem null: there is none
+   * The result of rechecking a suspect object.
+   *
+   * @param problem null if there is none
    */
   private record Looked(Suspect suspect, @Nullable Problem problem, long foundBytes) {}
 
@@ -101,7 +106,9 @@ public final class BucketCheck {
   private long damaged;
 
   /**
-   * @param readsBytes whether objects are read, and compared with their checksums
+   * Creates a check.
+   *
+   * @param readsBytes whether to read the objects and verify their checksums
    */
   public BucketCheck(
       InodeReads reads, ObjectStore store, boolean readsBytes, WorkProgress progress) {
@@ -132,8 +139,10 @@ public final class BucketCheck {
   }
 
   /**
-   * @param after the run has all keys behind this one
-   * @param last up to this one; null: to the end
+   * Compares a batch of listed objects with the metadata.
+   *
+   * @param after the batch covers the keys after this one
+   * @param last up to and including this one; null for all remaining keys
    */
   private void compare(
       ListedObjects<State> run, String after, @Nullable String last, StoreThreads threads)
@@ -184,7 +193,7 @@ public final class BucketCheck {
             corrupt));
   }
 
-  /** Visits each object that readers of a chunk need. */
+  /** Visits each object that is needed to read a chunk. */
   private void scan(StoreThreads threads, BiConsumer<ScannedChunk, BlockKey> visitor)
       throws IOException {
     reads.reader().latestRouting();
@@ -215,7 +224,7 @@ public final class BucketCheck {
     examine(threads);
   }
 
-  /** Asks the bucket again, and then the file. */
+  /** Rechecks each suspect object in the bucket, and then whether its file still references it. */
   private void examine(StoreThreads threads) throws IOException {
     List<Looked> bad = new ArrayList<>();
     StoreThreads.Line<Looked> looks = threads.new Line<>(bad::add);
@@ -276,7 +285,7 @@ public final class BucketCheck {
     }
   }
 
-  /** Returns whether all that are needed are whole. */
+  /** Reads all referenced objects, and returns whether they are intact. */
   private boolean readAll(ListedObjects<State> run, StoreThreads threads) throws IOException {
     int[] needed = run.marked(State.NEEDED);
     long before = bytesRead;
@@ -299,7 +308,9 @@ public final class BucketCheck {
   }
 
   /**
-   * @param buffers that no thread uses now; there come to be as many as threads
+   * Reads one object and verifies its checksum.
+   *
+   * @param buffers the pool of idle buffers, which grows to one per thread
    */
   private State read(BlockKey object, BlockingQueue<ByteBuffer> buffers) throws IOException {
     int length = object.blockLength();

@@ -16,11 +16,11 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lists the objects of a file system in runs that fit into memory. Who compares them with the
- * metadata goes through all of that once for each run. For one thread.
+ * Lists a file system's objects in batches that fit in memory. Comparing them with the metadata
+ * takes one full metadata scan per batch. Not thread-safe.
  */
 final class BucketRuns {
-  /** Some 60 MiB. */
+  /** About 60 MiB of memory. */
   static final int OBJECTS_MAX = 2_000_000;
 
   static final int PAGE = 1000;
@@ -41,7 +41,9 @@ final class BucketRuns {
   private record Asked(String prefix, Future<ListPage> page) {}
 
   /**
-   * @param objectsMax with the page that reaches so many a run ends
+   * Prepares the listing.
+   *
+   * @param objectsMax a batch ends with the page that reaches this many objects
    */
   BucketRuns(
       ObjectStore store, String fsUuid, StoreThreads threads, int objectsMax, WorkProgress progress)
@@ -52,7 +54,7 @@ final class BucketRuns {
     this.objectsMax = objectsMax;
     this.progress = progress;
     String data = ObjectKeys.data(fsUuid);
-    // Objects are spread evenly: where the first directory has few, a page or two hold all.
+    // Objects are spread evenly: if the first prefix has few, one or two pages hold all of them.
     if (store.list(data + "00/", null, PAGE / DIRECTORIES).more()) {
       for (int directory = 0; directory < DIRECTORIES; directory++) {
         prefixes.add(data + "%02x/".formatted(directory));
@@ -66,18 +68,20 @@ final class BucketRuns {
     return !prefixes.isEmpty() || !asked.isEmpty();
   }
 
-  /** The key up to which runs have been listed. */
+  /** Returns the last key listed so far. */
   String lastKey() {
     return lastKey;
   }
 
-  /** How many objects were seen that are not named as blocks are. */
+  /** Returns the number of objects seen whose keys are not block keys. */
   long foreign() {
     return foreign;
   }
 
   /**
-   * @param first the mark that an object begins with
+   * Lists the next batch.
+   *
+   * @param first gives the initial mark of each object
    */
   <M extends Enum<M>> ListedObjects<M> next(Class<M> marks, Function<ListPage.Item, M> first)
       throws IOException {
@@ -98,7 +102,7 @@ final class BucketRuns {
     return run;
   }
 
-  /** What a key says, if the file system could have written it. */
+  /** Parses a key; empty if this file system could not have written it. */
   static Optional<BlockKey> block(String fsUuid, String key) {
     return ObjectKeys.parseBlock(key)
         .filter(block -> block.fsUuid().equals(fsUuid) && ListedObjects.isPossible(block));
@@ -120,7 +124,7 @@ final class BucketRuns {
     return new Asked(prefix, threads.begin(() -> store.list(prefix, after, PAGE)));
   }
 
-  /** One object as it is now; empty: there is none. */
+  /** Fetches the current state of one object; empty if it does not exist. */
   static Optional<ListPage.Item> look(ObjectStore store, BlockKey block)
       throws ObjectStoreException {
     String key = ObjectKeys.block(block);

@@ -33,38 +33,40 @@ import java.util.UUID;
 import java.util.stream.Collectors;
 
 /**
- * Finds the objects that nothing refers to or ever will, and deletes them if it is told to. The
- * order of its steps is what makes that safe beside mounts and metaservers that work on:
- * docs/internals/objects.md has the reasons. For one thread, and one sweep.
+ * Finds objects that are not referenced and never will be, and optionally deletes them. The order
+ * of its steps makes this safe while mounts and metaservers are running; see
+ * docs/internals/objects.md. Not thread-safe; single use.
  */
 public final class BucketSweep {
   private static final int THREADS = 8;
   private static final int SLICES_PER_REQUEST = 5000;
 
-  /** Times that all groups are asked until no file was cloned meanwhile. */
+  /** The maximum number of attempts to query all groups without a concurrent clone. */
   static final int SHARING_LOOKS_MAX = 50;
 
-  /** What becomes of an object, and why. */
+  /** Why an object is kept, or that it is leaked. */
   public enum Fate {
-    /** A file refers to it: one with a name, in the trash, or open. */
+    /** Referenced by a file that is linked, in the trash, or open. */
     USED,
-    /** The metaservers are about to delete it, or a compaction to use it. */
+    /** The metaservers are about to delete it, or a compaction is about to use it. */
     QUEUED,
-    /** Its session lives, and may commit it. */
+    /** Its session is alive and may still commit it. */
     SESSION,
-    /** A write-back journal may commit it. */
+    /** A write-back journal may still commit it. */
     JOURNAL,
     YOUNG,
     LEAKED
   }
 
   /**
-   * @param age of the youngest object that may be leaked
-   * @param lostJournals whose claims count no more, and go with their objects
+   * The options of a sweep.
+   *
+   * @param age the minimum age of a leaked object
+   * @param lostJournals journals whose claims are ignored, and deleted along with their objects
    */
   public record Wish(Duration age, boolean delete, Set<String> lostJournals) {}
 
-  /** Some objects. */
+  /** A number of objects and their total size. */
   public record Count(long objects, long bytes) {
     static final Count NONE = new Count(0, 0);
 
@@ -73,7 +75,7 @@ public final class BucketSweep {
     }
   }
 
-  /** Hears of each leaked object; once it is deleted, if it is to be. */
+  /** Receives each leaked object, after its deletion if deletion is enabled. */
   @FunctionalInterface
   public interface Listener {
     void leaked(String key, long bytes);
@@ -104,23 +106,25 @@ public final class BucketSweep {
     return counts.getOrDefault(fate, Count.NONE);
   }
 
-  /** What stays for journals, by their claims. */
+  /** Returns the objects retained for write-back journals, by claim. */
   public Map<JournalClaim, Count> claimed() {
     return Collections.unmodifiableMap(claimed);
   }
 
-  /** Objects among ours that are not named as we name them. */
+  /** Returns the number of objects under the file system's prefix that do not have CurveFS keys. */
   public long foreign() {
     return foreign;
   }
 
-  /** Objects that are gone by now, also after a failure. */
+  /** Returns the number of objects deleted so far. Also valid after a failure. */
   public long deleted() {
     return deleted;
   }
 
   /**
-   * @param now by this host's clock
+   * Runs the sweep.
+   *
+   * @param now the current time on this host
    */
   public void run(Instant now) throws IOException {
     run(now, BucketRuns.OBJECTS_MAX);
@@ -150,12 +154,15 @@ public final class BucketSweep {
     }
   }
 
-  /** A store that tells no time has listed the epoch. */
+  /** A store that reports no modification times lists the epoch, which never counts as old. */
   private static boolean isOlder(ListPage.Item item, Instant old) {
     return item.modified().isAfter(Instant.EPOCH) && item.modified().isBefore(old);
   }
 
-  /** Objects have their age by the store's clock, which this host's may be ahead of. */
+  /**
+   * Reads the store's clock. It determines the age of objects, and this host's clock may be ahead
+   * of it.
+   */
   private Instant storeTime() throws IOException {
     String key = ObjectKeys.prefix(fileSystem.getUuid()) + "probe-" + UUID.randomUUID();
     store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
@@ -184,7 +191,7 @@ public final class BucketSweep {
     }
   }
 
-  /** Also brings news of groups that the file system has grown into. */
+  /** Also refreshes the routing, which picks up groups added to the file system. */
   private void requireSameFileSystem() throws IOException {
     FileSystem latest = reads.reader().latestRouting().getFileSystem();
     if (latest.getState() != FileSystem.State.ACTIVE
@@ -197,7 +204,7 @@ public final class BucketSweep {
   }
 
   private void sweep(ListedObjects<Fate> run, Instant old) throws IOException {
-    // Before the rows: who is over by now has committed all that it ever will.
+    // Before scanning the metadata: a session that has ended by now will commit nothing more.
     Set<Integer> live = liveSessions();
     Map<Integer, JournalClaim> claims = claims();
     requireSameFileSystem();
@@ -243,7 +250,7 @@ public final class BucketSweep {
     return bySession;
   }
 
-  /** Garbage first: what a compaction has written goes from there to a chunk. */
+  /** Scans the garbage first, because a compaction's output moves from there into a chunk. */
   private void markReferred(ListedObjects<Fate> run) throws IOException {
     reads.scan(
         ScanChunks.newBuilder().setGarbage(true),
@@ -276,7 +283,10 @@ public final class BucketSweep {
         });
   }
 
-  /** An object may have passed from a file that was still to be seen to one that had been. */
+  /**
+   * Rechecks shared objects: a clone may have moved a reference from an unscanned file to an
+   * already scanned one.
+   */
   private void markCloned(ListedObjects<Fate> run) throws IOException {
     int[] leaked = run.marked(Fate.LEAKED);
     for (int first = 0; first < leaked.length; first += SLICES_PER_REQUEST) {
@@ -300,7 +310,9 @@ public final class BucketSweep {
     }
   }
 
-  /** The blocks of each slice that shared chunks refer to, at a moment when none was cloned. */
+  /**
+   * Returns the blocks of each slice that shared chunks reference, read while no clone was made.
+   */
   private Map<Long, Integer> shared(List<Slice> slices) throws IOException {
     for (int look = 0; look < SHARING_LOOKS_MAX; look++) {
       Map<Integer, ReadReply> first =
@@ -331,8 +343,8 @@ public final class BucketSweep {
   }
 
   /**
-   * Lists each once more, just before it goes: a journal that is found after a crash uploads its
-   * blocks again, under the same keys, and then commits them.
+   * Lists each object again just before deleting it, because a journal recovered after a crash
+   * uploads its blocks again under the same keys and then commits them.
    */
   private void delete(ListedObjects<Fate> run, Instant old) throws IOException {
     int[] leaked = run.marked(Fate.LEAKED);

@@ -6,10 +6,10 @@ import java.util.Arrays;
 import java.util.stream.IntStream;
 
 /**
- * A run of the objects of one file system, in the order of their keys, each with a mark: about 30
- * bytes for each. Not thread-safe.
+ * A batch of one file system's objects in key order, each with a mark. Uses about 30 bytes per
+ * object. Not thread-safe.
  *
- * @param <M> the marks, fewer than 128
+ * @param <M> the mark enum, with fewer than 128 constants
  */
 final class ListedObjects<M extends Enum<M>> {
   private static final int FIRST_CAPACITY = 1024;
@@ -19,13 +19,16 @@ final class ListedObjects<M extends Enum<M>> {
   private final M[] kinds;
   private long[] slices = new long[FIRST_CAPACITY];
 
-  /** The length that the key says, and the index of the block below it. */
+  /** The length from the key, with the block index in the low bits. */
   private int[] shapes = new int[FIRST_CAPACITY];
 
   private int[] bytes = new int[FIRST_CAPACITY];
   private byte[] marks = new byte[FIRST_CAPACITY];
 
-  /** Open addressing, at most half full: the position of an object plus one; 0: none. */
+  /**
+   * An open-addressing hash table, at most half full. Holds an object's position plus one, or 0 if
+   * empty.
+   */
   private int[] table = new int[2 * FIRST_CAPACITY];
 
   private int size;
@@ -35,7 +38,7 @@ final class ListedObjects<M extends Enum<M>> {
     this.kinds = kind.getEnumConstants();
   }
 
-  /** Whether a slice can have such a block. */
+  /** Returns whether a slice can contain such a block. */
   static boolean isPossible(BlockKey block) {
     return block.sliceId() != 0
         && block.blockIndex() < 1 << BLOCK_BITS
@@ -43,12 +46,14 @@ final class ListedObjects<M extends Enum<M>> {
   }
 
   /**
-   * @param block one that {@link #isPossible}
-   * @param found how long it is in the bucket
+   * Adds an object.
+   *
+   * @param block must satisfy {@link #isPossible}
+   * @param found its length in the bucket
    */
   void add(BlockKey block, long found, M mark) {
     if (find(block) >= 0) {
-      return; // a second entry would never be marked
+      return; // a duplicate entry would never be marked
     }
     if (size == slices.length) {
       grow();
@@ -75,7 +80,7 @@ final class ListedObjects<M extends Enum<M>> {
     table[slot(slices[at], shapes[at])] = at + 1;
   }
 
-  /** That of the object, or the free one that it would get. */
+  /** Returns the object's slot, or the free slot where it would be inserted. */
   private int slot(long slice, int shape) {
     long hash = (slice * 0xC2B2_AE3D_27D4_EB4FL + shape) * 0xC2B2_AE3D_27D4_EB4FL;
     int slot = (int) (hash >>> Integer.SIZE) & (table.length - 1);
@@ -86,7 +91,7 @@ final class ListedObjects<M extends Enum<M>> {
     return slot;
   }
 
-  /** The position of an object; negative: it is not among these. */
+  /** Returns an object's position; negative if it is not in this batch. */
   int find(long slice, int block, int length) {
     return table[slot(slice, length << BLOCK_BITS | block)] - 1;
   }
@@ -108,7 +113,7 @@ final class ListedObjects<M extends Enum<M>> {
         fsUuid, slices[at], shapes[at] & ((1 << BLOCK_BITS) - 1), shapes[at] >>> BLOCK_BITS);
   }
 
-  /** How long it is in the bucket. */
+  /** Returns the object's length in the bucket. */
   int bytes(int at) {
     return bytes[at];
   }
@@ -117,12 +122,12 @@ final class ListedObjects<M extends Enum<M>> {
     return kinds[marks[at]];
   }
 
-  @SuppressWarnings("EnumOrdinal") // never stored
+  @SuppressWarnings("EnumOrdinal") // the ordinal is never persisted
   void mark(int at, M mark) {
     marks[at] = (byte) mark.ordinal();
   }
 
-  /** The positions of those with a mark, in order. */
+  /** Returns the positions of the objects with the given mark, in order. */
   int[] marked(M mark) {
     return IntStream.range(0, size).filter(at -> mark(at) == mark).toArray();
   }

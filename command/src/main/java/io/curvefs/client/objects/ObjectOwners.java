@@ -18,16 +18,17 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What is known of one object.
+ * The state of one object and the files that reference it.
  *
- * @param stored as the bucket lists it; null: it is not there
- * @param files those that refer to it, each with what readers see of it: nothing, if later writes
- *     hide it
- * @param isQueued whether the metaservers are about to delete it, or a compaction to use it
+ * @param stored its entry in the bucket listing; null if it is missing
+ * @param files the referencing files, each with its visible ranges, which are empty if later writes
+ *     hide the object
+ * @param isQueued whether the metaservers are about to delete it, or a compaction is about to use
+ *     it
  */
 public record ObjectOwners(
     ListPage.@Nullable Item stored, Map<Long, List<ObjectPiece>> files, boolean isQueued) {
-  /** Goes through all chunks of the file system. */
+  /** Finds the references by scanning all chunks of the file system. */
   public static ObjectOwners of(
       InodeReads reads, ObjectStore store, BlockKey object, WorkProgress progress)
       throws IOException {

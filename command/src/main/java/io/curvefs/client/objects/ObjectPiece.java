@@ -9,13 +9,13 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Bytes of a file that lie one behind the other in one object.
+ * A contiguous range of a file that is stored in one object.
  *
- * @param offset in the file
- * @param objectOffset where they begin in the object
+ * @param offset its offset in the file
+ * @param objectOffset its offset in the object
  */
 public record ObjectPiece(long offset, int length, BlockKey object, int objectOffset) {
-  /** What readers see of a chunk, in order; holes are left out. */
+  /** Returns the visible ranges of a chunk in order, without holes. */
   public static List<ObjectPiece> of(String fsUuid, int index, Chunk chunk) {
     List<ObjectPiece> pieces = new ArrayList<>();
     long base = (long) index * Layout.CHUNK_BYTES;

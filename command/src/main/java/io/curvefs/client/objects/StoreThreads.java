@@ -11,7 +11,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
-/** Threads for calls that wait for the bucket. */
+/** A thread pool for blocking object store calls. */
 final class StoreThreads implements AutoCloseable {
   private final ExecutorService threads;
   private final int count;
@@ -46,7 +46,9 @@ final class StoreThreads implements AutoCloseable {
     }
   }
 
-  /** Calls whose results are taken in their order, by the thread that adds them. */
+  /**
+   * Runs calls in parallel, and passes their results to the submitting thread in submission order.
+   */
   final class Line<T> {
     private final Deque<Future<T>> begun = new ArrayDeque<>();
     private final InodeReads.Visitor<T> taker;
@@ -55,7 +57,7 @@ final class StoreThreads implements AutoCloseable {
       this.taker = taker;
     }
 
-    /** Waits while each thread has one call to make and one that waits. */
+    /** Submits a call. Blocks while there are already two outstanding calls per thread. */
     void add(Callable<T> call) throws IOException {
       if (begun.size() >= 2 * count) {
         taker.visit(await(begun.remove()));

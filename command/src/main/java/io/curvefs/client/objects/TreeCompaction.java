@@ -37,34 +37,34 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Gives each chunk of a tree as few objects as will hold what readers see of it. The bytes pass
- * through this host; the metaservers delete the old objects. What is written meanwhile stays on
- * top. For one thread, and one tree.
+ * Rewrites each chunk of a tree into the fewest objects that hold its visible data. The data passes
+ * through this host, and the metaservers delete the old objects. Concurrent writes take precedence
+ * over the compacted data. Not thread-safe; single use.
  */
 public final class TreeCompaction {
-  /** Failures that are told one by one; all are counted. */
+  /** The maximum number of failures that are listed individually. All are counted. */
   private static final int FAILURES_MAX = 100;
 
-  /** Each has up to 20 MiB. */
+  /** Each thread buffers up to 20 MiB. */
   private static final int THREADS = 4;
 
   private static final long COUNTER_MAX = 0xFFFF_FFFFL;
 
-  /** What became of a chunk. */
+  /** The outcome for a chunk. */
   public enum Result {
-    /** Nothing is to be gained. */
+    /** Already compact. */
     COMPACT,
-    /** It is rewritten; in a dry run, it would be. */
+    /** Rewritten, or would be in a dry run. */
     REWRITTEN,
-    /** It may share objects with clones, and would take room of its own. */
+    /** Skipped, because it may share objects with clones and a rewrite would use extra space. */
     SHARED,
-    /** It was cut, removed or compacted by somebody else meanwhile. */
+    /** Concurrently truncated, deleted or compacted. */
     CHANGED,
-    /** An object that it needs is missing or damaged. */
+    /** An object that it references is missing or damaged. */
     FAILED
   }
 
-  /** Some objects. */
+  /** A number of objects and their total size. */
   public record Stored(long objects, long bytes) {
     static Stored of(List<Extent> extents) {
       long[] sums = {0, 0};
@@ -82,11 +82,13 @@ public final class TreeCompaction {
     }
   }
 
-  /** Why a chunk of a file stays as it is. */
+  /** Why a chunk of a file could not be compacted. */
   public record Failure(InodeId file, long offset, String reason) {}
 
   /**
-   * @param failure null unless it has failed
+   * The result for one chunk.
+   *
+   * @param failure null unless it failed
    */
   private record Done(
       Result result, Stored before, Stored after, long copiedBytes, @Nullable Failure failure) {
@@ -103,7 +105,10 @@ public final class TreeCompaction {
   private final String fsUuid;
   private final Queue<SliceCopy> copies = new ConcurrentLinkedQueue<>();
 
-  /** Begins at the time of day as those of mounts do: a session's number may come again. */
+  /**
+   * Starts at the current time, as the slice counters of mounts do, because a session ID may be
+   * reused.
+   */
   private final AtomicLong counter = new AtomicLong(WallClock.SYSTEM.micros());
 
   private final Map<Result, Long> chunks = new EnumMap<>(Result.class);
@@ -115,8 +120,10 @@ public final class TreeCompaction {
   private long total;
 
   /**
-   * @param namespace with a session; null: a dry run
-   * @param takesShared whether chunks of clones and their originals are rewritten too
+   * Creates a compaction.
+   *
+   * @param namespace a client with a session; null for a dry run
+   * @param takesShared whether to also rewrite the chunks of clones and their originals
    */
   public TreeCompaction(
       InodeReads reads,
@@ -132,7 +139,7 @@ public final class TreeCompaction {
     this.fsUuid = reads.fileSystem().getUuid();
   }
 
-  /** Regular ones that were looked at. */
+  /** Returns the number of regular files examined. */
   public long files() {
     return files;
   }
@@ -141,7 +148,7 @@ public final class TreeCompaction {
     return chunks.getOrDefault(result, 0L);
   }
 
-  /** What all chunks referred to. */
+  /** Returns the objects that all chunks referenced before the compaction. */
   public Stored before() {
     return before;
   }
@@ -154,13 +161,15 @@ public final class TreeCompaction {
     return copiedBytes;
   }
 
-  /** The first ones. */
+  /** Returns the first {@link #FAILURES_MAX} failures. */
   public List<Failure> failures() {
     return Collections.unmodifiableList(failures);
   }
 
   /**
-   * @param top a directory, or one file
+   * Compacts a tree.
+   *
+   * @param top a directory or a single file
    */
   public void run(Inode top) throws IOException {
     try (StoreThreads threads = new StoreThreads(THREADS)) {
@@ -232,7 +241,10 @@ public final class TreeCompaction {
         "compacting chunks", chunks.values().stream().mapToLong(each -> each).sum(), total);
   }
 
-  /** On any thread. New objects are deleted only when it is certain that no file has got them. */
+  /**
+   * Rewrites one chunk, on any thread. New objects are deleted only if they are certainly not
+   * committed.
+   */
   private Done rewrite(
       NamespaceClient changing, ReplaceExtents.Builder replace, List<Extent> visible, Done hoped)
       throws IOException {
@@ -268,10 +280,13 @@ public final class TreeCompaction {
   private void copy(List<Extent> visible, SliceId slice) throws IOException {
     SliceCopy copy = Objects.requireNonNullElseGet(copies.poll(), SliceCopy::new);
     copy.write(store, fsUuid, visible, slice, () -> {});
-    copies.add(copy); // not after a failure: a put may still read its buffer
+    copies.add(copy); // not reused after a failure: a PUT may still be reading its buffer
   }
 
-  /** Objects go when their chunk changes, which is no failure. */
+  /**
+   * Classifies an unreadable object. It is not a failure if the chunk has changed, which deletes
+   * its old objects.
+   */
   private Done unreadable(ReplaceExtents.Builder replace, Stored stored, String reason)
       throws IOException {
     InodeId file = new InodeId(replace.getInode());

@@ -1,6 +1,6 @@
 /**
- * The bucket compared with the metadata: objects that are missing, objects that nothing refers to,
- * and chunks that fewer objects would hold. Knows neither FUSE nor commands.
+ * Compares the bucket with the metadata to find missing objects, unreferenced objects, and chunks
+ * that can be compacted. Depends on neither FUSE nor the commands.
  */
 @NullMarked
 package io.curvefs.client.objects;

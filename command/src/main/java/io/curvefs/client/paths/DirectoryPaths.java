@@ -15,15 +15,15 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Paths of directories. An inode knows its parent but not its name, so each directory on the way up
- * is listed, once. For one thread.
+ * Converts between directories and their paths. An inode records its parent but not its name, so
+ * each ancestor is listed, once. Not thread-safe.
  */
 public final class DirectoryPaths {
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   private final NamespaceClient namespace;
 
-  /** Names of the subdirectories of each directory that was listed. */
+  /** The subdirectory names of each directory listed so far. */
   private final Map<InodeId, Map<InodeId, ByteString>> names = new HashMap<>();
 
   public DirectoryPaths(NamespaceClient namespace) {
@@ -31,9 +31,9 @@ public final class DirectoryPaths {
   }
 
   /**
-   * The directory at a path from the root. Links are not followed.
+   * Resolves a path from the root to a directory, without following symbolic links.
    *
-   * @throws RefusedException ENOENT, ENOTDIR
+   * @throws RefusedException ENOENT or ENOTDIR
    */
   public InodeId find(ByteString path) throws RefusedException {
     InodeId at = InodeId.ROOT;
@@ -46,7 +46,7 @@ public final class DirectoryPaths {
     return at;
   }
 
-  /** The root's is empty. Null: the directory is not there. */
+  /** Returns a directory's path: empty for the root, null if the directory does not exist. */
   public @Nullable ByteString of(InodeId directory) throws RefusedException {
     if (directory.equals(InodeId.ROOT)) {
       return ByteString.EMPTY;

@@ -1,5 +1,5 @@
 /**
- * From paths in a file system to its directories and back, without a mount. Knows neither FUSE nor
+ * Converts between paths and directory inodes without a mount. Depends on neither FUSE nor the
  * commands.
  */
 @NullMarked

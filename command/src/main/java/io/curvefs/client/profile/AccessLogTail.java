@@ -13,11 +13,11 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.util.Objects;
 import java.util.function.Consumer;
 
-/** Follows a log from its present end on, also into the file that takes its place. One thread. */
+/** Follows an access log from its current end, also across log rotation. Not thread-safe. */
 public final class AccessLogTail implements AutoCloseable {
   private static final int READ_BYTES = 64 << 10;
 
-  /** Of one line; a longer one is no line of ours and is handed on in pieces. */
+  /** The maximum line length. A longer line is not a valid record, and is delivered in parts. */
   private static final int LINE_BYTES_MAX = 64 << 10;
 
   private final Path file;
@@ -33,7 +33,7 @@ public final class AccessLogTail implements AutoCloseable {
     channel.position(channel.size());
   }
 
-  /** Follows the log, beginning behind its last byte. */
+  /** Opens the log and positions at its end. */
   public static AccessLogTail open(Path file) throws IOException {
     return new AccessLogTail(file);
   }
@@ -43,20 +43,20 @@ public final class AccessLogTail implements AutoCloseable {
         Files.readAttributes(file, BasicFileAttributes.class).fileKey(), "Unix has file keys");
   }
 
-  /** Hands on every line that has been completed since the last call, without its end. */
+  /** Delivers every line completed since the last call, without its terminator. */
   public void read(Consumer<String> lines) throws IOException {
     readOpen(lines);
     try {
       Object now = key();
       if (!now.equals(key)) {
-        readOpen(lines); // written between our last look and the change
+        readOpen(lines); // lines written between the last read and the rotation
         channel.close();
         channel = FileChannel.open(file, StandardOpenOption.READ);
         key = now;
         readOpen(lines);
       }
     } catch (NoSuchFileException e) {
-      return; // just being replaced
+      return; // the log is being rotated
     }
   }
 

@@ -6,9 +6,11 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** What the requests of a log come to, by operation or by who made them. One thread. */
+/**
+ * Aggregates the requests of an access log by operation, user, process or inode. Not thread-safe.
+ */
 public final class AccessProfile {
-  /** Keys that are told apart; all later ones are one together. */
+  /** The maximum number of distinct keys. Further keys are aggregated into one. */
   static final int KEYS_MAX = 100_000;
 
   static final String OTHERS = "others";
@@ -18,7 +20,7 @@ public final class AccessProfile {
   private long records;
   private long malformed;
 
-  /** What requests are told apart by. */
+  /** The field that requests are grouped by. */
   public enum By {
     OP,
     UID,
@@ -36,12 +38,12 @@ public final class AccessProfile {
   }
 
   /**
-   * The requests of one key.
+   * The statistics of one key.
    *
-   * @param averageMicros mean time of one
-   * @param p99Micros the time that 99 of 100 did not exceed, at most 3 % too high
-   * @param totalSeconds time of all
-   * @param sharePercent of the time of all requests of the profile
+   * @param averageMicros the mean latency
+   * @param p99Micros the 99th percentile latency, at most 3 % too high
+   * @param totalSeconds the total time of its requests
+   * @param sharePercent its share of the time of all requests in the profile
    */
   public record Line(
       String key,
@@ -55,7 +57,7 @@ public final class AccessProfile {
     this.by = by;
   }
 
-  /** Takes in a line of a log; one that is none of ours counts as malformed. */
+  /** Adds a log line. A line that cannot be parsed counts as malformed. */
   public void add(String line) {
     AccessRecord.parse(line).ifPresentOrElse(this::add, this::addMalformed);
   }
@@ -73,20 +75,20 @@ public final class AccessProfile {
     durations.computeIfAbsent(key, k -> new Durations()).add(access.micros());
   }
 
-  /** Requests that were taken in. */
+  /** Returns the number of requests added. */
   public long records() {
     return records;
   }
 
-  /** Lines that could not be understood. */
+  /** Returns the number of lines that could not be parsed. */
   public long malformed() {
     return malformed;
   }
 
   /**
-   * Those with the most time first.
+   * Returns the keys by descending total time.
    *
-   * @param top at most so many
+   * @param top the maximum number to return
    */
   public List<Line> lines(int top) {
     double total = Math.max(1, durations.values().stream().mapToLong(Durations::total).sum());

@@ -3,24 +3,26 @@ package io.curvefs.client.profile;
 import java.util.Arrays;
 
 /**
- * How often which time was taken: exact below 64 µs, above that 32 buckets for each doubling, so
- * that a percentile is at most 1/32 too high. Holds only the buckets from the least to the greatest
- * time. One thread.
+ * A latency histogram: exact below 64 µs, with 32 buckets per doubling above that, so a percentile
+ * is at most 1/32 too high. Stores only the buckets between the minimum and maximum values. Not
+ * thread-safe.
  */
 final class Durations {
-  /** Buckets for each doubling: 2 to the power of this. */
+  /** The base-2 logarithm of the number of buckets per doubling. */
   private static final int PRECISION = 5;
 
   private long[] counts = {};
 
-  /** Bucket that the first of the counts is of. */
+  /** The bucket of the first element of {@link #counts}. */
   private int first;
 
   private long count;
   private long total;
 
   /**
-   * @param micros not negative
+   * Records a latency.
+   *
+   * @param micros must not be negative
    */
   void add(long micros) {
     int bucket = bucket(micros);
@@ -49,7 +51,7 @@ final class Durations {
     return (shift << PRECISION) + (int) (micros >> shift);
   }
 
-  /** The greatest time that falls into a bucket. */
+  /** Returns the largest value in a bucket. */
   private static long upperEnd(int bucket) {
     int shift = Math.max(0, (bucket >> PRECISION) - 1);
     return ((long) (bucket - (shift << PRECISION) + 1) << shift) - 1;
@@ -59,13 +61,13 @@ final class Durations {
     return count;
   }
 
-  /** Microseconds of all. */
+  /** Returns the sum of all values in microseconds. */
   long total() {
     return total;
   }
 
   /**
-   * The time in microseconds that so many percent of all did not exceed (nearest rank).
+   * Returns a percentile in microseconds, by the nearest-rank method.
    *
    * @param percent 1 to 100
    */

@@ -7,9 +7,9 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Cuts a log into intervals of its own time, each with a profile. Lines are in the order of their
- * ends while their times are those of their beginnings: one that began before its interval counts
- * in it all the same. One thread.
+ * Splits an access log into intervals by its timestamps, with one profile each. Lines are ordered
+ * by completion but carry their start time, so a request that started before the current interval
+ * still counts in it. Not thread-safe.
  */
 public final class ProfileSeries {
   private final AccessProfile.By by;
@@ -17,14 +17,16 @@ public final class ProfileSeries {
   private Part part;
 
   /**
-   * An interval's requests.
+   * The requests of one interval.
    *
-   * @param begin of the interval; null before the first record
+   * @param begin the start of the interval; null before the first record
    */
   public record Part(@Nullable Instant begin, AccessProfile profile) {}
 
   /**
-   * @param length of an interval; null: the whole log is one
+   * Creates an empty series.
+   *
+   * @param length the interval length; null treats the whole log as one interval
    */
   public ProfileSeries(AccessProfile.By by, @Nullable Duration length) {
     this.by = by;
@@ -32,7 +34,7 @@ public final class ProfileSeries {
     this.part = new Part(null, new AccessProfile(by));
   }
 
-  /** Takes in a line; the interval that ended with it, if one did. */
+  /** Adds a line, and returns the interval that it ended, if any. */
   public Optional<Part> add(String line) {
     Optional<AccessRecord> parsed = AccessRecord.parse(line);
     if (parsed.isEmpty()) {
@@ -52,7 +54,7 @@ public final class ProfileSeries {
     return Optional.ofNullable(ended);
   }
 
-  /** The interval that has not ended. */
+  /** Returns the current, unfinished interval. */
   public Part rest() {
     return part;
   }

@@ -1,7 +1,4 @@
-/**
- * What access logs say: following one, and adding up its requests. Knows nothing of mounts and
- * terminals.
- */
+/** Follows access logs and aggregates their requests. Does not depend on mounts or terminals. */
 @NullMarked
 package io.curvefs.client.profile;
 

@@ -15,8 +15,8 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A curvefs command that outlives us. Its process id stands in a file; a process that does not have
- * its command line is somebody else's, whatever the file says.
+ * A curvefs process that outlives this one, tracked by a PID file. The PID is trusted only if that
+ * process has the expected command line.
  */
 final class Background {
   private static final Duration TERMINATE_MAX = Duration.ofSeconds(20);
@@ -27,13 +27,15 @@ final class Background {
   private final List<String> command;
   private final QuickstartPaths paths;
 
-  /** The one that we started ourselves, which is a shell for its first moments. */
+  /** The process if this object started it. It is a shell for its first moments. */
   private @Nullable Process started;
 
   /**
-   * @param title for people, such as "the S3 store"
-   * @param name of its files
-   * @param command subcommand of curvefs and its arguments, which tell it from all others
+   * Describes a process.
+   *
+   * @param title a human-readable name, such as "the S3 store"
+   * @param name the base name of its PID and log files
+   * @param command the curvefs subcommand and arguments, which identify the process
    */
   private Background(String title, String name, List<String> command, QuickstartPaths paths) {
     this.title = title;
@@ -65,7 +67,7 @@ final class Background {
     return paths.log(name);
   }
 
-  /** Its process, if it lives. */
+  /** Returns the process if it is alive. */
   Optional<ProcessHandle> running() throws IOException {
     long pid;
     try {
@@ -86,11 +88,11 @@ final class Background {
       return main >= 0
           && Collections.indexOfSubList(arguments.subList(main, arguments.size()), command) == 1;
     } catch (IOException e) {
-      return false; // gone, or not ours to look at
+      return false; // it has exited or belongs to another user
     }
   }
 
-  /** Starts it in a session of its own, so that no terminal ends it. */
+  /** Starts the process in its own session, so that closing a terminal does not stop it. */
   void start(Home home) throws IOException {
     started =
         new ProcessBuilder(Commands.line("setsid", home.curvefs(), command))
@@ -114,7 +116,7 @@ final class Background {
     Files.deleteIfExists(paths.pid(name));
   }
 
-  /** What it said last. */
+  /** Returns the last line of its log. */
   String lastWords() {
     try {
       List<String> lines = Files.readAllLines(log(), StandardCharsets.ISO_8859_1);
@@ -124,14 +126,14 @@ final class Background {
     }
   }
 
-  /** How a process ended. */
+  /** How a process was stopped. */
   enum Ending {
     NOT_RUNNING,
     IN_ORDER,
     KILLED
   }
 
-  /** Ends it: asks first, then kills. */
+  /** Stops the process with SIGTERM, then SIGKILL if necessary. */
   Ending stop() throws IOException {
     Optional<ProcessHandle> process = running();
     if (process.isEmpty()) {

@@ -9,7 +9,7 @@ import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Path;
 
-/** Writes a training set into the mount, reads epochs of it, and tells what that took. */
+/** Writes a training dataset to the mount, reads it for several epochs, and prints the results. */
 final class Measurement {
   static final String DIRECTORY = "training";
   private static final long SEED = 1;
@@ -57,7 +57,7 @@ final class Measurement {
 
   @FunctionalInterface
   private interface Phase {
-    /** Returns seconds. */
+    /** Runs the phase and returns its duration in seconds. */
     double run() throws IOException;
   }
 

@@ -30,9 +30,9 @@ import java.util.Optional;
 import java.util.UUID;
 
 /**
- * An S3 store, a metaserver and a mount on this machine, brought up and measured; they stay until
- * {@link Teardown}. Everything can be asked for again: what runs is left as it is, what is missing
- * is started.
+ * Starts an S3 store, a metaserver and a mount on this machine and benchmarks them. They keep
+ * running until {@link Teardown}. Idempotent: running processes are left as they are, and missing
+ * ones are started.
  */
 public final class Quickstart {
   private static final int S3_PORT_PREFERRED = 9000;
@@ -43,7 +43,7 @@ public final class Quickstart {
   private static final Duration MOUNT_MAX = Duration.ofSeconds(90);
   private static final long POLL_MILLIS = 100;
 
-  /** The store lets everybody in, but an S3 client must name somebody. */
+  /** The store accepts any key, but an S3 client must send one. */
   private static final String KEY = "quickstart";
 
   private final QuickstartPaths paths;
@@ -51,13 +51,16 @@ public final class Quickstart {
   private final Asking coordinator;
   private final PrintStream out;
 
-  /** Ports that were chosen just now. */
+  /** The ports reserved by this run. */
   private final List<Ports.Reserved> reserved = new ArrayList<>();
 
-  /** How to ask the coordinator of a cluster. */
+  /** Sends requests to a cluster's coordinator. */
   @FunctionalInterface
   public interface Asking {
-    /** Blocks for at most the bound; fails with one line that says what was refused. */
+    /**
+     * Sends a request and blocks until the response or the timeout. Fails with a one-line message
+     * that states the error.
+     */
     CoordinateReply ask(HostPort server, CoordinateRequest.Builder request, Duration bound)
         throws IOException;
   }
@@ -70,9 +73,10 @@ public final class Quickstart {
   }
 
   /**
-   * Starts what does not run, then measures. What runs stays as it is, also in failure.
+   * Starts the missing processes, then runs the benchmark. Running processes are left running, even
+   * on failure.
    *
-   * @throws IOException one line that names what is wrong and the remedy
+   * @throws IOException with a one-line message that names the problem and the fix
    */
   public void run() throws IOException {
     FileChannel turn = paths.takeTurn();
@@ -87,7 +91,7 @@ public final class Quickstart {
         paths.mount(), paths.logs(), home.curvefs(), paths.dataOption());
   }
 
-  /** As an earlier run left them, or new ones. */
+  /** Returns the settings of an earlier run, or chooses new ones. */
   private Settings settings() throws IOException {
     for (Path directory : List.of(paths.logs(), paths.cache())) {
       Files.createDirectories(directory);
@@ -207,7 +211,7 @@ public final class Quickstart {
     }
   }
 
-  /** Asked before anything is started. */
+  /** Checks the mount point before anything is started. */
   private void requireMountable(Settings settings) throws IOException {
     Path point = paths.mount();
     if (MountTable.at(point).isPresent()) {
@@ -226,15 +230,18 @@ public final class Quickstart {
     }
   }
 
-  /** Nobody is to write there while nothing is mounted: it would lie on the local disk. */
+  /**
+   * Creates a protected mount point, so that writes cannot land on the local disk while nothing is
+   * mounted.
+   */
   private void makeMountPoint() throws IOException {
-    removeMountPoint(paths); // of an earlier run, which was elsewhere
+    removeMountPoint(paths); // left by an earlier run at another path
     Files.createDirectories(paths.mount());
     Files.writeString(paths.madeMountPoint(), paths.mount() + "\n");
     MountPoint.protect(paths.mount());
   }
 
-  /** Removes it if it was made by us; nothing is mounted there. */
+  /** Removes the mount point if quickstart created it. Nothing may be mounted there. */
   static void removeMountPoint(QuickstartPaths paths) throws IOException {
     if (Files.exists(paths.madeMountPoint())) {
       MountPoint.remove(Path.of(Files.readString(paths.madeMountPoint()).strip()));
@@ -245,7 +252,7 @@ public final class Quickstart {
   private void mount(Settings settings) throws IOException {
     boolean runs = settings.isMounted(paths.mount()) && isServed(paths.mount());
     if (!runs) {
-      // A mount that is there all the same is one of a dead process, which the new one replaces.
+      // Any existing mount belongs to a dead process, and the new mount replaces it.
       runMount(settings);
     }
     long pid = MountHandle.containing(paths.mount()).pid();

@@ -11,10 +11,10 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where everything of one quickstart lies.
+ * The files and directories of one quickstart.
  *
- * @param data directory of servers, caches and logs
- * @param mount directory where the file system appears
+ * @param data the directory for server data, caches and logs
+ * @param mount the mount point
  */
 public record QuickstartPaths(Path data, Path mount) {
   public QuickstartPaths {
@@ -27,9 +27,10 @@ public record QuickstartPaths(Path data, Path mount) {
   }
 
   /**
-   * Where a person wants it, else where it was the last time, else in the home directory.
+   * Uses the given paths, falling back to those of the last run and then to defaults in the home
+   * directory.
    *
-   * @throws IOException when what an earlier run left cannot be read
+   * @throws IOException if the settings of an earlier run cannot be read
    */
   public static QuickstartPaths of(@Nullable Path data, @Nullable Path mount) throws IOException {
     Path chosen = data == null ? dataDefault() : data.toAbsolutePath().normalize();
@@ -49,12 +50,15 @@ public record QuickstartPaths(Path data, Path mount) {
     return Path.of(System.getProperty("user.home"));
   }
 
-  /** How to say to another command that this data directory is meant; empty for the usual one. */
+  /**
+   * Returns the option that selects this data directory in another command; empty for the default
+   * directory.
+   */
   String dataOption() {
     return data.equals(dataDefault().toAbsolutePath().normalize()) ? "" : " --data " + data;
   }
 
-  /** Both travel in mount options, which know no quotes. */
+  /** Validates a path. Both paths are passed in mount options, which do not support quoting. */
   private static Path plain(String option, Path path) {
     Path absolute = path.toAbsolutePath().normalize();
     if (absolute.toString().matches(".*[\\s,*?\\[\\\\].*")) {
@@ -64,7 +68,7 @@ public record QuickstartPaths(Path data, Path mount) {
     return absolute;
   }
 
-  /** One command at a time works on a data directory: until it closes what is returned. */
+  /** Locks the data directory against other commands until the returned channel is closed. */
   FileChannel takeTurn() throws IOException {
     FileChannel channel =
         FileChannel.open(Files.createDirectories(run()).resolve("lock"), CREATE, WRITE);
@@ -78,7 +82,7 @@ public record QuickstartPaths(Path data, Path mount) {
     return channel;
   }
 
-  /** Objects of the S3 store. */
+  /** Returns the data directory of the S3 store. */
   Path s3() {
     return data.resolve("s3");
   }
@@ -99,7 +103,7 @@ public record QuickstartPaths(Path data, Path mount) {
     return logs().resolve(process + ".log");
   }
 
-  /** Process ids. */
+  /** Returns the directory for PID files. */
   Path run() {
     return data.resolve("run");
   }
@@ -108,7 +112,7 @@ public record QuickstartPaths(Path data, Path mount) {
     return run().resolve(process + ".pid");
   }
 
-  /** Names the mount point if a quickstart has made it. */
+  /** Returns the file that records the mount point if quickstart created it. */
   Path madeMountPoint() {
     return run().resolve("mount.made");
   }

@@ -12,19 +12,19 @@ import java.util.Optional;
 import java.util.Properties;
 
 /**
- * What a quickstart chose when it first ran. Servers and file system remember it too, so it never
- * changes for a data directory; only the mount may move.
+ * The settings chosen on the first run of a quickstart. The servers and the file system also store
+ * the ports, so they never change for a data directory; only the mount point can.
  *
- * @param s3Port of the S3 store
- * @param metaPort of the metaserver; raft uses the next one
- * @param mount where the file system was mounted last
+ * @param s3Port the port of the S3 store
+ * @param metaPort the port of the metaserver; Raft uses the next one
+ * @param mount the most recent mount point
  */
 public record Settings(int s3Port, int metaPort, Path mount) {
   private static final String S3_PORT = "s3.port";
   private static final String META_PORT = "metaserver.port";
   private static final String MOUNT = "mount";
 
-  /** What an earlier run remembered in a data directory. */
+  /** Loads the settings that an earlier run saved in a data directory. */
   public static Optional<Settings> remembered(Path data) throws IOException {
     Path file = data.resolve("quickstart.properties");
     if (!Files.exists(file)) {
@@ -61,7 +61,7 @@ public record Settings(int s3Port, int metaPort, Path mount) {
     return new Settings(s3Port, metaPort, newMount);
   }
 
-  /** The mount's source. */
+  /** Returns the mount source. */
   String source() {
     return Commands.address(metaPort) + "/" + FILE_SYSTEM;
   }

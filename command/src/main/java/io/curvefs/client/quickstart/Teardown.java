@@ -13,16 +13,16 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 
-/** The end of a {@link Quickstart}: of its processes, and of its data if that is wanted. */
+/** Stops the processes of a {@link Quickstart}, and optionally deletes its data. */
 public final class Teardown {
   private final QuickstartPaths paths;
   private final Unmounter unmounter;
   private final PrintStream out;
 
-  /** How to unmount. */
+  /** Unmounts a file system. */
   @FunctionalInterface
   public interface Unmounter {
-    /** Returns when everything written is in the object store and the process has ended. */
+    /** Returns once all written data is in the object store and the mount process has exited. */
     void unmount(Path directory) throws Exception;
   }
 
@@ -33,10 +33,10 @@ public final class Teardown {
   }
 
   /**
-   * Unmounts, then ends the servers. A mount that is in use stays, and the servers with it.
+   * Unmounts, then stops the servers. If the mount is busy, it and the servers keep running.
    *
-   * @param purge delete the data too
-   * @param home for the line that deletes it
+   * @param purge also delete the data
+   * @param home used to print the command that deletes the data
    */
   public void run(boolean purge, Home home) throws Exception {
     Optional<Settings> settings = Settings.remembered(paths.data());
@@ -83,7 +83,7 @@ public final class Teardown {
       return;
     }
     unmounter.unmount(point);
-    process.stop(); // where the mount was only taken out of the tree
+    process.stop(); // in case the mount was only detached
     out.printf("%-12s unmounted from %s%n", process.title(), point);
   }
 
@@ -111,7 +111,7 @@ public final class Teardown {
     return bytes;
   }
 
-  /** Deletes what a quickstart made and nothing else, the file that names it last. */
+  /** Deletes only the files that quickstart created, the settings file last. */
   private void purge() throws IOException {
     String size = ByteSize.text((double) bytes());
     for (Path part : ours()) {

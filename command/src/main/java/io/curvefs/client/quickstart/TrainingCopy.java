@@ -27,8 +27,8 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A training set in a directory. A file beside the samples says that they are complete. Threads
- * share the work; one caller at a time.
+ * Writes and reads a training dataset in a directory. A marker file beside the samples shows that
+ * they are complete. Uses several threads internally, but supports only one caller at a time.
  */
 public final class TrainingCopy implements AutoCloseable {
   private static final String COMPLETE = ".complete";
@@ -46,18 +46,18 @@ public final class TrainingCopy implements AutoCloseable {
     buffers = Crew.buffers(threads, Content.PIECE_BYTES);
   }
 
-  /** An earlier run has written it to its end. */
+  /** Returns whether an earlier run has written the whole dataset. */
   public boolean isComplete() throws IOException {
     Path mark = directory.resolve(COMPLETE);
     return Files.exists(mark) && Files.readString(mark).equals(set.label());
   }
 
-  /** Every file of it. */
+  /** Returns the paths of all files in the dataset. */
   public List<Path> files() {
     return set.samples().stream().map(sample -> directory.resolve(sample.name())).toList();
   }
 
-  /** Writes every file anew; returns seconds. */
+  /** Writes every file, replacing existing ones, and returns the duration in seconds. */
   public double write() throws IOException {
     for (Sample sample : set.samples()) {
       Files.createDirectories(directory.resolve(sample.name()).getParent());
@@ -77,9 +77,9 @@ public final class TrainingCopy implements AutoCloseable {
   }
 
   /**
-   * Reads every file once, shuffled; returns seconds.
+   * Reads every file once in shuffled order, and returns the duration in seconds.
    *
-   * @throws IOException naming the first file whose content is wrong
+   * @throws IOException naming the first file with wrong content
    */
   public double read(long shuffle) throws IOException {
     Epoch epoch = read(shuffled(set.samples().stream().map(Sample::whole).toList(), shuffle));
@@ -91,7 +91,7 @@ public final class TrainingCopy implements AutoCloseable {
     return epoch.seconds();
   }
 
-  /** In an order that follows from a seed. */
+  /** Shuffles the parts deterministically with the given seed. */
   public static List<Part> shuffled(List<Part> parts, long shuffle) {
     List<Part> order = new ArrayList<>(parts);
     Collections.shuffle(order, new Random(shuffle));
@@ -99,16 +99,16 @@ public final class TrainingCopy implements AutoCloseable {
   }
 
   /**
-   * What came of reading.
+   * The result of one read pass.
    *
-   * @param wrongBytes of parts whose checksum was not theirs
-   * @param firstWrong of these parts; null: none
+   * @param wrongBytes the size of the parts with a checksum mismatch
+   * @param firstWrong the first such part; null if there is none
    */
   public record Epoch(double seconds, long wrongBytes, @Nullable Part firstWrong) {}
 
   /**
-   * Reads parts in their order, each by the next thread that is free. A whole file is opened for
-   * itself; one that is read in parts stays open to the end.
+   * Reads the parts in order, each on the next free thread. A file that is read whole is opened for
+   * that read; one that is read in parts stays open until the end.
    */
   public Epoch read(List<Part> order) throws IOException {
     LongAdder wrongBytes = new LongAdder();

@@ -6,8 +6,8 @@ import java.util.List;
 import java.util.Random;
 
 /**
- * Files such as a training reads: many small samples in class directories, of sizes whose
- * logarithms are evenly distributed, and some large shards. Everything follows from shape and seed.
+ * A synthetic training dataset: many small samples with log-uniform sizes in class directories, and
+ * a few large shards. Fully determined by its shape and seed.
  */
 public final class TrainingSet {
   public static final int SAMPLE_BYTES_MIN = 4 << 10;
@@ -15,7 +15,7 @@ public final class TrainingSet {
   static final int RECORD_BYTES_MIN = 128 << 10;
   static final int RECORD_BYTES_MAX = 1 << 20;
 
-  /** Records begin at multiples of this. */
+  /** The alignment of records. */
   private static final int RECORD_STEP_BYTES = 4 << 10;
 
   private final Shape shape;
@@ -23,12 +23,12 @@ public final class TrainingSet {
   private final List<Sample> samples = new ArrayList<>();
 
   /**
-   * How much of what.
+   * The dimensions of a dataset.
    *
-   * @param samples small files, at least one
-   * @param directories that they are spread over
-   * @param shards large files; may be none
-   * @param shardBytes of each
+   * @param samples the number of small files, at least one
+   * @param directories the number of directories that hold them
+   * @param shards the number of large files, possibly zero
+   * @param shardBytes the size of each shard
    */
   public record Shape(int samples, int directories, int shards, int shardBytes) {
     static final Shape QUICKSTART = new Shape(1000, 10, 2, 32 << 20);
@@ -52,23 +52,23 @@ public final class TrainingSet {
   }
 
   /**
-   * One file.
+   * One file of the dataset.
    *
-   * @param number from 0
-   * @param name relative to the set's directory
-   * @param checksum CRC32C of its bytes
+   * @param number its index, from 0
+   * @param name its path relative to the dataset's directory
+   * @param checksum the CRC32C of its data
    */
   public record Sample(int number, String name, int bytes, int checksum) {
-    /** All of it. */
+    /** Returns the whole file as one part. */
     Part whole() {
       return new Part(this, 0, bytes, checksum);
     }
   }
 
   /**
-   * What is read at once.
+   * A range of a file that is read as a unit.
    *
-   * @param checksum CRC32C of the part's bytes
+   * @param checksum the CRC32C of the range
    */
   public record Part(Sample sample, int offset, int bytes, int checksum) {
     boolean isWhole() {
@@ -101,27 +101,30 @@ public final class TrainingSet {
     return (int) (SAMPLE_BYTES_MIN * Math.exp(random.nextDouble() * range));
   }
 
-  /** What the files consist of, by the samples' numbers; one for each thread. */
+  /** Returns one generator per thread, which produces a file's data from its sample number. */
   List<Content> contents(int threads) {
     return Content.forThreads(threads, seed, Content.PIECE_BYTES);
   }
 
-  /** Small and large files. */
+  /** Returns all files, small and large. */
   public List<Sample> samples() {
     return List.copyOf(samples);
   }
 
-  /** Each small file. */
+  /** Returns each small file as one part. */
   public List<Part> wholeSamples() {
     return samples.subList(0, shape.samples).stream().map(Sample::whole).toList();
   }
 
-  /** Each large file. */
+  /** Returns each large file as one part. */
   public List<Part> wholeShards() {
     return samples.subList(shape.samples, samples.size()).stream().map(Sample::whole).toList();
   }
 
-  /** The large files cut into records of 128 KiB to 1 MiB, but for the last of each. */
+  /**
+   * Splits the large files into records of 128 KiB to 1 MiB. The last record of a file may be
+   * shorter.
+   */
   public List<Part> records() {
     Random random = new Random(~seed);
     Content content = new Content(seed, Content.PIECE_BYTES);
@@ -138,12 +141,12 @@ public final class TrainingSet {
     return records;
   }
 
-  /** Of all files together. */
+  /** Returns the total size of all files. */
   public long bytes() {
     return samples.stream().mapToLong(Sample::bytes).sum();
   }
 
-  /** Tells a complete copy of this set from all others. */
+  /** Returns a label that distinguishes this dataset from all others. */
   String label() {
     return "curvefs training set, seed " + seed + ", " + shape + "\n";
   }

@@ -1,6 +1,6 @@
 /**
- * curvefs quickstart: a whole small cluster on this machine, and its end. Starts the same commands
- * that a person would, as processes of their own, and knows nothing of what happens within them.
+ * The quickstart command: starts and stops a small but complete cluster on this machine. It runs
+ * the same commands as a user would, as separate processes, and does not depend on their internals.
  */
 @NullMarked
 package io.curvefs.client.quickstart;

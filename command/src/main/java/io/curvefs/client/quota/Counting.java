@@ -8,36 +8,42 @@ import java.time.Duration;
 import java.util.Map;
 
 /**
- * Waits while the metaservers hand quotas down their trees. That work hops between raft groups,
- * which answer at different moments, so one look that finds none proves nothing.
+ * Waits while the metaservers propagate quotas down their trees. That work moves between Raft
+ * groups, which respond at different times, so a single poll that finds no work is not conclusive.
  */
 public final class Counting {
   public static final Duration BETWEEN_LOOKS = Duration.ofMillis(100);
 
-  /** Looks in a row without work after which sums that still change are the doing of writers. */
+  /**
+   * After this many consecutive polls without counting work, changing totals are attributed to
+   * writers.
+   */
   static final int IDLE_LOOKS_MAX = 20;
 
-  /** Looks in a row with work and equal sums after which it is taken to stand still. */
+  /**
+   * After this many consecutive polls with counting work but unchanged totals, counting is
+   * considered stalled.
+   */
   static final int STALLED_LOOKS_MAX = 600;
 
   private Counting() {}
 
-  /** One look at all quotas. */
+  /** Fetches the usage of all quotas. */
   @FunctionalInterface
   public interface Look {
     QuotaClient.Counted take() throws IOException;
   }
 
-  /** Is told how far it is, and lets {@link #BETWEEN_LOOKS} pass. */
+  /** Receives the progress, and sleeps for {@link #BETWEEN_LOOKS}. */
   @FunctionalInterface
   public interface Pause {
     void after(Map<InodeId, QuotaUse> uses) throws IOException;
   }
 
   /**
-   * What the trees have, once all is counted.
+   * Waits until counting has finished, and returns the usage of each quota.
    *
-   * @throws IOException also when the count has stood still for a minute
+   * @throws IOException also if counting has stalled for a minute
    */
   public static Map<InodeId, QuotaUse> await(Look look, Pause pause) throws IOException {
     QuotaClient.Counted last = look.take();

@@ -13,36 +13,39 @@ import java.util.Map;
 import java.util.function.LongConsumer;
 
 /**
- * Compares a tree with what the metaservers count for the quotas in it. A walk is no snapshot, so a
- * difference is one only if the next walk finds it too. For one thread.
+ * Compares a tree's actual usage with the metaservers' quota counters. A walk is not a snapshot, so
+ * a difference is reported only if a second walk confirms it. Not thread-safe.
  */
 public final class QuotaCheck {
   private final MetaClient meta;
   private final Sums sums;
   private final LongConsumer progress;
 
-  /** What the metaservers count, once they have counted all. */
+  /** Supplies the metaservers' counters once counting has finished. */
   @FunctionalInterface
   public interface Sums {
     Map<InodeId, QuotaUse> settled() throws IOException;
   }
 
-  /** How a sum compares. */
+  /** Whether a quota's counters match the tree. */
   public enum Outcome {
     RIGHT,
     WRONG,
-    /** The tree was written to during the walks: nothing can be said. */
+    /** The tree was modified during the walks, so the result is inconclusive. */
     CHANGING
   }
 
-  /** A quota: what the metaservers count, and what the walk found. The root's path is empty. */
+  /** A quota's counters and the usage that the walk found. The root's path is empty. */
   public record Compared(
       ByteString path, QuotaUse counted, long bytes, long inodes, Outcome outcome) {}
 
-  /** A directory with so many inodes that name other quotas than those above them. */
+  /**
+   * A directory, and the number of its inodes that are charged to other quotas than those of their
+   * ancestors.
+   */
   public record Miscounted(InodeId directory, ByteString path, long inodes) {}
 
-  /** What was found among so many names. */
+  /** The result of a check, with the number of entries examined. */
   public record Findings(long names, List<Compared> quotas, List<Miscounted> directories) {
     public boolean hasDifference() {
       return !directories.isEmpty()
@@ -51,7 +54,9 @@ public final class QuotaCheck {
   }
 
   /**
-   * @param progress is told how many names a walk has seen
+   * Creates a check.
+   *
+   * @param progress receives the number of entries that a walk has seen
    */
   public QuotaCheck(MetaClient meta, Sums sums, LongConsumer progress) {
     this.meta = meta;

@@ -19,9 +19,9 @@ import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One walk through a tree: what each quota in it should count, and which inodes name other quotas
- * than those above them. A file with several names counts once, and rightly at any of them. For one
- * thread.
+ * Walks a tree once to compute the expected usage of each quota in it, and to find inodes charged
+ * to other quotas than those of their ancestors. A hard-linked file counts once, and may be charged
+ * at any of its links. Not thread-safe.
  */
 final class TreeCensus {
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
@@ -37,27 +37,32 @@ final class TreeCensus {
 
   private long names;
 
-  /** What lies below a directory with a quota. */
+  /** The usage below a directory that has a quota. */
   record Sum(ByteString path, long bytes, long inodes) {}
 
-  /** How many inodes of a directory name the wrong quotas. */
+  /** The number of inodes in a directory that are charged to the wrong quotas. */
   record Strays(ByteString path, long count) {}
 
-  /** A directory, and the quotas that what it has is to count for. */
+  /** A directory, and the quotas that its entries should be charged to. */
   private record Place(InodeId directory, ByteString path, List<Long> trees) {}
 
-  /** A file with several names, of which so many were seen; it is to count at that place. */
+  /** A hard-linked file, the directory where it should be charged, and the number of links seen. */
   private record Linked(Attributes file, Place place, int names) {}
 
   /**
-   * @param progress is told how many names were seen
+   * Creates a walk.
+   *
+   * @param progress receives the number of entries seen
    */
   TreeCensus(NamespaceClient namespace, LongConsumer progress) {
     this.namespace = namespace;
     this.progress = progress;
   }
 
-  /** The quotas above the top are taken as it names them. */
+  /**
+   * Walks the tree. The quotas above the top directory are taken from its attributes without
+   * verification.
+   */
   void walk(InodeId top, ByteString path) throws RefusedException {
     Attributes directory = namespace.attributes(top);
     List<Long> above = new ArrayList<>(directory.extras().getTreesList());
@@ -78,7 +83,7 @@ final class TreeCensus {
     for (Linked one : linked.values()) {
       List<Long> own = one.file.extras().getTreesList();
       if (one.names < one.file.nlink()) {
-        add(one.file, own); // it may count at a name outside of this tree
+        add(one.file, own); // it may be charged at a link outside this tree
       } else {
         count(one.file, one.place, one.place.trees);
       }
@@ -101,7 +106,7 @@ final class TreeCensus {
       page = namespace.listWhole(place.directory, after);
     } catch (RefusedException e) {
       if (e.refusal() == Refusal.ENOENT) {
-        return null; // removed meanwhile
+        return null; // removed concurrently
       }
       throw e;
     }

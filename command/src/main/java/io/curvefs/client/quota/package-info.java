@@ -1,6 +1,6 @@
 /**
- * What quotas count, seen from outside: waiting until it is counted, and comparing it with the
- * tree. Knows neither FUSE nor commands.
+ * Client-side quota tools: waiting until usage is counted, and checking the counters against the
+ * tree. Depends on neither FUSE nor the commands.
  */
 @NullMarked
 package io.curvefs.client.quota;

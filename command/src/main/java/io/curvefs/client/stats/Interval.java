@@ -3,11 +3,11 @@ package io.curvefs.client.stats;
 import java.util.Map;
 
 /**
- * What went on between two readings of counters.
+ * The change between two samples of counters.
  *
- * @param before values by {@code name{tag=value}}
- * @param after the same, later
- * @param seconds between them, more than 0
+ * @param before the earlier values, by {@code name{tag=value}}
+ * @param after the later values
+ * @param seconds the time between them, greater than 0
  */
 public record Interval(Map<String, Double> before, Map<String, Double> after, double seconds) {
   private static final String STARTED = "process.start.time.seconds";
@@ -20,7 +20,10 @@ public record Interval(Map<String, Double> before, Map<String, Double> after, do
     after = Map.copyOf(after);
   }
 
-  /** Whether the readings are of two processes: then their difference says nothing. */
+  /**
+   * Returns whether the samples come from different processes, which makes their difference
+   * meaningless.
+   */
   public boolean isRestarted() {
     return !now(STARTED, before).equals(now(STARTED, after));
   }
@@ -29,15 +32,16 @@ public record Interval(Map<String, Double> before, Map<String, Double> after, do
     return values.getOrDefault(name, Double.NaN);
   }
 
-  /** A value at the end; not a number when there is none. */
+  /** Returns a value from the later sample; NaN if it is absent. */
   public double now(String name) {
     return now(name, after);
   }
 
   /**
-   * By how much a counter grew, all its tags together. One that appeared meanwhile counts from 0.
+   * Returns a counter's increase, summed over all tags. A counter that is new in the later sample
+   * starts from 0.
    *
-   * @return not a number when there is no such counter, or it went back
+   * @return NaN if the counter does not exist or has decreased
    */
   public double growth(String counter) {
     double sum = Double.NaN;
@@ -59,13 +63,13 @@ public record Interval(Map<String, Double> before, Map<String, Double> after, do
     return growth(counter) / seconds;
   }
 
-  /** Mean milliseconds of a timer's events; not a number when there were none. */
+  /** Returns the mean duration of a timer's events in milliseconds; NaN if there were none. */
   public double meanMillis(String timer) {
     double events = growth(timer);
     return events > 0 ? growth(timer + ".seconds") * 1000 / events : Double.NaN;
   }
 
-  /** How many of a hundred reads a cache tier answered; not a number when there were none. */
+  /** Returns a cache tier's hit rate in percent; NaN if there were no reads. */
   public double hitPercent(String tier) {
     double hits = growth("curvefs.cache.hits{tier=" + tier + "}");
     double reads = hits + growth("curvefs.cache.misses{tier=" + tier + "}");

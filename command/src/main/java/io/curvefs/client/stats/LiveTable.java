@@ -9,11 +9,11 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * A mount's counters as a line for each interval, in groups of columns, after dstat(1). Groups of
- * what not every mount does are left out until there is something to tell.
+ * Formats a mount's counters as one line per interval, in column groups like dstat(1). Groups for
+ * optional features are hidden until they have data.
  */
 public final class LiveTable {
-  /** What stands where there is nothing to tell. */
+  /** The placeholder for a missing value. */
   private static final String NOTHING = "-";
 
   private static final String UNITS = "KMGTP";
@@ -22,7 +22,9 @@ public final class LiveTable {
   private record Column(String title, int width, Function<Interval, String> cell) {}
 
   /**
-   * @param shown whether there is anything to tell
+   * A group of columns under one title.
+   *
+   * @param shown whether the group has data to show
    */
   private record Group(String title, Predicate<Interval> shown, List<Column> columns) {
     Group(String title, List<Column> columns) {
@@ -97,7 +99,7 @@ public final class LiveTable {
               bytes("moved", "curvefs.warmup.bytes"),
               new Column("jobs", 4, i -> number(i.now("curvefs.warmup.jobs")))));
 
-  /** The object store does not answer, for so many seconds. */
+  /** Shows for how many seconds the object store has been unavailable. */
   private static final Group OUTAGE =
       new Group(
           "s3 away",
@@ -107,6 +109,8 @@ public final class LiveTable {
   private final List<Group> groups;
 
   /**
+   * Creates a table.
+   *
    * @param writeback whether the mount has a write-back journal
    */
   public LiveTable(boolean writeback) {
@@ -141,7 +145,10 @@ public final class LiveTable {
     return new Column(title, 4, i -> number(i.hitPercent(tier)));
   }
 
-  /** Two lines: the groups, and their columns. Another one when there is more to tell. */
+  /**
+   * Returns the two header lines: group titles and column titles. The header changes when the
+   * visible groups do.
+   */
   public String header(Interval interval) {
     String titles =
         shown(interval)
@@ -158,7 +165,7 @@ public final class LiveTable {
     return groups.stream().filter(group -> group.shown.test(interval));
   }
 
-  /** One line. Rates are for a second. */
+  /** Returns the line for one interval. Rates are per second. */
   public String row(Interval interval) {
     return line(interval, column -> column.cell.apply(interval));
   }
@@ -173,7 +180,7 @@ public final class LiveTable {
     return " ".repeat(Math.max(0, width - text.length())) + text;
   }
 
-  /** At most five characters: 0, 0.25, 3.1, 417, 12K. */
+  /** Formats a number in at most five characters: 0, 0.25, 3.1, 417, 12K. */
   static String number(double value) {
     if (Double.isNaN(value)) {
       return NOTHING;
@@ -192,7 +199,7 @@ public final class LiveTable {
         : String.format(Locale.ROOT, "%.0fK", value / 1000);
   }
 
-  /** At most five characters, in powers of 1024: 0, 512, 4.0K, 312M. */
+  /** Formats a size in at most five characters, in powers of 1024: 0, 512, 4.0K, 312M. */
   static String size(double bytes) {
     if (Double.isNaN(bytes)) {
       return NOTHING;

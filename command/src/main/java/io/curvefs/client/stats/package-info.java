@@ -1,6 +1,6 @@
 /**
- * From two readings of counters to what went on between them, a line for people. Knows nothing of
- * mounts, clocks, terminals.
+ * Computes the change between two samples of counters and formats it as a human-readable line. Does
+ * not depend on mounts, clocks or terminals.
  */
 @NullMarked
 package io.curvefs.client.stats;

@@ -13,7 +13,7 @@ public final class LiveBar implements AutoCloseable {
   private static final int COLUMNS_WITH_ETA = 100;
   private static final long MIB = 1 << 20;
 
-  /** Fewer bytes than so many MiB are shown in KiB. */
+  /** Totals below this many MiB are shown in KiB. */
   private static final int MIB_MIN = 10;
 
   /** Shows nothing. */
@@ -26,8 +26,10 @@ public final class LiveBar implements AutoCloseable {
   }
 
   /**
-   * @param task what is being done, in a word
-   * @param bytes how many there are
+   * Creates a bar that counts bytes.
+   *
+   * @param task a one-word name for the task
+   * @param bytes the total
    */
   public static LiveBar ofBytes(String task, long bytes) {
     boolean many = bytes >= MIB_MIN * MIB;
@@ -38,7 +40,7 @@ public final class LiveBar implements AutoCloseable {
         bar -> bar.hideEta().setUnit(many ? " MiB" : " KiB", many ? MIB : MIB / 1024));
   }
 
-  /** As {@link #ofBytes}, of steps, files or rows. */
+  /** Like {@link #ofBytes}, but counts steps, files or rows. */
   public static LiveBar ofSteps(String task, long steps) {
     return onStandardError(task, steps, COLUMNS, ProgressBarBuilder::hideEta);
   }
@@ -65,8 +67,10 @@ public final class LiveBar implements AutoCloseable {
   }
 
   /**
-   * @param done bytes, files or steps, of those there are
-   * @param more to be shown beside it
+   * Updates the bar.
+   *
+   * @param done the bytes, files or steps completed
+   * @param more extra text to show beside the bar
    */
   public void show(long done, String more) {
     if (bar != null) {

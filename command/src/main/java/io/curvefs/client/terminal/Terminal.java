@@ -5,8 +5,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 
 /**
- * Who reads what a command prints. {@link System#console} would also ask for standard input to be a
- * terminal, or, in newer Javas, for nothing to be one.
+ * Detects whether a command's output goes to a terminal. {@link System#console} is unsuitable: it
+ * also requires standard input to be a terminal, and in newer Java versions requires no terminal at
+ * all.
  */
 public final class Terminal {
   private static final Path DESCRIPTORS = Path.of("/proc/self/fd");
@@ -18,7 +19,7 @@ public final class Terminal {
     return is("1");
   }
 
-  /** Whether standard error is one. */
+  /** Whether standard error is a terminal. */
   public static boolean isError() {
     return is("2");
   }

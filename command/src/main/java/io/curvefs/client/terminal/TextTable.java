@@ -4,7 +4,7 @@ import io.curvefs.client.text.Printable;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Columns for people: those of numbers stand to the right. */
+/** A human-readable table. Numeric columns are right-aligned. */
 public final class TextTable {
   private static final String GAP = "  ";
 
@@ -19,7 +19,9 @@ public final class TextTable {
   }
 
   /**
-   * @param cells one for each heading, shown as their text; empty where there is nothing to say
+   * Adds a row.
+   *
+   * @param cells one per heading, shown in string form; empty for no value
    */
   public TextTable row(List<?> cells) {
     if (cells.size() != rows.get(0).size()) {
@@ -34,7 +36,7 @@ public final class TextTable {
     return row(List.of(cells));
   }
 
-  /** All lines, each with its newline. */
+  /** Returns all lines, each ending with a newline. */
   @Override
   public String toString() {
     int columns = rows.get(0).size();

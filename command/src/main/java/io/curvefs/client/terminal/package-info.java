@@ -1,4 +1,4 @@
-/** Tables and progress bars for who sits at a terminal. Knows nothing of what they show. */
+/** Tables and progress bars for terminals, independent of the data that they show. */
 @NullMarked
 package io.curvefs.client.terminal;
 

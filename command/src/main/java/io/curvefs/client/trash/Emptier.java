@@ -9,7 +9,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Lets go of what is in the trash, many things in one step. For one thread. */
+/** Permanently deletes trash entries in batches. Not thread-safe. */
 public final class Emptier {
   private final TrashClient trash;
   private final long until;
@@ -17,7 +17,9 @@ public final class Emptier {
   private RemovedTotals gone = RemovedTotals.NONE;
 
   /**
-   * @param until what was removed later stays; milliseconds since 1970
+   * Creates a purger.
+   *
+   * @param until entries deleted after this time are kept; in milliseconds since the epoch
    */
   public Emptier(TrashClient trash, long until) {
     this.trash = trash;
@@ -37,7 +39,7 @@ public final class Emptier {
     }
   }
 
-  /** Lets go of what is still waiting; returns all that has gone. */
+  /** Purges the remaining batches, and returns the totals of all purged entries. */
   public RemovedTotals end() throws RefusedException {
     for (List<Inode> some : waiting.values()) {
       if (!some.isEmpty()) {

@@ -7,14 +7,14 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 
 /**
- * Something in the trash.
+ * A file or directory in the trash.
  *
- * @param path that it had, as its directories are called now
+ * @param path its former path, using the current names of its ancestors
  */
 public record Removed(ByteString path, Inode inode) {
   static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
-  /** Something that was removed in a directory. */
+  /** Returns the entry for an inode that was deleted from the given directory. */
   static Removed in(ByteString directory, Inode inode) {
     return new Removed(directory.concat(SLASH).concat(inode.getTrashed().getName()), inode);
   }
@@ -23,7 +23,7 @@ public record Removed(ByteString path, Inode inode) {
     return new InodeId(inode.getId());
   }
 
-  /** The directory that it was removed from. */
+  /** Returns the directory that it was deleted from. */
   public InodeId parent() {
     return new InodeId(inode.getTrashed().getParent());
   }
@@ -32,7 +32,7 @@ public record Removed(ByteString path, Inode inode) {
     return inode.getType() == FileType.DIRECTORY;
   }
 
-  /** The path for people, in one line. */
+  /** Returns the path as one printable line. */
   public String text() {
     return RawText.of(path.toByteArray()).replace("\n", "\\n");
   }

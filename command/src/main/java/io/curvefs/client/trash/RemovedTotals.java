@@ -4,10 +4,10 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 
 /**
- * Removed things, added up.
+ * Totals of trash entries.
  *
- * @param files whatever is no directory
- * @param bytes lengths of regular files
+ * @param files all non-directory inodes
+ * @param bytes the total length of the regular files
  */
 public record RemovedTotals(long files, long directories, long bytes) {
   public static final RemovedTotals NONE = new RemovedTotals(0, 0, 0);

@@ -13,9 +13,9 @@ import java.util.Map;
 import java.util.function.BiConsumer;
 
 /**
- * Brings back what was removed, each directory with all that was removed in it: first itself, then
- * its names, many in one step. Who is interrupted restores the same directory again, which is there
- * by then, and gets the rest. For one thread.
+ * Restores trash entries. A directory is restored first, followed in batches by everything deleted
+ * inside it. After an interruption, restoring the same directory again restores the rest. Not
+ * thread-safe.
  */
 public final class Restorer {
   private final TrashClient trash;
@@ -23,28 +23,30 @@ public final class Restorer {
   private RemovedTotals restored = RemovedTotals.NONE;
 
   /**
-   * @param left hears of what could not be restored, and why: EEXIST, the name is taken; ENOENT, it
-   *     has left the trash; ESTALE, the directory is gone
+   * Creates a restorer.
+   *
+   * @param left receives each entry that could not be restored, with the reason: EEXIST if the name
+   *     is taken, ENOENT if it is no longer in the trash, ESTALE if the directory is gone
    */
   public Restorer(TrashClient trash, BiConsumer<Removed, RefusedException> left) {
     this.trash = trash;
     this.left = left;
   }
 
-  /** What has come back. */
+  /** Returns the totals of the restored entries. */
   public RemovedTotals restored() {
     return restored;
   }
 
-  /** Gives something its name back, in whatever directory. */
+  /** Restores an entry under its original name in the given directory. */
   public void restore(Removed removed, InodeId directory) throws RefusedException {
     fill(restore(directory, List.of(removed)));
   }
 
   /**
-   * All at once if that can be, else those that can.
+   * Restores the entries in one request if possible, otherwise as many of them as possible.
    *
-   * @return what has come back
+   * @return the restored entries
    */
   private List<Removed> restore(InodeId directory, List<Removed> some) throws RefusedException {
     try {
@@ -75,7 +77,10 @@ public final class Restorer {
     }
   }
 
-  /** Of several that had one name, the last removed is the one that was there. */
+  /**
+   * Restores a directory's contents. Of several entries with the same name, the most recently
+   * deleted one is restored.
+   */
   private void fill(Removed directory) throws RefusedException {
     Map<GroupId, List<Removed>> waiting = new HashMap<>();
     List<Removed> subdirectories = new ArrayList<>();

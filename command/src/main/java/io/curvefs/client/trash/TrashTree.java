@@ -17,9 +17,9 @@ import java.util.Map;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
-/** Finds what was removed by the path that it had. For one thread. */
+/** Finds trash entries by their former paths. Not thread-safe. */
 public final class TrashTree {
-  /** Stands for the path of a directory that is neither there nor in the trash. */
+  /** The placeholder path for a directory that neither exists nor is in the trash. */
   private static final ByteString UNKNOWN = ByteString.copyFromUtf8("?");
 
   private final NamespaceClient namespace;
@@ -30,21 +30,21 @@ public final class TrashTree {
     this.trash = namespace.meta().trash();
   }
 
-  /** Takes all that had one name of a directory, the last removed first. */
+  /** Receives all entries that had the same name in one directory, most recently deleted first. */
   @FunctionalInterface
   public interface NameVisitor {
     void visit(List<Removed> same) throws IOException;
   }
 
-  /** Takes one thing. */
+  /** Receives one trash entry. */
   @FunctionalInterface
   public interface Visitor {
     void visit(Removed removed) throws IOException;
   }
 
   /**
-   * What had just this path, the last removed first. Directories on the way may be in the trash
-   * too.
+   * Returns the entries that had exactly this path, most recently deleted first. Their ancestors
+   * may also be in the trash.
    */
   public List<Removed> at(ByteString path) throws RefusedException {
     List<ByteString> names = RawText.names(path);
@@ -69,7 +69,7 @@ public final class TrashTree {
       return namespace.child(directory, name);
     } catch (RefusedException e) {
       switch (e.refusal()) {
-        case ENOENT, ENOTDIR, ESTALE -> {} // of a directory that is in the trash itself
+        case ENOENT, ENOTDIR, ESTALE -> {} // ESTALE: the directory itself is in the trash
         default -> throw e;
       }
     }
@@ -81,9 +81,9 @@ public final class TrashTree {
   }
 
   /**
-   * A directory that is there.
+   * Resolves an existing directory.
    *
-   * @throws RefusedException ENOENT, ENOTDIR
+   * @throws RefusedException ENOENT or ENOTDIR
    */
   public InodeId directory(ByteString path) throws RefusedException {
     return new DirectoryPaths(namespace).find(path);
@@ -102,8 +102,8 @@ public final class TrashTree {
   }
 
   /**
-   * Visits what was removed in directories that are there, from a path on down; in the order of
-   * their paths, and of the names.
+   * Visits the entries deleted from existing directories at or below a path, ordered by directory
+   * path and then by name.
    */
   public void below(ByteString path, NameVisitor visitor) throws IOException {
     ByteString top = joined(RawText.names(path));
@@ -131,12 +131,12 @@ public final class TrashTree {
     }
   }
 
-  /** Visits what was removed in a directory that was removed itself. */
+  /** Visits the entries deleted from a directory that is itself in the trash. */
   public void inside(Removed directory, NameVisitor visitor) throws IOException {
     names(directory.id(), directory.path(), visitor);
   }
 
-  /** Visits all that was removed in something that was removed, at any depth, then that itself. */
+  /** Visits an entry's deleted descendants at any depth, and then the entry itself. */
   public void whole(Removed top, Visitor visitor) throws IOException {
     if (top.isDirectory()) {
       inside(
@@ -150,7 +150,7 @@ public final class TrashTree {
     visitor.visit(top);
   }
 
-  /** Adds up something removed, with all that was removed in it. */
+  /** Returns the totals of an entry and everything deleted inside it. */
   public RemovedTotals totals(Removed top) throws IOException {
     RemovedTotals[] totals = {RemovedTotals.NONE};
     whole(top, removed -> totals[0] = totals[0].plus(removed.inode()));

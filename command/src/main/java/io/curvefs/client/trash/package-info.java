@@ -1,6 +1,6 @@
 /**
- * What was removed from a file system and is kept for a while, as the trees that it was: finding it
- * by its path, adding it up, bringing it back, letting it go. Knows neither FUSE nor commands.
+ * Presents the trash as the trees that were deleted: finds entries by path, sums them up, restores
+ * them and purges them. Depends on neither FUSE nor the commands.
  */
 @NullMarked
 package io.curvefs.client.trash;

@@ -24,9 +24,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes records to a file, by a thread of its own. Whoever adds a record never waits: what the
- * queue or the disk does not take is dropped and counted. A file that is full becomes {@code
- * FILE.1}, in place of an older one. Thread-safe.
+ * Writes access records to a file on a dedicated thread. Adding a record never blocks: records that
+ * the queue or the disk cannot take are dropped and counted. A full file is rotated to {@code
+ * FILE.1}, replacing the previous one. Thread-safe.
  */
 public final class AccessLog implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(AccessLog.class);
@@ -35,10 +35,10 @@ public final class AccessLog implements AutoCloseable {
   private static final int BATCH_MAX = 1024;
   private static final int CLOSE_SECONDS_MAX = 10;
 
-  /** After a failure, before the file is tried again. */
+  /** The delay before the file is retried after a failure. */
   private static final long PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-  /** Ends the writing thread. */
+  /** A sentinel that stops the writer thread. */
   private static final AccessRecord END =
       new AccessRecord(Instant.EPOCH, 0, 0, 0, "end", 0, "", AccessRecord.OK, 0);
 
@@ -50,14 +50,17 @@ public final class AccessLog implements AutoCloseable {
   private final LongAdder dropped = new LongAdder();
   private final Thread thread;
 
-  /** Of the writing thread: the file while it can be written to, and how long it is. */
+  /**
+   * The open file, or null if it is closed. This and the following fields are confined to the
+   * writer thread.
+   */
   private @Nullable OutputStream out;
 
   private long bytes;
   private boolean failing;
   private long failedAt;
 
-  /** Opens a file to append to, creating it when absent. */
+  /** Opens a file for appending, creating it if necessary. */
   @FunctionalInterface
   interface Opener {
     OutputStream open(Path file) throws IOException;
@@ -73,15 +76,17 @@ public final class AccessLog implements AutoCloseable {
   }
 
   /**
-   * Opens a log; what the file holds already stays in it.
+   * Opens a log, appending to any existing content.
    *
-   * @throws IOException when the file cannot be written
+   * @throws IOException if the file cannot be written
    */
   public static AccessLog open(Path file) throws IOException {
     return new AccessLog(file, FILE_BYTES_MAX, AccessLog::append);
   }
 
-  /** Names of files are the users' own business: only the mounting user may read them. */
+  /**
+   * Creates the file readable only by the mounting user, because it contains private file names.
+   */
   private static OutputStream append(Path file) throws IOException {
     return Channels.newOutputStream(
         FileChannel.open(
@@ -100,19 +105,19 @@ public final class AccessLog implements AutoCloseable {
     return file;
   }
 
-  /** Adds a record, unless there is no room for it. */
+  /** Queues a record, or drops it if the queue is full. */
   public void add(AccessRecord access) {
     if (!queue.offer(access)) {
       dropped.increment();
     }
   }
 
-  /** Lines that were written. */
+  /** Returns the number of lines written. */
   public long lines() {
     return lines.sum();
   }
 
-  /** Records that were not. */
+  /** Returns the number of records dropped. */
   public long dropped() {
     return dropped.sum();
   }
@@ -124,7 +129,7 @@ public final class AccessLog implements AutoCloseable {
       try {
         batch.add(queue.take());
       } catch (InterruptedException e) {
-        return; // nobody interrupts this thread but the end of the process
+        return; // only process exit interrupts this thread
       }
       queue.drainTo(batch, BATCH_MAX - 1);
       more = !batch.remove(END);
@@ -159,7 +164,7 @@ public final class AccessLog implements AutoCloseable {
     }
   }
 
-  /** The next line begins a new file. */
+  /** Rotates the file, so the next line starts a new one. */
   private void makeWay() {
     closeFile();
     try {
@@ -170,7 +175,7 @@ public final class AccessLog implements AutoCloseable {
     }
   }
 
-  /** For a while every line is dropped. */
+  /** Handles a failure. All lines are dropped until the retry delay has passed. */
   private void failed(String what, IOException why) {
     if (!failing) {
       log.warn("the access log {} {}; dropping its lines: {}", file, what, why.toString());
@@ -191,7 +196,7 @@ public final class AccessLog implements AutoCloseable {
     out = null;
   }
 
-  /** Waits a while for what was added before. */
+  /** Waits a limited time for the queued records to be written. */
   @Override
   public void close() {
     try {

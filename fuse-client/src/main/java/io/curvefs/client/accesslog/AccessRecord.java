@@ -10,21 +10,21 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * One request of the kernel, and its line in the log:
+ * One kernel request, and its line in the access log:
  *
  * <pre>
- * 2026-11-27T19:26:11.003330Z [uid:0,gid:0,pid:4403] write (inode 17669, 8666 B at 4993160): OK
- * &lt;0.000010&gt;</pre>
+ *  2026-11-27T19:26:11.003330Z [uid:0,gid:0,pid:4403] write (inode 17669, 8666 B at 4993160): OK &lt;0.000010&gt;
+ * </pre>
  *
- * @param time when it came
- * @param uid effective user of the caller
- * @param gid effective group of the caller
- * @param pid of the calling thread's process; 0 for the kernel itself
- * @param operation in lower case
- * @param inode that it is about; of operations on names, the directory
- * @param details what else it asked for; empty: nothing. Without line breaks
- * @param result OK, or the errno that was answered
- * @param micros from the upcall to the answer
+ * @param time when the request arrived
+ * @param uid the caller's effective user
+ * @param gid the caller's effective group
+ * @param pid the calling thread's process; 0 for the kernel itself
+ * @param operation the operation name in lower case
+ * @param inode the target inode; for operations on names, the directory
+ * @param details further arguments, without line breaks; empty if none
+ * @param result OK, or the errno returned
+ * @param micros the time from the upcall to the response
  */
 public record AccessRecord(
     Instant time,
@@ -50,7 +50,7 @@ public record AccessRecord(
 
   private static final long MICROS_PER_SECOND = 1_000_000;
 
-  /** What a line says; empty when it is none of ours. */
+  /** Parses a log line; empty if it is malformed. */
   public static Optional<AccessRecord> parse(String line) {
     Matcher parts = LINE.matcher(line);
     if (!parts.matches()) {
@@ -76,7 +76,7 @@ public record AccessRecord(
             Long.parseLong(parts.group(9)) * MICROS_PER_SECOND + Long.parseLong(parts.group(10))));
   }
 
-  /** The line, without its end. */
+  /** Formats the log line, without a terminator. */
   @Override
   public String toString() {
     StringBuilder line = new StringBuilder(128);

@@ -1,6 +1,6 @@
 /**
- * The access log of a mount: a line for each request of the kernel. Knows nothing of mounts and
- * requests.
+ * The access log of a mount, with one line per kernel request. Does not depend on mounts or request
+ * handling.
  */
 @NullMarked
 package io.curvefs.client.accesslog;

@@ -5,9 +5,9 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetAttributesOrBuilder;
 
 /**
- * Mode, owner and access time that were set while bytes of the file were still to be committed, and
- * go with the next commit. The modification time is a matter of the bytes. The file's lock guards
- * it.
+ * The mode, owner and access time that were set while the file had uncommitted data, and are sent
+ * with the next commit. The modification time is tracked with the data instead. Guarded by the
+ * file's lock.
  */
 public final class AttributesToCommit {
   public static final SetAttributes NONE = SetAttributes.getDefaultInstance();
@@ -18,8 +18,8 @@ public final class AttributesToCommit {
   private SetAttributes set = NONE;
 
   /**
-   * Whether somebody may do less with a file after the change than before. Root may all, and the
-   * owner may have it back.
+   * Returns whether the change revokes a permission from any user. Root and the owner's mode bits
+   * are ignored, since root can do anything and the owner can restore them.
    */
   public static boolean takesRights(SetAttributesOrBuilder change, Attributes now) {
     return (change.hasMode() && (now.mode() & ~change.getMode() & ~OWNER_BITS) != 0)
@@ -27,18 +27,18 @@ public final class AttributesToCommit {
         || (change.hasGid() && change.getGid() != now.gid() && (now.mode() & GROUP_BITS) != 0);
   }
 
-  /** These count from now on; others stay as they are. */
+  /** Merges in the attributes that are set, and keeps the others. */
   public void add(SetAttributes more) {
     if (more.hasMode() || more.hasUid() || more.hasGid() || more.hasAtime()) {
       SetAttributes.Builder all = set.toBuilder();
       if (more.hasAtime()) {
-        all.clearAtime(); // or a part of it would stay
+        all.clearAtime(); // otherwise the merge would keep part of the old value
       }
       set = all.mergeFrom(more).clearMtime().build();
     }
   }
 
-  /** {@link #NONE} when there are none. */
+  /** Returns the pending attributes; {@link #NONE} if there are none. */
   public SetAttributes get() {
     return set;
   }
@@ -47,14 +47,14 @@ public final class AttributesToCommit {
     return set.equals(NONE);
   }
 
-  /** The metaserver has these; what was added since stays. */
+  /** Clears the pending attributes after a commit, unless more were added in the meantime. */
   public void committed(SetAttributes some) {
     if (set.equals(some)) {
       set = NONE;
     }
   }
 
-  /** They are lost, with the bytes. */
+  /** Discards the attributes when the uncommitted data is lost. */
   public void clear() {
     set = NONE;
   }

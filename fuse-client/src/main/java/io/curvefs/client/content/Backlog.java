@@ -3,19 +3,22 @@ package io.curvefs.client.content;
 import java.time.Duration;
 import java.util.Optional;
 
-/** What is written here, acknowledged, and not yet where it belongs. Thread-safe. */
+/** Acknowledged writes that are not yet uploaded and committed. Thread-safe. */
 public interface Backlog {
   Backlog NONE = new Backlog() {};
 
-  /** Empty: there is never anything. */
+  /** Returns the size of the backlog; empty if this mount never has one. */
   default Optional<StagedUsage> staged() {
     return Optional.empty();
   }
 
-  /** Somebody waits until nothing is {@link #staged}: files that stay open do not hold that up. */
+  /**
+   * Signals that a caller is waiting for the backlog ({@link #staged}) to drain, so files that stay
+   * open must not delay it.
+   */
   default void hurry() {}
 
-  /** Waits until nothing is {@link #staged}; returns whether that is so. */
+  /** Waits until nothing is {@link #staged}, and returns false on timeout. */
   default boolean awaitUploaded(Duration bound) throws InterruptedException {
     return true;
   }

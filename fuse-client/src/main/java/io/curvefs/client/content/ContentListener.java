@@ -2,14 +2,16 @@ package io.curvefs.client.content;
 
 import io.curvefs.id.InodeId;
 
-/** Hears of what this mount itself has done to a file's bytes. Must not block. */
+/** Is notified of this mount's own changes to file data. Must not block. */
 public interface ContentListener {
   /**
-   * @param dataVersion the file's since the change; the one before it is what the change was made
-   *     on, unless another mount has changed the file in between
+   * Reports that this mount has changed a file's data.
+   *
+   * @param dataVersion the version after the change. The change was applied to the preceding
+   *     version, unless another mount modified the file in between
    */
   void changedHere(InodeId inode, long dataVersion);
 
-  /** Bytes that were written here, and may have been seen here, are lost. */
+  /** Reports that data written by this mount, which local readers may have seen, has been lost. */
   void lostHere(InodeId inode);
 }

@@ -6,31 +6,37 @@ import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** The bytes of all files of a mount. Thread-safe. */
+/** Provides access to the data of all files of a mount. Thread-safe. */
 public interface Contents extends AutoCloseable {
-  /** The bytes of a file, one and the same for all who have it open, each until its close. */
+  /** Opens a file's data. All openers share one instance, and each must close it. */
   FileContent open(InodeId inode);
 
-  /** The file's bytes, when it is open or some of them are not committed; else null. */
+  /** Returns the file's instance if it is open or has uncommitted data; otherwise null. */
   @Nullable FileContent find(InodeId inode);
 
   /**
-   * Ends one {@link #open}. With the last one, what is not flushed by now never will be: somebody
-   * else may still be writing the file until then.
+   * Releases one {@link #open}. Unflushed data is discarded on the last close only, because other
+   * openers may still be writing.
    */
   void close(FileContent file);
 
-  /** Fetches small files before they are opened; told of listings and opens. */
+  /**
+   * Returns the prefetcher that fetches small files before they are opened. It must be notified of
+   * listings and opens.
+   */
   SiblingReadAhead siblings();
 
   /**
    * Flushes every file.
    *
-   * @return what could not be written, one line each
+   * @return one line for each file that could not be written
    */
   List<String> flushAll();
 
-  /** Returns once others can see all that was closed or flushed here; mostly they can already. */
+  /**
+   * Waits until all data closed or flushed on this mount is visible to other mounts. Usually it
+   * already is.
+   */
   default void awaitSeen() throws IOException {}
 
   default Backlog backlog() {

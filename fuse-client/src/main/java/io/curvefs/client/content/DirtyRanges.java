@@ -6,14 +6,14 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 
-/** Ranges of a window that have been written; neighbours become one. Not thread-safe. */
+/** The written ranges of a write buffer block. Adjacent ranges are merged. Not thread-safe. */
 public final class DirtyRanges {
-  /** End of each range by its beginning; disjoint and not touching. */
+  /** Maps the start of each range to its end. The ranges neither overlap nor touch. */
   private final NavigableMap<Integer, Integer> ends = new TreeMap<>();
 
   private int bytes;
 
-  /** From inclusive, to exclusive. */
+  /** A range with an inclusive start and an exclusive end. */
   public record Range(int from, int to) {
     public int length() {
       return to - from;
@@ -42,14 +42,14 @@ public final class DirtyRanges {
     return ends.size();
   }
 
-  /** Ranges in order. */
+  /** Returns the ranges in order. */
   public List<Range> all() {
     List<Range> all = new ArrayList<>(ends.size());
     ends.forEach((from, to) -> all.add(new Range(from, to)));
     return all;
   }
 
-  /** The parts of the ranges that lie within the given one, in order. */
+  /** Returns the intersections with the given range, in order. */
   public List<Range> within(int from, int to) {
     List<Range> parts = new ArrayList<>();
     Integer first = ends.floorKey(from);
@@ -63,7 +63,7 @@ public final class DirtyRanges {
     return parts;
   }
 
-  /** Bytes in all ranges. */
+  /** Returns the total length of all ranges. */
   public int bytes() {
     return bytes;
   }

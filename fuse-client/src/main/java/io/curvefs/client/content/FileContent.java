@@ -13,21 +13,21 @@ import java.nio.ByteBuffer;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** The bytes of one file, shared by all its handles. Thread-safe. */
+/** Reads, writes and flushes the data of one file. Shared by all its handles. Thread-safe. */
 public interface FileContent {
   InodeId inode();
 
-  /** What an open has brought is news for the other handles too. */
+  /** Applies the metadata returned by an open, which then also applies to the other handles. */
   void opened(NamespaceClient.Opened opened);
 
-  /** A read of its own sequence: what is read ahead follows from it. */
+  /** Creates a tracker for one reader's access pattern, which drives read-ahead. */
   ReadStream stream(long readAheadBytesMax);
 
   /**
-   * Reads into dst, as much as fits and the file has.
+   * Reads into dst until it is full or the file ends.
    *
-   * @param attributes as they look from this mount
-   * @return bytes read; 0 at the end of the file
+   * @param attributes the attributes as this mount sees them
+   * @return the bytes read; 0 at the end of the file
    */
   int read(ReadStream stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException;
@@ -42,9 +42,10 @@ public interface FileContent {
   }
 
   /**
-   * The local copy of this content; null: there is none, but what is read from now on may make one.
+   * Returns the local copy of the file's data, or null if there is none. Later reads may then
+   * create one.
    *
-   * @param attributes as they look from this mount
+   * @param attributes the attributes as this mount sees them
    */
   default @Nullable LocalCopy localCopy(Attributes attributes) {
     return null;
@@ -59,7 +60,7 @@ public interface FileContent {
    */
   void write(long offset, ByteBuffer src, long failuresSeen) throws IOException;
 
-  /** The same for a writer that depends on no earlier write. */
+  /** Writes data for a writer that depends on no earlier write. */
   default void write(long offset, ByteBuffer src) throws IOException {
     write(offset, src, failures());
   }
@@ -71,65 +72,78 @@ public interface FileContent {
    */
   void flush() throws IOException;
 
-  /** How far writing is; whoever begins to write notes it for {@link #closing}. */
+  /**
+   * Returns the current position in the file's sequence of writes. A handle records it before its
+   * first write, for {@link #closing}.
+   */
   default long turn() {
     return 0;
   }
 
   /**
-   * What close(2) waits for behind writes: {@link #flush}, and that others do not see half of them.
+   * Completes close(2) after writes: does a {@link #flush}, and ensures that other mounts do not
+   * see only part of the writes.
    *
-   * @param since {@link #turn} before the first of them
+   * @param since the {@link #turn} before the first of them
    */
   default void closing(long since) throws IOException {
     flush();
   }
 
-  /** Returns once everything written is committed, for others to see. */
+  /** Returns once all written data is committed and visible to other mounts. */
   void drain() throws IOException;
 
   /**
-   * Has attributes go with bytes that are written and still to be committed, in one request. Here
-   * they show at once.
+   * Attaches an attribute change to the pending commit of written data, so both go in one request.
+   * The change is visible on this mount immediately.
    *
-   * @param set without a length
-   * @return false: no commit is sure to come that could bring them; {@link #setAttributes} then
+   * @param set must not include a length
+   * @return false if no commit is certain to follow; the caller must then use {@link
+   *     #setAttributes}
    */
   boolean takeAlong(SetAttributes.Builder set);
 
   /**
-   * Changes attributes in order with what was written: neither the time nor the length of a write
-   * overtakes those that are set after it.
+   * Changes attributes in order with earlier writes, so that a write's time or length never
+   * overrides values set after it.
    *
-   * @param action does it at the metaserver
+   * @param action performs the change on the metaserver
    */
   Attributes setAttributes(SetAttributes.Builder set, AttributeSource action) throws IOException;
 
   /**
-   * Makes zeros of a range, in order with what was written before, and frees what backed it. The
-   * length stays; what of the range is behind it is passed over.
+   * Zeroes a range in order with earlier writes, and frees its storage. The file length is
+   * unchanged, and any part of the range past the end is ignored.
    *
-   * @return the attributes afterwards; empty: nothing was changed
+   * @return the attributes afterwards; empty if nothing changed
    */
   Optional<Attributes> punchHole(long offset, long length) throws IOException;
 
-  /** Whether the bytes are objects: there is room for all, and files can share them. */
+  /**
+   * Returns whether the data is stored as objects, so space is unlimited and files can share data.
+   */
   default boolean isInBucket() {
     return false;
   }
 
-  /** The file is about to get longer without a write: others see zeros until there is one. */
+  /**
+   * Signals that the file is about to grow without a write. Other mounts see zeros there until it
+   * is written.
+   */
   default void lengthening() {}
 
-  /** The file's bytes were changed by something else than writes: a truncate, another mount. */
+  /**
+   * Signals that the data was changed other than by a write, such as by a truncate or another
+   * mount.
+   */
   void changed();
 
-  /** Whether something is written that nobody else can see yet. */
+  /** Returns whether there is written data that other mounts cannot see yet. */
   boolean isDirty();
 
   /**
-   * The attributes as they look from this mount. What is uncommitted is noted before the attributes
-   * are asked for: a commit in between is in the one or in the other.
+   * Returns the attributes as this mount sees them. The uncommitted state is captured before the
+   * committed attributes are fetched, so a concurrent commit appears in at least one of the two.
    */
   Attributes withUncommitted(AttributeSource committed) throws RefusedException;
 
@@ -143,7 +157,7 @@ public interface FileContent {
         "data written to inode " + inode + " was dropped (the log has the cause): open it again");
   }
 
-  /** Where attributes come from. */
+  /** Supplies a file's attributes. */
   @FunctionalInterface
   interface AttributeSource {
     Attributes get() throws RefusedException;

@@ -19,10 +19,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The files of a mount that are open, or are kept for what they have left to commit: one content
- * for each. Thread-safe.
+ * Tracks one I/O object for each file of a mount that is open or still has data to commit.
+ * Thread-safe.
  *
- * @param <F> how bytes are kept
+ * @param <F> the type of the I/O objects
  */
 public final class OpenContents<F extends FileContent> {
   private static final Logger log = LoggerFactory.getLogger(OpenContents.class);
@@ -45,8 +45,10 @@ public final class OpenContents<F extends FileContent> {
   }
 
   /**
-   * @param lastClosed told that the last who had it open has closed it; must not wait
-   * @param isKept whether a file that nobody has open is kept all the same
+   * Creates an empty table.
+   *
+   * @param lastClosed called on the last close of a file; must not block
+   * @param isKept whether a file must be retained although it is not open
    */
   public OpenContents(Function<InodeId, F> make, Consumer<F> lastClosed, Predicate<F> isKept) {
     this.make = make;
@@ -66,7 +68,7 @@ public final class OpenContents<F extends FileContent> {
     return held.file;
   }
 
-  /** A file that is kept without being open; {@link #settled} follows. */
+  /** Retains a file without opening it. {@link #settled} must be called later. */
   public synchronized F keep(InodeId inode) {
     return held(inode).file;
   }
@@ -90,7 +92,7 @@ public final class OpenContents<F extends FileContent> {
     settled(file.inode());
   }
 
-  /** The file may not have to be kept any more. */
+  /** Removes the file if it is closed and no longer needs to be retained. */
   public synchronized void settled(InodeId inode) {
     Held<F> held = files.get(inode);
     if (held != null && held.openers == 0 && !isKept.test(held.file)) {
@@ -103,8 +105,8 @@ public final class OpenContents<F extends FileContent> {
   }
 
   /**
-   * See {@link Contents#flushAll}. Side by side, because each file may wait for a metaserver that
-   * does not answer.
+   * See {@link Contents#flushAll}. Flushes in parallel, because each file may wait for an
+   * unresponsive metaserver.
    */
   public List<String> flushAll() {
     List<F> all = all();
@@ -125,7 +127,7 @@ public final class OpenContents<F extends FileContent> {
     }
   }
 
-  /** Returns why it failed. */
+  /** Flushes a file, and returns the error message if that fails. */
   private static Optional<String> flush(FileContent file) {
     try {
       file.flush();

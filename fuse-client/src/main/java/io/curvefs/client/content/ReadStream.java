@@ -7,7 +7,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.BiPredicate;
 
-/** The access pattern of an open file, in whatever order its threads read. Thread-safe. */
+/**
+ * Tracks the access pattern of an open file, even if its threads read out of order. Thread-safe.
+ */
 public final class ReadStream {
   private final long readAheadBytesMax;
 
@@ -15,7 +17,9 @@ public final class ReadStream {
   private final ReadStreams streams = new ReadStreams();
 
   /**
-   * @param readAheadBytesMax the mount's limit for one stream; 0 turns read-ahead off
+   * Creates a tracker.
+   *
+   * @param readAheadBytesMax the mount's read-ahead limit per stream; 0 disables read-ahead
    */
   public ReadStream(long readAheadBytesMax) {
     this.readAheadBytesMax = readAheadBytesMax;

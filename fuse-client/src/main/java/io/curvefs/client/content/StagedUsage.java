@@ -5,15 +5,17 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What is written and acknowledged, but not yet in the object store for others to see.
+ * Statistics of acknowledged writes that are not yet in the object store and visible to other
+ * mounts.
  *
- * @param storedBytes what the journal takes on the disk
- * @param oldest age of the oldest block
- * @param throttled closes and fsyncs that were held up because uploads lag behind
- * @param failures attempts that failed
- * @param directory of the journal
- * @param failure why the last attempt to upload failed, or else to commit some file; null: none did
- * @param damaged what people are to know of each range that the journal's disk has lost
+ * @param storedBytes the journal's size on disk
+ * @param oldest the age of the oldest block
+ * @param throttled the number of closes and fsyncs delayed because uploads are lagging
+ * @param failures the number of failed attempts
+ * @param directory the journal's directory
+ * @param failure why the last upload failed, or otherwise the last commit of a file; null if none
+ *     failed
+ * @param damaged a message for each range that the journal's disk has lost
  */
 public record StagedUsage(
     int files,

@@ -19,10 +19,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The bytes of all files that are written but not yet in the object store, bounded. When too much
- * of it is gathered without being on its way, the files written to longest ago are sent as they
- * are; what is on its way frees its pages by itself, and writers wait for that when the buffer is
- * full, or when enough is queued to keep the link busy. Thread-safe.
+ * Limits the memory used by all files for written data that is not yet in the object store. When
+ * too much is dirty but not in flight, the least recently written files are flushed as they are.
+ * Pages in flight are freed when their upload completes; writers wait for that when the buffer is
+ * full or enough is queued to saturate the link. Thread-safe.
  */
 public final class WriteBuffer {
   private static final Logger log = LoggerFactory.getLogger(WriteBuffer.class);
@@ -39,54 +39,58 @@ public final class WriteBuffer {
 
   private volatile LongSupplier sendingBytesMax = () -> Long.MAX_VALUE;
 
-  /** When pages of any file last arrived, or this began. */
+  /** When an upload of any file last completed, or when this buffer was created. */
   @GuardedBy("this")
   private long arrivedAt;
 
   @GuardedBy("this")
   private int pagesUsed;
 
-  /** Of those used, the ones on their way to the object store. */
+  /** The used pages that are in flight to the object store. */
   @GuardedBy("this")
   private int pagesSending;
 
-  /** Of those on their way, the ones whose upload has failed at least once. */
+  /** The pages in flight whose upload has failed at least once. */
   @GuardedBy("this")
   private int pagesFailing;
 
-  /** How often pages have arrived. */
+  /** The number of completed uploads. */
   @GuardedBy("this")
   private long arrivals;
 
-  /** How often an attempt has failed while no other could still free pages. */
+  /** The number of failed attempts at which no other upload could still free pages. */
   @GuardedBy("this")
   private long stalls;
 
-  /** Writers with something to send, longest ago first. */
+  /** The writers with dirty data, least recently written first. */
   @GuardedBy("this")
   private final Set<Writer> writers = new LinkedHashSet<>();
 
-  /** One file's bytes that are gathered. */
+  /** One file's dirty data. */
   public interface Writer {
     /**
-     * Sends what is gathered on its way, as far as that is possible now.
+     * Starts uploading as much dirty data as is possible now.
      *
-     * @return bytes sent
-     * @throws RefusedException when nothing can be sent now, of other files neither
+     * @return the bytes submitted
+     * @throws RefusedException if nothing can be uploaded now, for any file
      */
     long send() throws RefusedException;
   }
 
   /**
-   * @param bytesMax of the pool that writing may take
+   * Creates a buffer with the default stall timeout.
+   *
+   * @param bytesMax how much of the pool writes may use
    */
   public WriteBuffer(PagePool pool, long bytesMax) {
     this(pool, bytesMax, PATIENCE);
   }
 
   /**
-   * @param patience when nothing has moved for so long, nothing will: longer than what is on its
-   *     way may take
+   * Creates a buffer.
+   *
+   * @param patience the time without progress after which waits fail; must exceed the longest time
+   *     that an upload can take
    */
   public WriteBuffer(PagePool pool, long bytesMax, Duration patience) {
     this(pool, bytesMax, patience, System::nanoTime);
@@ -110,25 +114,29 @@ public final class WriteBuffer {
     sendingBytesMax = () -> Math.max(SENDING_BYTES_MIN, 2 * windowBytes.getAsLong());
   }
 
-  /** How long is waited for something to move. */
+  /** Returns how long waits last without progress. */
   public Duration patience() {
     return patience;
   }
 
-  /** By {@link System#nanoTime}, until when what waits for its turn may still have it. */
+  /**
+   * Returns the {@link System#nanoTime} deadline for queued uploads: the stall timeout after the
+   * last completed upload of any file.
+   */
   public synchronized long patientUntil() {
     return arrivedAt + patience.toNanos();
   }
 
-  /** Where the pages come from. */
+  /** Returns the pool that supplies the pages. */
   public PagePool pool() {
     return pool;
   }
 
   /**
-   * Pages for a write, waiting for some to become free.
+   * Acquires pages for a write, waiting until enough are free.
    *
-   * @throws IOException EIO when none does within the bound, or all that could has {@link #failed}
+   * @throws IOException EIO on timeout, or if every upload that could free pages has {@link
+   *     #failed}
    */
   public Deque<Page> acquire(int count) throws IOException {
     reserve(count);
@@ -155,7 +163,8 @@ public final class WriteBuffer {
       synchronized (this) {
         arrivalsBefore = arrivals;
       }
-      if (isCrowded()) { // again after each arrival: pages written to a volume wait for a commit
+      // recheck after each completion: pages written to a volume wait for a commit
+      if (isCrowded()) {
         sendOldest(deadline);
       }
       synchronized (this) {
@@ -198,8 +207,8 @@ public final class WriteBuffer {
   }
 
   /**
-   * Begins to send what the least recently written files hold, until enough is on its way. Each of
-   * them may wait long for a metaserver: the first that does so in vain is the last.
+   * Starts flushing the least recently written files until enough data is in flight. Each may wait
+   * a long time for a metaserver, so this stops at the first failure.
    */
   private void sendOldest(long deadline) {
     List<Writer> oldestFirst;
@@ -220,12 +229,12 @@ public final class WriteBuffer {
     }
   }
 
-  /** The pages stay, but nothing can be added to them any more. */
+  /** Marks pages as in flight. They stay allocated, but cannot be written to any more. */
   public synchronized void sending(int count) {
     pagesSending += count;
   }
 
-  /** Pages are not on their way any more: the one who held them releases or hands them over. */
+  /** Marks pages as no longer in flight. Their owner must release them or hand them over. */
   public synchronized void arrived(int count) {
     arrivedAt = nanoTime.getAsLong();
     pagesSending -= count;
@@ -234,10 +243,11 @@ public final class WriteBuffer {
   }
 
   /**
-   * An attempt to flush has timed out or was rejected. Writers that wait for room fail if nothing
-   * else is in flight.
+   * Reports that a flush attempt timed out or was rejected. Writers waiting for space fail if
+   * nothing else is in flight.
    *
-   * @param count pages on their way that have failed for the first time; {@link #retried} follows
+   * @param count the pages in flight that have failed for the first time; {@link #retried} must
+   *     follow
    */
   public synchronized void failed(int count) {
     pagesFailing += count;
@@ -252,7 +262,7 @@ public final class WriteBuffer {
     pagesFailing -= count;
   }
 
-  /** Gives pages back that were not needed after all, or are not any more. */
+  /** Returns unneeded pages to the pool. */
   public void release(Collection<Page> pages) {
     release(pages, pages.size());
   }
@@ -262,19 +272,19 @@ public final class WriteBuffer {
     handOver(reserved);
   }
 
-  /** These pages belong to somebody else from now on. */
+  /** Stops accounting for pages whose ownership has passed to another component. */
   public synchronized void handOver(int count) {
     pagesUsed -= count;
     notifyAll();
   }
 
-  /** The writer has something to send, written just now. */
+  /** Marks the writer as dirty and most recently written. */
   public synchronized void written(Writer writer) {
     writers.remove(writer);
     writers.add(writer);
   }
 
-  /** The writer has nothing to send any more. */
+  /** Marks the writer as having no more dirty data to upload. */
   public synchronized void sent(Writer writer) {
     writers.remove(writer);
   }

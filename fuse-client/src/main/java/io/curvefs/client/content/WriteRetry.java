@@ -16,7 +16,7 @@ public final class WriteRetry {
 
   private final LongSupplier nanoTime;
 
-  /** 0: nothing has failed since the last {@link #reset}. */
+  /** The current backoff; 0 if nothing has failed since the last {@link #reset}. */
   private long pauseNanos;
 
   private long failedAt;
@@ -46,7 +46,7 @@ public final class WriteRetry {
     }
   }
 
-  /** Nothing is left to retry. */
+  /** Resets the backoff when nothing is left to retry. */
   public void reset() {
     pauseNanos = 0;
   }

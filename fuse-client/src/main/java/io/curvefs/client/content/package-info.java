@@ -1,7 +1,7 @@
 /**
- * What the bytes of a file are to the VFS, wherever they are kept, and what the ways of keeping
- * them share: written bytes in memory, and who reads in which sequence. Must not know objects,
- * volumes, names, or FUSE.
+ * The VFS's interface to file data, independent of the storage backend, and the code that the
+ * backends share: write buffering and access pattern tracking. Must not depend on objects, volumes,
+ * directory entries or FUSE.
  */
 @NullMarked
 package io.curvefs.client.content;

@@ -18,14 +18,14 @@ import java.util.Collection;
 import java.util.List;
 
 /**
- * Which blocks committed files consist of, for who moves whole files. Nothing is held open: the
- * blocks may be gone by the time they are asked for. Thread-safe.
+ * Lists the blocks of committed files, for callers that transfer whole files. The files are not
+ * held open, so the blocks may be deleted before they are fetched. Thread-safe.
  */
 public final class BlockLists {
-  /** Chunks of each file that come with the first answer: files of up to 256 MiB are whole. */
+  /** The chunks per file in the first response, which covers files of up to 256 MiB. */
   private static final int FIRST_CHUNKS = 4;
 
-  /** Chunks of a large file that are asked for at once: 4 GiB of it. */
+  /** The chunks of a large file fetched per request (4 GiB). */
   private static final int CHUNKS_PER_REQUEST = 64;
 
   private final NamespaceClient namespace;
@@ -34,21 +34,21 @@ public final class BlockLists {
     this.namespace = namespace;
   }
 
-  /** Which chunks are asked about. */
+  /** Selects the chunks to list. */
   @FunctionalInterface
   public interface ChunkFilter {
     boolean wants(InodeId inode, int chunk);
   }
 
   /**
-   * Some blocks of a file, read at one moment.
+   * A consistent snapshot of the blocks in part of a file.
    *
-   * @param length of the file in bytes
-   * @param dataVersion of the file; parts of different versions do not belong together
-   * @param offset in the file at which this part begins
-   * @param blocks that a reader of these chunks needs, each once
-   * @param plain whether these blocks, one after the other, are just the content of the part
-   * @param chunksBehind the first chunk that comes after this part
+   * @param length the file's length in bytes
+   * @param dataVersion the file's data version; parts of different versions must not be combined
+   * @param offset the file offset where this part starts
+   * @param blocks the distinct blocks needed to read these chunks
+   * @param plain whether the concatenated blocks are exactly the content of the part
+   * @param chunksBehind the first chunk after this part
    */
   public record FilePart(
       InodeId inode,
@@ -62,7 +62,7 @@ public final class BlockLists {
       blocks = List.copyOf(blocks);
     }
 
-    /** The file, as a disk can keep it whole. */
+    /** Returns the identity under which a disk cache stores the whole file. */
     public WholeFile file() {
       return new WholeFile(inode.value(), dataVersion, length);
     }
@@ -73,7 +73,9 @@ public final class BlockLists {
     }
   }
 
-  /** The first part of each of the files that still exist: one request for each group, mostly. */
+  /**
+   * Returns the first part of each file that still exists, usually with one request per Raft group.
+   */
   public List<FilePart> firstParts(Collection<InodeId> inodes, ChunkFilter filter)
       throws RefusedException {
     List<FilePart> parts = new ArrayList<>();
@@ -84,9 +86,9 @@ public final class BlockLists {
   }
 
   /**
-   * The part that begins with a chunk.
+   * Returns the part that starts at a chunk.
    *
-   * @throws RefusedException ENOENT when the file is gone
+   * @throws RefusedException ENOENT if the file no longer exists
    */
   public FilePart partFrom(InodeId inode, int chunk, ChunkFilter filter) throws RefusedException {
     ReadReply reply = namespace.meta().chunks(inode, chunk, CHUNKS_PER_REQUEST);

@@ -9,68 +9,75 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where the frozen blocks of one file become durable, and in the end part of the file. {@link
- * FileCommits} is the bucket; something faster may stand in front of it. Thread-safe.
+ * Makes one file's sealed blocks durable, and eventually commits them. {@link FileCommits} writes
+ * directly to the bucket; a faster stage may sit in front of it. Thread-safe.
  */
 public interface BlockPlace {
   /**
-   * Puts a block behind those that were taken before; in this order they become part of the file.
-   * Called once for each block, under the file's lock: does not wait. The block's pages are the
-   * place's from now on, which gives them to the cache or back to the write buffer. Never partial:
-   * a block is durable as a whole or not at all.
+   * Queues a block; blocks are committed in this order. Called once per block under the file's
+   * lock, and does not block. Takes ownership of the block's pages, and later passes them to the
+   * cache or returns them to the write buffer. Atomic: a block becomes durable entirely or not at
+   * all.
    */
   void take(PendingBlock block);
 
-  /** Begins to make a block durable: once after each {@link #take}, without the file's lock. */
+  /**
+   * Starts making a block durable. Called once after each {@link #take}, without the file's lock.
+   */
   void send(PendingBlock block);
 
   /**
-   * Returns once everything taken before is durable; for what is taken meanwhile nobody waits.
-   * Repeatable.
+   * Waits until all blocks queued before the call are durable, but not for later ones. Idempotent.
    *
-   * @throws IOException it is not: it stays dirty, or was dropped and counts in {@link
-   *     WriteState#failures}
+   * @throws IOException if they are not: the data stays dirty, or was dropped and is counted in
+   *     {@link WriteState#failures}
    */
   void awaitDurable() throws IOException;
 
-  /** Returns once everything taken before is in the bucket and committed, for others to see. */
+  /**
+   * Waits until all blocks queued before the call are in the bucket, committed and visible to other
+   * mounts.
+   */
   void awaitCommitted() throws IOException;
 
-  /** Holds up one who has written while the place lags behind, for a bounded time. */
+  /** Delays a writer for a limited time while uploads are lagging. */
   default void throttle() {}
 
-  /** Nobody will ask for a flush again: what is not durable is lost, and the log says so. */
+  /**
+   * Called when no further flush will be requested. Data that is not durable is dropped, and the
+   * loss is logged.
+   */
   void abandon();
 
   /** Starts a background commit if one is due. */
   void lookAgain();
 
-  /** What is written and not committed, as attributes show it; null: nothing. */
+  /** Returns the effect of uncommitted writes on the attributes; null if there are none. */
   WriteState.@Nullable Uncommitted uncommitted() throws RefusedException;
 
   /** See {@link FileContent#takeAlong}. */
   boolean takeAlong(SetAttributes.Builder set);
 
   /**
-   * Puts a change of attributes behind what is durable and not committed, if that can be done
-   * without waiting for its commit.
+   * Orders an attribute change after the durable but uncommitted data, if that is possible without
+   * waiting for its commit.
    *
-   * @param action asks the metaserver for it
-   * @return the attributes afterwards; empty: it is still to be asked for
+   * @param action sends the change to the metaserver
+   * @return the attributes afterwards; empty if the caller must still send the change
    */
   default Optional<Attributes> change(SetAttributes.Builder set, FileContent.AttributeSource action)
       throws IOException {
     return Optional.empty();
   }
 
-  /** Others are about to see another length: zeros, until something is written there. */
+  /** Called before other mounts see a greater length, with zeros until data is written there. */
   default void lengthening() {}
 
   /**
-   * Somebody who has written closes the file, and everything is durable. Returns once others do not
-   * see half of what he has written.
+   * Called when a writer closes the file and all data is durable. Returns once other mounts cannot
+   * see only part of its writes.
    *
-   * @param since turn of the first block that he may have written
+   * @param since the sequence number of the first block that it may have written
    */
   default void close(long since) throws IOException {}
 

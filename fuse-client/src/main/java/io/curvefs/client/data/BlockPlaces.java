@@ -6,33 +6,35 @@ import java.util.List;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Consumer;
 
-/** Where the files of a mount have their blocks made durable. Thread-safe. */
+/** Provides the sinks that make the blocks of a mount's files durable. Thread-safe. */
 public interface BlockPlaces extends Backlog, AutoCloseable {
-  /** The bucket alone. */
+  /** Writes directly to the bucket, without a journal. */
   Opener BUCKET =
       (store, timer, drained) ->
           (inode, chunks, state) ->
               new FileCommits(store, inode, chunks, state, CommitPolicy.WRITE_THROUGH);
 
-  /** Begins when the mount does. */
+  /** Opens the provider when the mount starts. */
   @FunctionalInterface
   interface Opener {
     /**
-     * @param timer for pauses; runs nothing that blocks
-     * @param drained hears of files that may have nothing left to commit
+     * Opens the provider.
+     *
+     * @param timer schedules delays; its tasks must not block
+     * @param drained is notified of files that may have nothing left to commit
      */
     BlockPlaces open(FileStore store, ScheduledExecutorService timer, Consumer<InodeId> drained);
   }
 
-  /** The place of one file's blocks. */
+  /** Returns the sink for one file's blocks. */
   BlockPlace of(InodeId inode, ChunkMap chunks, WriteState state);
 
-  /** Files of which an earlier mount has left blocks that are durable and not committed. */
+  /** Returns the files for which an earlier mount left durable but uncommitted blocks. */
   default List<InodeId> left() {
     return List.of();
   }
 
-  /** What is durable stays so. */
+  /** Closes the provider. Durable data stays durable. */
   @Override
   default void close() {}
 }

@@ -9,25 +9,25 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BiConsumer;
 
-/** Which blocks hold the bytes of extents. */
+/** Maps extents to the blocks that hold their data. */
 final class Blocks {
   private Blocks() {}
 
-  /** The block that has the byte at this place of the extent's slice. */
+  /** Returns the block that contains the given offset of the extent's slice. */
   static BlockId at(Extent extent, int sliceOffset) {
     int index = sliceOffset / Layout.BLOCK_BYTES;
     return new BlockId(
         extent.getSlice(), index, Layout.blockLength(extent.getSliceLength(), index));
   }
 
-  /** The part of the file that a block of an extent would cover if nothing hid it. */
+  /** Returns the file range that a block of an extent would cover if no newer extent hid it. */
   static FileRange rangeOf(long chunkStart, Extent piece, BlockId id) {
     long sliceStart = chunkStart + piece.getChunkOffset() - piece.getSliceOffset();
     return new FileRange(
         Math.max(0, sliceStart + (long) id.index() * Layout.BLOCK_BYTES), id.length());
   }
 
-  /** Names the blocks that show in a range of a chunk, in order, each with its extent. */
+  /** Visits the visible blocks in a range of a chunk in order, each with its extent. */
   static void within(List<Extent> extents, int from, int to, BiConsumer<Extent, BlockId> each) {
     for (Extent piece : Overlay.of(extents).pieces(from, to)) {
       int sliceEnd = piece.getSliceOffset() + piece.getLength();
@@ -40,10 +40,10 @@ final class Blocks {
   }
 
   /**
-   * The blocks that a chunk consists of, one after the other; empty if it does not consist of whole
-   * blocks alone: it has holes, or was written to more than once.
+   * Returns a chunk's blocks in order if it consists only of whole blocks; empty if it has holes or
+   * partial overwrites.
    *
-   * @param length bytes of the file in this chunk, 1 or more
+   * @param length the bytes of the file in this chunk, at least 1
    */
   static List<BlockId> wholeOnly(List<Extent> extents, int length) {
     List<BlockId> blocks = new ArrayList<>();

@@ -20,20 +20,17 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.IntConsumer;
 
-/**
- * The committed extents of one file, as far as they are known, all of one data version.
- * Thread-safe.
- */
+/** Caches the committed extents of one file, all from the same data version. Thread-safe. */
 public final class ChunkMap {
-  /** Chunks asked for at once: a reader goes on to the next. */
+  /** The chunks fetched per request, since a reader usually continues with the next one. */
   private static final int CHUNKS_PER_REQUEST = 16;
 
-  /** Answers that other changes overtake, one after the other. */
+  /** The maximum number of consecutive responses that concurrent changes can make stale. */
   private static final int ASKED_MAX = 20;
 
   /**
-   * So many extents are added to a chunk here before it is asked for again: what they hide may have
-   * been compacted by then.
+   * A chunk is refetched after this many extents were added locally, because the extents that they
+   * hide may have been compacted.
    */
   private static final int ADDED_MAX = 64;
 
@@ -43,15 +40,15 @@ public final class ChunkMap {
   @GuardedBy("this")
   private long dataVersion = -1;
 
-  /** When that version was known, on the monotonic clock. */
+  /** When that version was learned, on the monotonic clock. */
   @GuardedBy("this")
   private long learnt = LeaseClock.nanos();
 
-  /** {@code Inode.born} of the file; negative: not known yet. */
+  /** The file's {@code Inode.born}; negative if not known yet. */
   @GuardedBy("this")
   private int born = -1;
 
-  /** Extents by chunk index; an empty list is a hole, an absent one unknown. */
+  /** The extents by chunk index. An empty list is a hole; an absent entry is not cached. */
   @GuardedBy("this")
   private final Map<Integer, List<Extent>> known = new HashMap<>();
 
@@ -63,7 +60,7 @@ public final class ChunkMap {
     this.listener = listener;
   }
 
-  /** Extents of a chunk, oldest first. */
+  /** Returns the extents of a chunk, oldest first. */
   public List<Extent> extents(int index) throws RefusedException {
     for (int asked = 0; ; asked++) {
       synchronized (this) {
@@ -97,8 +94,8 @@ public final class ChunkMap {
   }
 
   /**
-   * The same, as they are in a version that {@link #requireVersion} has named; none once there is
-   * another: chunks of two versions do not belong together.
+   * Returns a chunk's extents at a version that was passed to {@link #requireVersion}. Returns none
+   * if the version has changed, because chunks of different versions must not be mixed.
    */
   List<Extent> extentsAt(long version, int index) throws RefusedException {
     List<Extent> extents = extents(index);
@@ -107,10 +104,13 @@ public final class ChunkMap {
     }
   }
 
-  /** The file is known to be at this version: extents of an older one would show holes. */
+  /**
+   * Advances the cache to at least this version, because the extents of an older one would show
+   * holes.
+   */
   synchronized void requireVersion(long version) {
     if (version > dataVersion) {
-      become(version); // an older answer may be on its way
+      become(version); // a response with an older version may still be in flight
     }
   }
 
@@ -121,31 +121,37 @@ public final class ChunkMap {
     learnt = LeaseClock.nanos();
   }
 
-  /** {@code Inode.born} of the file; negative: not known yet. */
+  /** Returns the file's {@code Inode.born}; negative if not known yet. */
   public synchronized int born() {
     return born;
   }
 
-  /** Has a request say which file of this inode id it means, if that is known. */
+  /**
+   * Adds the file's {@code Inode.born} to a request, if known, to identify which file with this
+   * inode ID is meant.
+   */
   synchronized void tellBorn(IntConsumer request) {
     if (born >= 0) {
       request.accept(born);
     }
   }
 
-  /** The file is this one. */
+  /** Records the file's {@code Inode.born}. */
   public synchronized void isBorn(int when) {
     born = when;
   }
 
-  /** What an open brought. Keeps what is known already when the data version is the same. */
+  /**
+   * Caches the chunks returned by an open. Keeps the cached ones if the data version is unchanged.
+   */
   synchronized void opened(Attributes attributes, FileChunks chunks, long askedAt) {
     take(attributes.dataVersion(), chunks.getChunksList(), 0, chunks.getChunksKnown(), askedAt);
   }
 
   /**
-   * An older version than is known is an answer that was overtaken; or, if it was asked for when
-   * that was known, the metadata was put back from a copy, and what is known is forgotten.
+   * Caches a response. One with an older version is stale and ignored, unless it was requested
+   * after the newer version was learned: the metadata was then restored from a backup, and the
+   * cache is cleared.
    */
   @GuardedBy("this")
   private void take(long version, List<IndexedChunk> chunks, int first, int behind, long askedAt) {
@@ -163,7 +169,7 @@ public final class ChunkMap {
     }
   }
 
-  /** Our own commit came through; when it was the only change, what is known stays known. */
+  /** Applies this mount's own commit. The cache stays valid if the commit was the only change. */
   public synchronized void committed(Attributes after, List<ChunkExtents> added) {
     listener.changedHere(inode, after.dataVersion());
     if (after.dataVersion() == dataVersion + 1) {
@@ -186,13 +192,13 @@ public final class ChunkMap {
     }
   }
 
-  /** What was written and not committed is lost: what the asking side holds of it is wrong. */
+  /** Reports that uncommitted writes were lost, so the kernel's cached copy of them is invalid. */
   void lost() {
     forget();
     listener.lostHere(inode);
   }
 
-  /** Something else changed, or an object was missing: ask again. */
+  /** Invalidates the cached extents, after an external change or a missing object. */
   public synchronized void forget() {
     known.clear();
   }

@@ -29,14 +29,14 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
-/** The data path of a mount. Thread-safe. */
+/** The data path of a mount whose files are stored as objects. Thread-safe. */
 public final class DataClient implements Contents {
   private static final int COMMIT_THREADS_MAX = 128;
 
   private final FileStore store;
   private final ExecutorService background;
 
-  /** Moves files whole on a disk, which may take long, or hang. */
+  /** Stores whole files in the disk cache, which may be slow or hang. */
   private final ExecutorService keeping =
       Executors.newSingleThreadExecutor(new DefaultThreadFactory("data-keep", true));
 
@@ -48,9 +48,11 @@ public final class DataClient implements Contents {
   private final AtomicInteger streamedFiles = new AtomicInteger();
 
   /**
-   * @param objects and {@code cache} stay the caller's
-   * @param commitAge a file that stays open gets its bytes committed after so long
-   * @param opener opens where written bytes become durable
+   * Creates the data path.
+   *
+   * @param objects like {@code cache}, remains owned by the caller
+   * @param commitAge the age at which the dirty data of an open file is committed
+   * @param opener opens the sinks that make written data durable
    */
   public DataClient(
       NamespaceClient namespace,
@@ -85,7 +87,7 @@ public final class DataClient implements Contents {
     timer.scheduleWithFixedDelay(this::renewReadAhead, 1, 1, TimeUnit.SECONDS);
   }
 
-  /** Blocks as the object store has them. */
+  /** Returns a source that reads blocks directly from the object store. */
   public static BlockSource source(ObjectStore objects, String fileSystemUuid) {
     return (id, offset, length, into) -> {
       objects.get(

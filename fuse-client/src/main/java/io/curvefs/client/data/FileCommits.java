@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
 public final class FileCommits implements BlockPlace {
   private static final Logger log = LoggerFactory.getLogger(FileCommits.class);
 
-  /** Uploaded blocks that are committed without waiting for a flush: one chunk's worth. */
+  /** This many uploaded blocks (one chunk) are committed without waiting for a flush. */
   private static final int COMMIT_BLOCKS = Layout.CHUNK_BYTES / Layout.BLOCK_BYTES;
 
   private final FileStore store;
@@ -38,7 +38,7 @@ public final class FileCommits implements BlockPlace {
   private final WriteState state;
   private final CommitPolicy policy;
 
-  /** The commit that got no answer; it is repeated before any other. Null: there is none. */
+  /** The commit that got no response, which is retried before any other; null if there is none. */
   @GuardedBy("state")
   private @Nullable Commit unanswered;
 
@@ -78,7 +78,7 @@ public final class FileCommits implements BlockPlace {
     store.upload(block.id, content).whenComplete((done, failure) -> uploaded(block, failure));
   }
 
-  /** Starts the uploads that have failed again, with the same keys and bytes. */
+  /** Retries the failed uploads with the same keys and data. */
   private void retryUploads() {
     Map<PendingBlock, List<ByteBuffer>> contents = new LinkedHashMap<>();
     synchronized (state) {
@@ -90,7 +90,7 @@ public final class FileCommits implements BlockPlace {
     contents.forEach(this::upload);
   }
 
-  /** On a thread of the object store: must not block. */
+  /** Handles the end of an upload. Runs on an object store thread and must not block. */
   private void uploaded(PendingBlock block, @Nullable Throwable failure) {
 
     Window window;
@@ -128,7 +128,9 @@ public final class FileCommits implements BlockPlace {
     state.attemptFailed(block, failure);
   }
 
-  /** A block that fills its pages goes on in the cache; the pages of others are free now. */
+  /**
+   * Moves a block that densely fills its pages into the cache, and frees the pages of any other.
+   */
   public void keepOrRelease(PendingBlock block, Window window, boolean good) {
     List<Page> pages = window.pages();
     if (good && window.isDense()) {
@@ -157,7 +159,9 @@ public final class FileCommits implements BlockPlace {
   }
 
   /**
-   * @param blocksMin uploaded ones that are worth a commit while others are still to come
+   * Returns whether a commit should start.
+   *
+   * @param blocksMin the number of uploaded blocks that justifies a commit while more are to come
    */
   public boolean isCommitDue(int blocksMin) {
     synchronized (state) {
@@ -165,11 +169,11 @@ public final class FileCommits implements BlockPlace {
     }
   }
 
-  /** Commits soon, on another thread. */
+  /** Schedules a commit on a background thread. */
   public void begin() {
     synchronized (state) {
       if (state.commitQueued || state.retry.isPaused()) {
-        return; // all threads may be waiting for a metaserver
+        return; // queue it only once: all threads may be waiting for a metaserver
       }
       state.commitQueued = true;
     }
@@ -177,7 +181,8 @@ public final class FileCommits implements BlockPlace {
   }
 
   /**
-   * Begins a commit if one is due: uploads that ended while there could be none have begun none.
+   * Schedules a commit if one is due. Uploads that completed while commits were blocked have not
+   * scheduled one.
    */
   @Override
   public void lookAgain() {
@@ -190,7 +195,7 @@ public final class FileCommits implements BlockPlace {
     boolean due;
     synchronized (state) {
       state.commitQueued = false;
-      due = isCommitDue(1); // it may have been written to while this was waiting
+      due = isCommitDue(1); // more may have been written while this task was queued
     }
     try {
       while (due && commitUploaded()) {
@@ -212,7 +217,7 @@ public final class FileCommits implements BlockPlace {
     try {
       commitAll();
     } finally {
-      lookAgain(); // what was uploaded during our commits has begun none
+      lookAgain(); // uploads that completed during these commits have not scheduled one
     }
   }
 
@@ -245,10 +250,10 @@ public final class FileCommits implements BlockPlace {
   }
 
   /**
-   * Until when a wait is worth while. Uploads take turns with those of all files: while this file
-   * waits for its turn, the time counts from the last upload of any.
+   * Returns the deadline for waiting. Uploads share a queue with those of all files, so while this
+   * file is queued, the timeout counts from the last completed upload of any file.
    *
-   * @param before until when it was
+   * @param before the previous deadline
    */
   public long stuckAt(long before) {
     synchronized (state) {
@@ -264,9 +269,9 @@ public final class FileCommits implements BlockPlace {
   }
 
   /**
-   * Commits the blocks at the head of the queue that are uploaded, in one request.
+   * Commits the uploaded blocks at the head of the queue in one request.
    *
-   * @return whether there were any, and they are committed
+   * @return whether there were any and they were committed
    */
   private boolean commitUploaded() throws RefusedException {
     awaitSession();
@@ -297,7 +302,7 @@ public final class FileCommits implements BlockPlace {
           state.attributes.committed(attributes);
           chunks.committed(after, commit.getChunksList());
           if (commit.getRepeated()) {
-            chunks.forget(); // newer extents may lie over those of the first attempt
+            chunks.forget(); // newer extents may hide those of the first attempt
           }
           state.pending.removeAll(blocks);
           policy.committedUpTo(blocks.get(blocks.size() - 1));
@@ -318,12 +323,15 @@ public final class FileCommits implements BlockPlace {
     return true;
   }
 
-  /** A commit that is not sent for lack of a session is not in doubt afterwards. */
+  /**
+   * Waits for a session first, so that a commit that cannot be sent without one does not end up in
+   * doubt.
+   */
   private void awaitSession() throws RefusedException {
     synchronized (state) {
       PendingBlock first = state.pending.queue.peekFirst();
       if (first == null || !first.goesThrough()) {
-        return; // the metaserver can always tell whether a block of a journal is committed
+        return; // the metaserver can always determine whether a journaled block is committed
       }
     }
     try {
@@ -336,7 +344,7 @@ public final class FileCommits implements BlockPlace {
     }
   }
 
-  /** Null: there is nothing to commit. */
+  /** Returns the next commit to send; null if there is nothing to commit. */
   @GuardedBy("state")
   private @Nullable Commit nextCommit() {
     Commit again = unanswered;
@@ -352,19 +360,21 @@ public final class FileCommits implements BlockPlace {
     blocks.forEach(block -> block.sent = true);
     CommitExtents.Builder request =
         PendingBlocks.commit(inode, blocks)
-            .setChanged(state.changed); // programs have seen it, and must not see it change
+            .setChanged(state.changed); // applications have seen this ctime, and it must not change
     policy.prepare(blocks, request);
     chunks.tellBorn(request::setBorn);
     return new Commit(blocks, request);
   }
 
   /**
-   * @param refused null: it failed by a defect
+   * Handles a failed commit.
+   *
+   * @param refused null if it failed because of a bug
    */
   @GuardedBy("state")
   private void commitFailed(Commit commit, @Nullable RefusedException refused) {
     if (!state.pending.contains(commit.blocks.get(0))) {
-      return; // dropped meanwhile
+      return; // dropped concurrently
     }
     if (refused == null || WriteRetry.isPermanent(refused)) {
       log.error(
@@ -379,7 +389,7 @@ public final class FileCommits implements BlockPlace {
     }
   }
 
-  // ---- other changes, in order with what was written ----
+  // ---- other changes, ordered with the writes ----
 
   @Override
   public WriteState.@Nullable Uncommitted uncommitted() {

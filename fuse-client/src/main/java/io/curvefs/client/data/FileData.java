@@ -26,11 +26,11 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The bytes of one file that is open or has something to commit, shared by all its handles.
- * Thread-safe.
+ * The data of one object-backed file that is open or has uncommitted writes. Shared by all its
+ * handles. Thread-safe.
  */
 public final class FileData implements FileContent {
-  /** Chunks of one request that makes a hole. */
+  /** The maximum number of chunks in one hole-punching request. */
   private static final int HOLES_PER_REQUEST = 1000;
 
   private final InodeId inode;
@@ -43,7 +43,9 @@ public final class FileData implements FileContent {
 
   private final FileReadAhead readAhead;
 
-  /** Shared by all handles: the kernel's page cache deals one stream's requests out among them. */
+  /**
+   * Shared by all handles, because the kernel's page cache spreads one stream's requests over them.
+   */
   private final AtomicReference<@Nullable ReadStream> stream = new AtomicReference<>();
 
   FileData(
@@ -71,7 +73,8 @@ public final class FileData implements FileContent {
   public void opened(NamespaceClient.Opened opened) {
     int born = opened.attributes().born();
     if (chunks.born() >= 0 && chunks.born() < born) {
-      commits.vanished(); // the metadata was put back from a copy, and the id given to a new file
+      // the metadata was restored from a backup, and the inode ID was reused for a new file
+      commits.vanished();
     }
     chunks.isBorn(Math.max(chunks.born(), born));
     chunks.opened(opened.attributes(), opened.chunks(), opened.asked());
@@ -102,7 +105,8 @@ public final class FileData implements FileContent {
     if (attributes.length() == 0) {
       return null;
     }
-    chunks.requireVersion(attributes.dataVersion()); // older blocks are not that version's
+    // blocks of an older version must not be used for this one
+    chunks.requireVersion(attributes.dataVersion());
     if (attributes.length() < WholeFile.BYTES_MIN) {
       return copyOfOnlyBlock((int) attributes.length());
     }
@@ -119,7 +123,7 @@ public final class FileData implements FileContent {
       List<BlockId> blocks = Blocks.wholeOnly(chunks.extents(0), length);
       return blocks.size() == 1 ? store.cache().localCopy(blocks.get(0)) : null;
     } catch (RefusedException e) {
-      return null; // the reads will say why
+      return null; // the reads will report the error
     }
   }
 
@@ -242,7 +246,10 @@ public final class FileData implements FileContent {
             uncommitted.attributes());
   }
 
-  /** Waits for the commit of what is frozen. What is lost instead is told to its writers alone. */
+  /**
+   * Waits until the sealed blocks are committed. If they are dropped instead, only their writers
+   * get the error.
+   */
   void awaitSeen() throws IOException {
     try {
       commits.awaitCommitted();
@@ -253,12 +260,15 @@ public final class FileData implements FileContent {
     }
   }
 
-  /** Whether it has to be kept although nobody has it open. */
+  /** Returns whether the file must be retained even when it is not open. */
   boolean hasPending() {
     return written.hasPending();
   }
 
-  /** The last handle is gone; what is not durable by now is lost, and the log says so. */
+  /**
+   * Called after the last handle is closed. Data that is not durable is dropped, and the loss is
+   * logged.
+   */
   void abandon() {
     writer.abandon();
     readAhead.releaseAll();
@@ -272,7 +282,8 @@ public final class FileData implements FileContent {
 
   void flushOlderThan(Duration age) {
     writer.flushOlderThan(age);
-    commits.lookAgain(); // of a file that stays open, others see what has waited long enough
+    // makes sufficiently old writes to a file that stays open visible to other mounts
+    commits.lookAgain();
   }
 
   @Override

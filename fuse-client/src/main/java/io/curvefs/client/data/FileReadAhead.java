@@ -27,7 +27,7 @@ final class FileReadAhead {
   private final BlockCache cache;
   private final AtomicInteger streamedFiles;
 
-  /** With the part of the file that each block holds. */
+  /** The held blocks, each with the file range that it covers. */
   @GuardedBy("this")
   private final Map<BlockId, FileRange> held = new HashMap<>();
 
@@ -45,7 +45,9 @@ final class FileReadAhead {
   private int added;
 
   /**
-   * @param streamedFiles counts the files of the mount that have a share
+   * Creates the read-ahead state of a file.
+   *
+   * @param streamedFiles the mount-wide count of files that have a share
    */
   FileReadAhead(BlockCache cache, AtomicInteger streamedFiles) {
     this.cache = cache;
@@ -58,7 +60,7 @@ final class FileReadAhead {
     return new ReadStreams.Limits(window, share, STREAM_BYTES, stream.readAheadBytesMax());
   }
 
-  /** A stream is about to read or to prefetch a block. */
+  /** Holds a block that a stream is about to read or prefetch. */
   synchronized void hold(BlockId id, FileRange range, ReadStream stream) {
     lastReadNanos = System.nanoTime();
     if (!isStreamed) {
@@ -87,7 +89,7 @@ final class FileReadAhead {
     return isNew;
   }
 
-  /** To be called every second. */
+  /** Renews the held blocks, or releases them if the file is idle. Must be called every second. */
   synchronized void renew() {
     if (isStreamed && System.nanoTime() - lastReadNanos > IDLE_NANOS) {
       releaseAll();

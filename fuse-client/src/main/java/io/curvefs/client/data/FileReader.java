@@ -18,14 +18,17 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads one file: the committed extents, over them what is being uploaded, over that what is
- * gathered. Thread-safe.
+ * Reads one file by overlaying three layers: committed extents, then blocks being uploaded, then
+ * dirty data. Thread-safe.
  */
 final class FileReader {
-  /** A block up to this size is fetched whole, whatever is asked of it. */
+  /** Blocks up to this size are always fetched whole. */
   private static final int SMALL_BLOCK_BYTES = 256 << 10;
 
-  /** Looks at the extents anew when an object is gone: compacted, or truncated by another mount. */
+  /**
+   * A read refetches the extents and retries if an object is missing after a compaction or another
+   * mount's truncate.
+   */
   private static final int ATTEMPTS = 4;
 
   private static final ByteBuffer ZEROS = ByteBuffer.allocateDirect(128 << 10).asReadOnlyBuffer();
@@ -35,7 +38,7 @@ final class FileReader {
   private final ChunkMap chunks;
   private final FileReadAhead readAhead;
 
-  /** One read, with what its stream has made of it. */
+  /** One read, with the read-ahead advice from its stream. */
   private record Read(ReadStream stream, long fileLength, ReadStreams.Advice advice) {}
 
   FileReader(FileStore store, WriteState state, ChunkMap chunks, FileReadAhead readAhead) {
@@ -53,7 +56,8 @@ final class FileReader {
     Read read = new Read(stream, fileLength, readAhead(stream, offset, length, fileLength));
     int from = dst.position();
     List<Gathering.Gathered> gathered;
-    synchronized (state) { // before the extents are looked at: bytes may leave for those meanwhile
+    // copy before fetching the extents: dirty data may move into them concurrently
+    synchronized (state) {
       gathered = state.active.copy(offset, length);
     }
     for (int attempt = 1; ; attempt++) {
@@ -129,7 +133,7 @@ final class FileReader {
     }
   }
 
-  /** The committed extents of a chunk with those that are sent on top of them. */
+  /** Returns a chunk's committed extents, overlaid with those of its pending blocks. */
   private List<Extent> extents(int chunk) throws RefusedException {
     while (true) {
       long before;
@@ -141,7 +145,7 @@ final class FileReader {
       List<Extent> committed = chunks.extents(chunk);
       synchronized (state) {
         if (state.generation != before) {
-          continue; // a block has moved from one list to the other
+          continue; // a block has moved from pending to committed
         }
       }
       if (sent.isEmpty()) {
@@ -153,7 +157,10 @@ final class FileReader {
     }
   }
 
-  /** Fills dst from a block that is being uploaded; false when it is not one of those. */
+  /**
+   * Fills dst from a block that is being uploaded. Returns false if the block is not pending in
+   * memory.
+   */
   private boolean readPending(BlockId id, int offset, ByteBuffer dst) {
     synchronized (state) {
       PendingBlock block = state.pending.find(id);
@@ -213,12 +220,18 @@ final class FileReader {
     }
   }
 
-  /** What a disk of this host has is as near in parts: a run may be a record, and end soon. */
+  /**
+   * Returns whether to fetch the whole block. A block on a local disk is as cheap to read in
+   * ranges, and a short sequential run may be a single record.
+   */
   private boolean isWorthWhole(BlockId id, boolean goesOn) {
     return goesOn || !store.cache().isOnDisk(id);
   }
 
-  /** Blocks that are being uploaded are in memory anyway, so only the others matter here. */
+  /**
+   * Prefetches a range. Only committed blocks matter, since those being uploaded are already in
+   * memory.
+   */
   private void prefetch(ReadStream stream, FileRange range, boolean goesOn) {
     try {
       long at = range.offset();
@@ -240,7 +253,7 @@ final class FileReader {
         at += to - from;
       }
     } catch (RefusedException e) {
-      // The read itself will say so.
+      // The read itself will report the error.
     }
   }
 }

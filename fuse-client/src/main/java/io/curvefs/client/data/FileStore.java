@@ -13,9 +13,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
 /**
- * What all open files of a mount share: where their bytes go and come from.
+ * The dependencies shared by all open object-backed files of a mount.
  *
- * @param background runs commits that nobody waits for
+ * @param background runs commits that no caller waits for
  */
 public record FileStore(
     NamespaceClient namespace,

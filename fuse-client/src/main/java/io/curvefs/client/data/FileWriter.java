@@ -22,8 +22,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes of one file: gathered in windows, and frozen into blocks that a {@link BlockPlace} makes
- * durable. Thread-safe; the file's lock is never held over a request.
+ * Buffers one file's writes in {@link Window}s and seals them into blocks, which a {@link
+ * BlockPlace} makes durable. Thread-safe; the file's lock is never held during a request.
  */
 final class FileWriter implements WriteBuffer.Writer {
   private static final Logger log = LoggerFactory.getLogger(FileWriter.class);
@@ -41,9 +41,9 @@ final class FileWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * Takes bytes in; waits while the write buffer is full.
+   * Buffers a write, blocking while the write buffer is full.
    *
-   * <p>A write of up to a window's size is accepted whole or not at all.
+   * <p>A write of up to one block's size is accepted entirely or not at all.
    *
    * @param failuresSeen see {@link io.curvefs.client.content.FileContent#write}
    */
@@ -64,14 +64,17 @@ final class FileWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Returns the numbers of the windows to send now, in order. */
+  /**
+   * Copies the data into the dirty blocks, and returns the numbers of those to upload now, in
+   * order.
+   */
   private List<Long> put(
       long offset, ByteBuffer src, int length, Deque<Page> pages, long failuresSeen)
       throws RefusedException {
     synchronized (state) {
       state.requireNoFailureSince(failuresSeen);
       if (!state.hasUndurable()) {
-        state.firstWriteNanos = System.nanoTime(); // what is durable is not waiting
+        state.firstWriteNanos = System.nanoTime(); // durable data does not count toward the age
       }
       List<Long> due = new ArrayList<>();
       long end = offset + length;
@@ -95,7 +98,10 @@ final class FileWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** The write has been accepted: what cannot be sent now stays dirty. */
+  /**
+   * Uploads dirty blocks. The write has already been accepted, so those that cannot be sent now
+   * stay dirty.
+   */
   private void sendWindows(List<Long> numbers) {
     try {
       for (long number : numbers) {
@@ -106,7 +112,7 @@ final class FileWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Freezes and sends a window, if it is still there; returns the bytes sent. */
+  /** Seals and uploads a dirty block if it still exists, and returns the bytes sent. */
   @CanIgnoreReturnValue
   private int sendWindow(long number) throws RefusedException {
     SliceId fresh = store.sliceIds().next();
@@ -140,7 +146,7 @@ final class FileWriter implements WriteBuffer.Writer {
     return sent;
   }
 
-  /** Makes a window into a block that waits to be committed after those before it. */
+  /** Seals a dirty block and queues it to be committed after the earlier ones. */
   @GuardedBy("state")
   private PendingBlock freeze(long number, Window window, SliceId fresh) {
     state.active.remove(number);
@@ -172,14 +178,14 @@ final class FileWriter implements WriteBuffer.Writer {
     PendingBlock block =
         new PendingBlock(
             id, Layout.chunkIndex(windowStart), extents, fileEnd, state.changed, window);
-    if (state.active.isEmpty()) { // a time that was set by hand is of all that was written
+    if (state.active.isEmpty()) { // an explicitly set mtime applies to all data written so far
       block.mtime = state.mtime;
     }
     place.take(block);
     return block;
   }
 
-  /** The slice that a block at this place of the file would continue, within one chunk. */
+  /** Returns the slice that a block at this file offset would continue, within the same chunk. */
   @GuardedBy("state")
   private WriteState.@Nullable OpenSlice sliceEndingAt(long fileOffset) {
     return state.openSlice != null
@@ -189,7 +195,7 @@ final class FileWriter implements WriteBuffer.Writer {
         : null;
   }
 
-  /** Nobody will ask for a flush again: what is not durable is lost. */
+  /** Called when no further flush will be requested. Data that is not durable is dropped. */
   void abandon() {
     synchronized (state) {
       place.abandon();
@@ -197,7 +203,7 @@ final class FileWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Sends and commits what has been waiting for too long, or is due for a retry. */
+  /** Uploads and commits data that has been dirty for too long or is due for a retry. */
   void flushOlderThan(Duration age) {
     synchronized (state) {
       boolean young =
@@ -224,7 +230,7 @@ final class FileWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Returns once everything written before is durable. */
+  /** Returns once all earlier writes are durable. */
   void flush() throws IOException {
     boolean written;
     synchronized (state) {
@@ -238,7 +244,7 @@ final class FileWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Returns once everything written before is in the object store and committed. */
+  /** Returns once all earlier writes are in the object store and committed. */
   void drain() throws IOException {
     send();
     place.awaitCommitted();

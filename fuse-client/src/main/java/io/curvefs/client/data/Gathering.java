@@ -10,14 +10,14 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
-/** What is being written to one file, by number of the window in it. Its file's lock guards it. */
+/** The unsealed write buffers of one file, by block number. Guarded by the file's lock. */
 public final class Gathering {
   private final TreeMap<Long, Window> windows = new TreeMap<>();
 
   /**
-   * Bytes that a writer had gathered.
+   * A copy of dirty data.
    *
-   * @param at where in the range that was asked for
+   * @param at its offset within the requested range
    */
   record Gathered(int at, ByteBuffer bytes) {}
 
@@ -25,7 +25,7 @@ public final class Gathering {
     return windows.isEmpty();
   }
 
-  /** The window of this number, made when it is missing. */
+  /** Returns the dirty block with this number, creating it if necessary. */
   Window at(long number) {
     return windows.computeIfAbsent(number, n -> new Window());
   }
@@ -34,14 +34,14 @@ public final class Gathering {
     return windows.get(number);
   }
 
-  /** The numbers of all windows, in order. */
+  /** Returns the numbers of all dirty blocks, in order. */
   List<Long> numbers() {
     return List.copyOf(windows.keySet());
   }
 
   /**
-   * A window's number, after those of the windows that a sequential writer left on its way there.
-   * Committed without them, the window would leave a hole in the file.
+   * Returns a block's number, preceded by those of the adjacent dirty blocks that a sequential
+   * writer left before it. Committing the block without them would leave a hole in the file.
    */
   List<Long> leadingUpTo(long number) {
     long first = number;
@@ -59,7 +59,7 @@ public final class Gathering {
     windows.remove(number);
   }
 
-  /** Drops everything. */
+  /** Drops all dirty data and releases its pages. */
   void release(WriteBuffer buffer) {
     for (Window window : windows.values()) {
       buffer.release(window.pages());
@@ -67,7 +67,7 @@ public final class Gathering {
     windows.clear();
   }
 
-  /** Where in the file the last byte of it ends; 0: there is none. */
+  /** Returns the file offset where the dirty data ends; 0 if there is none. */
   public long end() {
     Map.Entry<Long, Window> last = windows.lastEntry();
     if (last == null) {
@@ -81,7 +81,7 @@ public final class Gathering {
     return windows.subMap(offset / Window.BYTES, true, (end - 1) / Window.BYTES, true);
   }
 
-  /** Copies of what is there of a range. */
+  /** Returns copies of the dirty data in a range. */
   public List<Gathered> copy(long offset, int length) {
     List<Gathered> found = new ArrayList<>();
     long end = offset + length;
@@ -98,7 +98,7 @@ public final class Gathering {
     return found;
   }
 
-  /** Copies what is there over the bytes of a range. */
+  /** Copies the dirty data in a range over the destination. */
   void overlay(long offset, ByteBuffer dst, int dstFrom, int length) {
     long end = offset + length;
     for (Map.Entry<Long, Window> entry : within(offset, end).entrySet()) {

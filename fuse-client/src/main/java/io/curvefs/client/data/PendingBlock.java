@@ -8,37 +8,40 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One object on its way to the store, and the extents that will refer to it. Its file's lock guards
- * it.
+ * A sealed but uncommitted block, and the extents that will reference it. Guarded by its file's
+ * lock.
  */
 public final class PendingBlock {
-  /** Tag and length before an extent. */
+  /** The protobuf tag and length that precede an extent. */
   private static final int EXTENT_FRAME_BYTES = 2;
 
   public final BlockId id;
   public final int chunk;
 
-  /** In order of their place in the file. */
+  /** The extents, in file order. */
   public final List<Extent> extents;
 
-  /** Where in the file the last byte of the block ends. */
+  /** The file offset where the block's data ends. */
   public final long fileEnd;
 
-  /** What the file's modification time becomes with it. */
+  /** The file's modification time once this block is committed. */
   public Timestamp mtime;
 
-  /** When the last of its bytes was written. */
+  /** When its data was last written. */
   public final Timestamp changed;
 
-  /** The bytes, until they are uploaded or durable elsewhere; then null. */
+  /** The data; null once it is uploaded or durable elsewhere. */
   public @Nullable Window window;
 
-  /** Its place in the order of sending; what replaces it has the same. */
+  /** Its sequence number in the upload order. A replacement block has the same number. */
   public long turn;
 
   public boolean uploaded;
 
-  /** {@link WriteState#attemptsFailed} after its last failure; 0: none, or it succeeded since. */
+  /**
+   * The value of {@link WriteState#attemptsFailed} after its last failure; 0 if it has not failed
+   * or has succeeded since.
+   */
   public long failedAttempt;
 
   /** An upload from memory has failed at least once. */
@@ -47,10 +50,10 @@ public final class PendingBlock {
   /** No upload is in flight: the next flush starts one. */
   boolean awaitsRetry;
 
-  /** Was part of a commit that was sent, perhaps by an earlier mount. */
+  /** Whether it was included in a commit that was sent, possibly by an earlier mount. */
   public boolean sent;
 
-  /** What a place in front of the bucket notes of a block. */
+  /** The state that a stage in front of the bucket, such as the journal, keeps for a block. */
   public interface Custody {
     boolean holdsBlock();
   }
@@ -74,19 +77,19 @@ public final class PendingBlock {
   }
 
   /**
-   * Whether it goes from memory to the bucket, and is durable when it is committed. Others are held
-   * by what stands in front of the bucket.
+   * Returns whether the block is uploaded directly from memory, and so is durable only once
+   * committed. Other blocks are held by a stage in front of the bucket.
    */
   public boolean goesThrough() {
     return !custody.holdsBlock();
   }
 
-  /** What its extents take in a commit, with what is around each of them. */
+  /** Returns the serialized size of its extents in a commit, including framing. */
   long commitBytes() {
     return extents.stream().mapToLong(one -> one.getSerializedSize() + EXTENT_FRAME_BYTES).sum();
   }
 
-  /** Its bytes, which must still be here. */
+  /** Returns the data, which must still be in memory. */
   public Window requireWindow() {
     if (window == null) {
       throw new IllegalStateException("the data of block " + id + " was already released");
@@ -94,7 +97,7 @@ public final class PendingBlock {
     return window;
   }
 
-  /** Fills dst from the bytes of the block; false when they are not here any more. */
+  /** Fills dst from the block's data. Returns false if the data is no longer in memory. */
   boolean read(int offset, ByteBuffer dst) {
     Window held = window;
     if (held == null) {

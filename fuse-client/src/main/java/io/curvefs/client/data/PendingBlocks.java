@@ -16,12 +16,14 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Blocks of one file that are frozen but not committed, in the order of freezing. Those that
- * something in front of the bucket holds come first: behind one that goes through from memory
- * nothing is held, so that what a failure loses is an end of the queue. The file's lock guards it.
+ * One file's sealed but uncommitted blocks, in sealing order. Blocks staged in front of the bucket
+ * come first, and none follows a write-through block, so a failure loses only a suffix of the
+ * queue. Guarded by the file's lock.
  */
 public final class PendingBlocks {
-  /** Of extents in one commit: far below what a metaserver takes as one request. */
+  /**
+   * The maximum size of the extents in one commit, well below a metaserver's request size limit.
+   */
   private static final long COMMIT_BYTES_MAX = 8 << 20;
 
   public final Deque<PendingBlock> queue = new ArrayDeque<>();
@@ -36,18 +38,18 @@ public final class PendingBlocks {
     queue.add(block);
   }
 
-  /** The turn of the block that was added last. */
+  /** Returns the sequence number of the most recently added block. */
   public long lastTurn() {
     return lastTurn;
   }
 
-  /** The one that was added last, unless it may be part of a commit already; else null. */
+  /** Returns the most recently added block, or null if it may already be part of a commit. */
   @Nullable PendingBlock lastUnsent() {
     PendingBlock last = queue.peekLast();
     return last == null || last.sent ? null : last;
   }
 
-  /** Whether some are left of those up to a turn. */
+  /** Returns whether any block up to a sequence number is still pending. */
   public boolean hasUpTo(long turn) {
     PendingBlock first = queue.peekFirst();
     return first != null && first.turn <= turn;
@@ -66,38 +68,38 @@ public final class PendingBlocks {
     queue.removeIf(gone::contains);
   }
 
-  /** Whether some go through from memory to the object store. */
+  /** Returns whether any block is write-through, that is, uploaded directly from memory. */
   public boolean hasGoingThrough() {
     return hasGoingThrough(lastTurn);
   }
 
-  /** Whether some of those up to a turn do. */
+  /** Returns whether any block up to a sequence number is write-through. */
   public boolean hasGoingThrough(long turn) {
     return queue.stream().anyMatch(block -> block.goesThrough() && block.turn <= turn);
   }
 
-  /** Those whose upload from memory is to be started again. */
+  /** Returns the blocks whose upload from memory must be retried. */
   List<PendingBlock> awaitingRetry() {
     return queue.stream().filter(block -> block.awaitsRetry).toList();
   }
 
-  /** Drops the end of the queue that goes through. */
+  /** Drops the write-through suffix of the queue. */
   void dropGoingThrough() {
     List<PendingBlock> kept = queue.stream().takeWhile(block -> !block.goesThrough()).toList();
     queue.clear();
     queue.addAll(kept);
   }
 
-  /** How many at the head are uploaded. */
+  /** Returns the number of uploaded blocks at the head of the queue. */
   public int uploadedPrefix() {
     return (int) queue.stream().takeWhile(block -> block.uploaded).count();
   }
 
   /**
-   * What one commit may take: uploaded ones at the head, all going through or none, as many as one
-   * request has room for.
+   * Returns the blocks for one commit: uploaded blocks at the head, either all write-through or all
+   * staged, up to the request size limit.
    *
-   * @param countMax most blocks
+   * @param countMax the maximum number of blocks
    */
   public List<PendingBlock> committable(int countMax) {
     List<PendingBlock> blocks = new ArrayList<>();
@@ -117,7 +119,7 @@ public final class PendingBlocks {
     return blocks;
   }
 
-  /** Whether the oldest goes through from memory, and is not uploaded yet. */
+  /** Returns whether the oldest block is write-through and not yet uploaded. */
   boolean isOnItsWay() {
     PendingBlock first = queue.peekFirst();
     return first != null && first.goesThrough() && !first.uploaded;
@@ -142,13 +144,15 @@ public final class PendingBlocks {
     return null;
   }
 
-  /** Where the bytes of all of them end in the file; 0: there are none. */
+  /** Returns the highest file offset at which a block ends; 0 if there are none. */
   public long end() {
     return queue.stream().mapToLong(block -> block.fileEnd).max().orElse(0);
   }
 
   /**
-   * @param blocks not empty
+   * Builds the commit request for the blocks.
+   *
+   * @param blocks must not be empty
    */
   public static CommitExtents.Builder commit(InodeId inode, List<PendingBlock> blocks) {
     TreeMap<Integer, ChunkExtents.Builder> byChunk = new TreeMap<>();

@@ -7,27 +7,30 @@ import io.curvefs.id.SliceId;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * New slice ids: the session's id and a counter, so that nobody has to be asked. The counter goes
- * on in the next session, for a thread may use the last one late. It begins at the time of day: a
- * session's number may come again when metadata was put back from a copy and is served by
- * metaservers of which some are older, or after more than a session a second. Thread-safe.
+ * Generates slice IDs from the session ID and a counter, without contacting a metaserver. The
+ * counter continues across sessions, because a thread may still use the previous session. It starts
+ * at the current time, because a session ID can be reused after a restore from a backup if some
+ * metaservers run an older version, or if more than one session per second was created.
+ * Thread-safe.
  */
 public final class SliceIds {
-  /** How many numbers there are; 0 is none. */
+  /** The number of counter values; 0 is not used. */
   private static final long COUNT = 0xFFFF_FFFFL;
 
   private final Sessions sessions;
   private final long first;
   private final AtomicLong given = new AtomicLong();
 
-  /** Tells the current session. */
+  /** Supplies the current session. */
   @FunctionalInterface
   interface Sessions {
     SessionId current() throws RefusedException;
   }
 
   /**
-   * @param first where the counter begins, 0 or more
+   * Creates a generator.
+   *
+   * @param first the initial counter value, 0 or more
    */
   SliceIds(Sessions sessions, long first) {
     this.sessions = sessions;

@@ -11,25 +11,25 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 
 /**
- * Has the disk cache keep files whole, for their next open. That takes as long as it takes to name
- * every block, so each file is told of in the background, and once at a time however often it is
- * opened. Thread-safe.
+ * Asks the disk cache to store files whole, for their next open. This requires listing every block,
+ * so it runs in the background, with at most one task per file however often it is opened.
+ * Thread-safe.
  */
 final class WholeFiles {
-  /** Who waits longer is told of after a later open. */
+  /** The queue limit. Further files are skipped until a later open. */
   static final int WAITING_MAX = 1000;
 
   private final Disk disk;
   private final Executor background;
   private final Set<WholeFile> waiting = ConcurrentHashMap.newKeySet();
 
-  /** Keeps the part of a file that begins at an offset; see {@code BlockCache.keepWhole}. */
+  /** Stores the part of a file that starts at an offset; see {@code BlockCache.keepWhole}. */
   @FunctionalInterface
   interface Disk {
     boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks);
   }
 
-  /** The chunks of a file as they are in one data version, none once there is another. */
+  /** Supplies a file's chunks at one data version, or none if the version has changed. */
   @FunctionalInterface
   interface Chunks {
     List<Extent> extentsAt(long dataVersion, int index) throws RefusedException;

@@ -11,28 +11,28 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * 4 MiB of a file, aligned, that are being written: pages where something was written, and which
- * bytes that was. One thread at a time.
+ * The dirty data in one aligned 4 MiB range of a file: the pages that were written to, and the
+ * written byte ranges. Not thread-safe.
  */
 public final class Window {
   static final int BYTES = Layout.BLOCK_BYTES;
 
-  /** Each becomes an extent, of at most 30 bytes in a commit. */
+  /** The maximum number of ranges. Each becomes an extent of at most 30 bytes in a commit. */
   private static final int RANGES_MAX = 65_536;
 
   private final @Nullable Page[] pages = new Page[BYTES / PagePool.PAGE_BYTES];
   private final DirtyRanges dirty = new DirtyRanges();
 
-  /** Pages that a write of this range may need. */
+  /** Returns the number of pages that a write of this range may need. */
   static int pagesTouched(int from, int length) {
     return (from + length - 1) / PagePool.PAGE_BYTES - from / PagePool.PAGE_BYTES + 1;
   }
 
   /**
-   * Takes bytes in.
+   * Copies data into the block.
    *
-   * @param from where in the window
-   * @param spare pages to take from where one is missing; at least as many as the range touches
+   * @param from the offset within the block
+   * @param spare supplies missing pages; must hold at least as many as the range touches
    */
   void put(int from, ByteBuffer src, int length, Deque<Page> spare) {
     int done = 0;
@@ -53,12 +53,12 @@ public final class Window {
     dirty.add(from, from + length);
   }
 
-  /** What was written of a range. */
+  /** Returns the written parts of a range. */
   List<DirtyRanges.Range> written(int from, int to) {
     return dirty.within(from, to);
   }
 
-  /** Copies what was written of a range over what is there. */
+  /** Copies the written parts of a range over the destination. */
   void overlay(int from, int to, ByteBuffer dst, int dstFrom) {
     for (DirtyRanges.Range part : dirty.within(from, to)) {
       int at = dstFrom + part.from() - from;
@@ -85,7 +85,10 @@ public final class Window {
     return pieces;
   }
 
-  /** Whether it is to be sent: full, or of so many parts that its extents fill a commit. */
+  /**
+   * Returns whether the block should be uploaded: it is full, or has enough ranges to fill a
+   * commit.
+   */
   boolean isReady() {
     return isFull() || dirty.count() >= RANGES_MAX;
   }
@@ -102,14 +105,14 @@ public final class Window {
     return dirty.all();
   }
 
-  /** All written bytes, in order, as they are in the pages. */
+  /** Returns views of all written data in the pages, in order. */
   public List<ByteBuffer> content() {
     List<ByteBuffer> content = new ArrayList<>();
     dirty.all().forEach(range -> content.addAll(pieces(range)));
     return content;
   }
 
-  /** The pages that hold something, in order. */
+  /** Returns the allocated pages, in order. */
   public List<Page> pages() {
     List<Page> held = new ArrayList<>();
     for (Page page : pages) {
@@ -120,7 +123,7 @@ public final class Window {
     return held;
   }
 
-  /** Whether the written bytes fill the pages from the beginning, without a gap. */
+  /** Returns whether the written data is contiguous from offset 0. */
   boolean isDense() {
     List<DirtyRanges.Range> all = dirty.all();
     return all.size() == 1 && all.get(0).from() == 0;

@@ -14,8 +14,8 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What of one file is written and not committed. Its monitor is the file's lock: who uses the
- * fields holds it, never over a request, and wakes those who wait when something has changed.
+ * The uncommitted writes of one file. Its monitor is the file's lock: hold it to access the fields,
+ * never hold it during a request, and notify waiters after a change.
  */
 public final class WriteState {
   private final FileStore store;
@@ -28,53 +28,55 @@ public final class WriteState {
   @GuardedBy("this")
   public final PendingBlocks pending = new PendingBlocks();
 
-  /** The slice that the next block may continue; null: none. */
+  /** The slice that the next block may continue; null if there is none. */
   @GuardedBy("this")
   public @Nullable OpenSlice openSlice;
 
   @GuardedBy("this")
   public boolean committing;
 
-  /** A flush of what has been waiting for too long is under way. */
+  /** Whether a background flush of aged data is in progress. */
   @GuardedBy("this")
   boolean flushingOld;
 
-  /** End of everything written since the last commit; 0: nothing. */
+  /** The end offset of the data written since the last commit; 0 if there is none. */
   @GuardedBy("this")
   public long writtenEnd;
 
-  /** When something was last written, or set that goes with it. */
+  /** The time of the last write, or of the last attribute change attached to it. */
   @GuardedBy("this")
   public Timestamp changed = Timestamp.getDefaultInstance();
 
-  /** What the modification time will be: of the last write, unless it was set by hand since. */
+  /**
+   * The modification time to commit: that of the last write, unless it was set explicitly since.
+   */
   @GuardedBy("this")
   public Timestamp mtime = Timestamp.getDefaultInstance();
 
-  /** There are some only while something is written and not committed. */
+  /** Non-empty only while there are uncommitted writes. */
   @GuardedBy("this")
   public final AttributesToCommit attributes = new AttributesToCommit();
 
-  /** When the oldest of what is gathered or goes through was written, at the latest. */
+  /** An upper bound for when the oldest dirty or write-through data was written. */
   @GuardedBy("this")
   public long firstWriteNanos;
 
-  /** Whoever flushes next has written, or another handle has. */
+  /** Whether any handle has written since the last flush. */
   @GuardedBy("this")
   boolean writtenSinceFlush;
 
-  /** A commit is about to be begun in the background. */
+  /** Whether a background commit is queued. */
   @GuardedBy("this")
   public boolean commitQueued;
 
   @GuardedBy("this")
   final WriteRetry retry = new WriteRetry(System::nanoTime);
 
-  /** Uploads and commits that have failed and are retried. */
+  /** The number of upload and commit attempts that failed and will be retried. */
   @GuardedBy("this")
   private long attemptsFailed;
 
-  /** Why the last of them failed. */
+  /** The error of the last failed attempt. */
   @GuardedBy("this")
   private String attemptFailure = "";
 
@@ -82,20 +84,23 @@ public final class WriteState {
   @GuardedBy("this")
   private long failures;
 
-  /** Grows whenever what a reader sees of the pending blocks changes. */
+  /** Incremented whenever the pending blocks change in a way that readers can see. */
   @GuardedBy("this")
   public long generation;
 
-  /** A slice of whole blocks so far, whose last one ends at this place of the file. */
+  /**
+   * A slice that so far has only full blocks, the last of which ends at file offset {@code
+   * fileEnd}.
+   */
   public record OpenSlice(SliceId id, int length, long fileEnd) {}
 
   /**
-   * What is written and not committed, as attributes show it.
+   * The effect of uncommitted writes on the attributes.
    *
-   * @param end where the last of it ends in the file
-   * @param mtime what the modification time will be
-   * @param changed when the last of it was written or set
-   * @param attributes that were set
+   * @param end the file offset where they end
+   * @param mtime the modification time to commit
+   * @param changed the time of the last write or attribute change
+   * @param attributes the attributes that were set
    */
   public record Uncommitted(
       long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
@@ -106,7 +111,7 @@ public final class WriteState {
     this.chunks = chunks;
   }
 
-  /** Drops everything that is not durable; the handles that are open now fail from here on. */
+  /** Drops all data that is not durable. Handles that are open now fail from then on. */
   @GuardedBy("this")
   public void fail() {
     failures++;
@@ -122,7 +127,10 @@ public final class WriteState {
     notifyAll();
   }
 
-  /** The block is uploaded from memory, or dropped. Its pages become the caller's. */
+  /**
+   * Ends a block's upload from memory, after success or when it is dropped. The caller takes
+   * ownership of its pages.
+   */
   @GuardedBy("this")
   Window endUpload(PendingBlock block) {
     Window window = block.requireWindow();
@@ -133,7 +141,7 @@ public final class WriteState {
     return window;
   }
 
-  /** The upload or commit of a block has failed. It stays dirty; those who wait for it fail. */
+  /** Records a failed upload or commit. The block stays dirty, and callers waiting for it fail. */
   @GuardedBy("this")
   public void attemptFailed(PendingBlock block, Throwable cause) {
     block.failedAttempt = ++attemptsFailed;
@@ -146,8 +154,10 @@ public final class WriteState {
   }
 
   /**
-   * @param before {@link #attemptsFailed} when the caller began to wait
-   * @param turn of the last block that it waits for
+   * Fails if an attempt for an awaited block has failed.
+   *
+   * @param before {@link #attemptsFailed} when the caller started waiting
+   * @param turn the sequence number of the last awaited block
    */
   @GuardedBy("this")
   public void requireNoFailedAttemptSince(long before, long turn) throws RefusedException {
@@ -159,13 +169,13 @@ public final class WriteState {
     }
   }
 
-  /** Whether something is gathered, or goes through: a failure would lose it. */
+  /** Returns whether there is dirty or write-through data, which a failure would lose. */
   @GuardedBy("this")
   public boolean hasUndurable() {
     return !active.isEmpty() || pending.hasGoingThrough();
   }
 
-  /** Some blocks are not pending any more. */
+  /** Updates the state after blocks were removed from the pending queue. */
   @GuardedBy("this")
   public void gone() {
     if (pending.isEmpty() && active.isEmpty()) {
@@ -197,7 +207,7 @@ public final class WriteState {
     }
   }
 
-  /** Waits for a change; false when the time is over. */
+  /** Waits for a change. Returns false if the deadline has already passed. */
   @GuardedBy("this")
   public boolean changesBefore(long until) throws RefusedException {
     long left = until - System.nanoTime();
@@ -213,29 +223,35 @@ public final class WriteState {
     }
   }
 
-  /** Until when a wait that begins now is worth while. */
+  /** Returns the deadline for a wait that starts now. */
   public long stuckAt() {
     return System.nanoTime() + store.buffer().patience().toNanos();
   }
 
-  /** Whether something is gathered, or sent and not committed. */
+  /** Returns whether there is dirty data or a sealed but uncommitted block. */
   synchronized boolean hasPending() {
     return !active.isEmpty() || !pending.isEmpty();
   }
 
   /**
-   * Where everything written since the last commit ends, and when; null: nothing is uncommitted.
+   * Returns the end offset and times of the writes since the last commit; null if nothing is
+   * uncommitted.
    */
   public synchronized @Nullable Uncommitted uncommitted() {
     return writtenEnd == 0 ? null : new Uncommitted(writtenEnd, mtime, changed, attributes.get());
   }
 
-  /** Whether attributes wait for a commit: others must not overtake them. */
+  /**
+   * Returns whether attribute changes are waiting for a commit. Later changes must not overtake
+   * them.
+   */
   synchronized boolean hasAttributes() {
     return !attributes.isEmpty();
   }
 
-  /** Of the block that what is written next goes into, or of one before. */
+  /**
+   * Returns a lower bound for the sequence number of the block that will receive the next write.
+   */
   synchronized long nextTurn() {
     return pending.lastTurn() + 1;
   }

@@ -17,60 +17,69 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What this mount may repeat without asking. The leader of a raft group changes nothing of it
- * before this mount has {@link #forget forgotten} it, or its lease has run out. Pure but for the
- * clock. Thread-safe.
+ * Tracks the read leases of this mount; leased metadata may be served from the cache. A Raft
+ * group's leader does not change leased metadata until this mount has {@link #forget invalidated}
+ * it or the lease has expired. Performs no I/O and depends only on the clock. Thread-safe.
  */
 public final class HeldLeases implements AutoCloseable {
-  /** Of the time that the leader grants: clocks may differ in their rate by a tenth. */
+  /**
+   * The fraction of the granted lease duration that is used, allowing for a 10% difference in clock
+   * rates.
+   */
   private static final double SHARE = 0.9;
 
-  /** Inodes share them: at worst, one is asked for that need not be. */
+  /**
+   * The number of hash buckets. Inodes share buckets; a collision at worst causes an unnecessary
+   * request.
+   */
   private static final int CELLS = 1 << 16;
 
   /**
-   * A change that was not answered for so long may have been made, and others may have seen it: the
-   * group is asked for everything meanwhile.
+   * A mutation without a response for this long may have been applied and seen by other mounts.
+   * Until the response arrives, all reads of that group bypass the cache.
    */
   static final Duration LATE = Duration.ofSeconds(1);
 
-  /** When no answer came to a change, it may still be made for a while: requests have an end. */
+  /**
+   * How long a timed-out mutation may still be applied. The period is finite because requests have
+   * deadlines.
+   */
   static final Duration DOUBT = Duration.ofMinutes(1);
 
   private final LongSupplier nanoTime;
 
-  /** How often something was to be forgotten. */
+  /** The sequence number of the latest invalidation. */
   private final AtomicLong count = new AtomicLong();
 
-  /** The number of the last {@link #forget}, by hash of the inode. */
+  /** The sequence number of the last {@link #forget}, by inode hash. */
   private final AtomicLongArray forgotten = new AtomicLongArray(CELLS);
 
-  /** The same for {@link #answered}. */
+  /** The sequence number of the last {@link #answered}, by inode hash. */
   private final AtomicLongArray changed = new AtomicLongArray(CELLS);
 
-  /** By group, the changes that this mount has asked for and knows nothing of yet. */
+  /** This mount's in-flight mutations, by Raft group. */
   private final Map<GroupId, Unanswered> unanswered = new ConcurrentHashMap<>();
 
-  /** The number of the last {@link #forgetAll}. */
+  /** The sequence number of the last {@link #forgetAll}. */
   private volatile long allForgotten;
 
-  /** Of each group the newest one, which may be over. */
+  /** The newest lease of each group, which may have expired. */
   @GuardedBy("this")
   private final Map<GroupId, Lease> leases = new HashMap<>();
 
-  /** Whose leases they are. */
+  /** The session that owns the leases. */
   @GuardedBy("this")
   private @Nullable SessionId session;
 
   @GuardedBy("this")
   private boolean closed;
 
-  /** Of one raft group's leader. */
+  /** A lease granted by one Raft group's leader. */
   private static final class Lease {
     final long number;
     volatile long end;
 
-    /** It is not taken again before this time; null: at any. */
+    /** No new lease is accepted before this time. Null if there is no such restriction. */
     final @Nullable Long doubtedUntil;
 
     Lease(long number, long end, @Nullable Long doubtedUntil) {
@@ -81,7 +90,7 @@ public final class HeldLeases implements AutoCloseable {
   }
 
   private static final class Unanswered {
-    /** In the order in which they were asked for. */
+    /** In the order in which they were sent. */
     @GuardedBy("this")
     private final Set<Change> changes = new LinkedHashSet<>();
 
@@ -103,7 +112,10 @@ public final class HeldLeases implements AutoCloseable {
     }
   }
 
-  /** A change of a group that this mount asks for; {@link #answered} or {@link #doubt} follows. */
+  /**
+   * An in-flight mutation sent by this mount. Must be completed with {@link #answered} or {@link
+   * #doubt}.
+   */
   public final class Change {
     private final GroupId group;
     private final Question question;
@@ -120,13 +132,16 @@ public final class HeldLeases implements AutoCloseable {
     }
   }
 
-  /** A question to a group, from before it was sent. */
+  /**
+   * The lease and invalidation state captured before a request is sent, used to check whether its
+   * response is still valid.
+   */
   public final class Question {
     private final Unanswered unanswered;
     private final @Nullable Lease lease;
     private final long forgets;
 
-    /** The number of the last {@link #answered} that the answer shows. */
+    /** The sequence number of the last {@link #answered} that the response reflects. */
     private final long changes;
 
     private Question(Unanswered unanswered, @Nullable Lease lease, long forgets, long changes) {
@@ -136,27 +151,31 @@ public final class HeldLeases implements AutoCloseable {
       this.changes = changes;
     }
 
-    /** Number of the lease that it is asked under; 0: none. */
+    /** Returns the number of the lease under which the request was sent, or 0 if none. */
     public long lease() {
       return lease == null ? 0 : lease.number;
     }
 
-    /** Whether another mount has changed the inode since, or names in it. */
+    /**
+     * Whether another mount has changed the inode or its directory entries since the request was
+     * sent.
+     */
     public boolean isForgotten(InodeId inode) {
       return forgotten.get(cell(inode)) > forgets;
     }
 
-    /** Whether what was answered of an inode is true until now. */
+    /** Whether the response is still valid for the inode. */
     public boolean holds(InodeId inode) {
       return changed.get(cell(inode)) <= changes && holdsNames(inode);
     }
 
     /**
-     * Whether what was answered of the names in a directory is true until now, but for those that
-     * this mount has changed.
+     * Whether the response is still valid for the directory's entries, except those that this mount
+     * has changed.
      */
     public boolean holdsNames(InodeId directory) {
-      // In this order: a lease that runs now did so when nothing was forgotten.
+      // Order matters: a lease that is valid now was also valid during the preceding invalidation
+      // check.
       if (lease == null || forgotten.get(cell(directory)) > forgets || allForgotten > forgets) {
         return false;
       }
@@ -166,14 +185,17 @@ public final class HeldLeases implements AutoCloseable {
   }
 
   /**
-   * @param nanoTime a clock that goes on while the host is suspended
+   * Creates an empty set of leases.
+   *
+   * @param nanoTime a clock that keeps running while the host is suspended
    */
   public HeldLeases(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
   }
 
   /**
-   * To be taken before a question is sent, and kept with what the leader has leased of its answer.
+   * Captures the lease state. Call before sending a request, and store the result with the leased
+   * part of the response.
    */
   public synchronized Question ask(GroupId group) {
     long now = count.get();
@@ -184,7 +206,9 @@ public final class HeldLeases implements AutoCloseable {
     return unanswered.computeIfAbsent(group, absent -> new Unanswered());
   }
 
-  /** The same for a change, which nobody will tell this mount to forget. */
+  /**
+   * Like {@link #ask}, for a mutation. The leader sends this mount no recall for its own mutations.
+   */
   public Change change(GroupId group) {
     Change change = new Change(group, ask(group));
     unansweredOf(group).add(change);
@@ -195,16 +219,17 @@ public final class HeldLeases implements AutoCloseable {
     return inode.hashCode() & (CELLS - 1);
   }
 
-  /** Answers of an inode count no more, those that are still on their way included. */
+  /** Invalidates all responses about an inode, including those still in flight. */
   public void forget(InodeId inode) {
     forgotten.accumulateAndGet(cell(inode), count.incrementAndGet(), Math::max);
   }
 
   /**
-   * A change was answered: what was known of the inodes counts no more, but for the names in them.
+   * Completes a mutation and invalidates the cached state of the inodes, except their directory
+   * entries.
    *
-   * @param inodes that it has changed
-   * @return what tells whether the answer is still true
+   * @param inodes the inodes that the mutation changed
+   * @return a stamp for checking whether the response is still valid
    */
   public Question answered(Change change, Collection<InodeId> inodes) {
     long number = count.incrementAndGet();
@@ -214,12 +239,15 @@ public final class HeldLeases implements AutoCloseable {
     return new Question(question.unanswered, question.lease, question.forgets, number);
   }
 
-  /** All answers count no more. */
+  /** Invalidates all responses. */
   public synchronized void forgetAll() {
     allForgotten = count.incrementAndGet();
   }
 
-  /** A change will not be answered: it may have been made, or still be. */
+  /**
+   * Marks a mutation that got no response as in doubt: it may have been applied, or may be applied
+   * later.
+   */
   public synchronized void doubt(Change change) {
     GroupId group = change.group;
     change.question.unanswered.remove(change);
@@ -229,7 +257,7 @@ public final class HeldLeases implements AutoCloseable {
     leases.put(group, new Lease(held == null ? 0 : held.number, now, now + DOUBT.toNanos()));
   }
 
-  /** Leases of other sessions are over from now on. */
+  /** Switches to the given session and releases the leases of any other session. */
   public synchronized void use(SessionId current) {
     if (!current.equals(session)) {
       leases.values().forEach(this::letGo);
@@ -239,21 +267,21 @@ public final class HeldLeases implements AutoCloseable {
   }
 
   /**
-   * When a lease ends for this mount, on the clock.
+   * Returns the local clock time at which a lease expires for this mount.
    *
-   * @param asked when it was asked for, on the clock
-   * @param runs how long it runs for the leader from then on
+   * @param asked the clock time at which the lease was requested
+   * @param runs the lease duration granted by the leader
    */
   public static long end(long asked, Duration runs) {
     return asked + (long) (runs.toNanos() * SHARE);
   }
 
   /**
-   * Takes a lease, or its renewal.
+   * Accepts a lease or a renewal.
    *
-   * @param owner that has asked; it counts if it is still in use
-   * @param number grows with each lease of the group; an older one is passed over
-   * @param end on the clock
+   * @param owner the requesting session; the lease is ignored unless it is the current session
+   * @param number increases with each lease of the group; an older lease is ignored
+   * @param end the expiry, in clock time
    */
   public synchronized void take(SessionId owner, GroupId group, long number, long end) {
     if (closed || !owner.equals(session)) {
@@ -278,15 +306,15 @@ public final class HeldLeases implements AutoCloseable {
     }
   }
 
-  /** Whether a group's lease runs now. */
+  /** Whether this mount holds an unexpired lease of the group. */
   public synchronized boolean hasLease(GroupId group) {
     Lease held = leases.get(group);
     return held != null && held.end - nanoTime.getAsLong() > 0;
   }
 
   /**
-   * Lets go of a group's lease, and takes none any more that is not newer than this number: a new
-   * leader is about to be told so.
+   * Releases a group's lease and stops accepting leases that are not newer than this number. Called
+   * before confirming the release to a new leader.
    */
   public synchronized void letGo(GroupId group, long number) {
     Lease held = leases.get(group);
@@ -297,7 +325,7 @@ public final class HeldLeases implements AutoCloseable {
     }
   }
 
-  /** Lets go of all leases, and takes none any more. */
+  /** Releases all leases and accepts no new ones. */
   @Override
   public synchronized void close() {
     closed = true;

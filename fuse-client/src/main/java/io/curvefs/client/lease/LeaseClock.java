@@ -3,8 +3,8 @@ package io.curvefs.client.lease;
 import io.curvefs.libc.LibC;
 
 /**
- * The clock that leases are measured by. It goes on while the host is suspended, as the
- * metaservers' clocks do; {@link System#nanoTime} stands still. Thread-safe.
+ * The clock for lease expiry. Unlike {@link System#nanoTime}, it keeps running while the host is
+ * suspended, as the metaservers' clocks do. Thread-safe.
  */
 public final class LeaseClock {
   /** {@code CLOCK_BOOTTIME}. */
@@ -14,7 +14,7 @@ public final class LeaseClock {
 
   private LeaseClock() {}
 
-  /** Nanoseconds since some moment; only differences mean anything. */
+  /** Returns nanoseconds since an arbitrary origin; only differences are meaningful. */
   public static long nanos() {
     long[] time = new long[2];
     LibC.INSTANCE.clock_gettime(SINCE_BOOT, time);

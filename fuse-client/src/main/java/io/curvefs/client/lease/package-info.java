@@ -1,4 +1,7 @@
-/** What a mount may answer without asking, and the clock of leases. Knows no request. */
+/**
+ * Tracks which cached metadata a mount may serve under its leases, and provides the lease clock.
+ * Independent of the RPC layer.
+ */
 @NullMarked
 package io.curvefs.client.lease;
 

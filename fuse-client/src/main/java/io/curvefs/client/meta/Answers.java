@@ -6,7 +6,7 @@ import io.curvefs.rpc.RefusalReply;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
-/** Waits for answers, which come within the deadline they were asked with. */
+/** Waits for RPC responses. No timeout is needed here because each request has its own deadline. */
 final class Answers {
   private Answers() {}
 

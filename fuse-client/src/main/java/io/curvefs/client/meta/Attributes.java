@@ -11,17 +11,18 @@ import io.curvefs.proto.Timestamp;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An inode as stat(2) shows it, at one version.
+ * The stat(2) attributes of one version of an inode.
  *
  * @param mode permission bits, 0 to 07777
- * @param length bytes
- * @param parent inode of a directory's parent; 0 for others
- * @param version grows with every change of the inode
- * @param dataVersion grows when the bytes change
+ * @param length the size in bytes
+ * @param parent the parent inode of a directory; 0 for other types
+ * @param version increases with every change of the inode
+ * @param dataVersion increases when the file's data changes
  * @param allocated bytes that are backed by objects or blocks
- * @param poolSet where blocks of the file, or of files created in the directory, come from; empty:
- *     the file system's default
- * @param born tells it from an inode that had the id before metadata was put back from a copy
+ * @param poolSet the poolset that supplies blocks for the file, or for files created in the
+ *     directory; empty for the file system's default
+ * @param born the generation, which distinguishes this inode from one that had the same id before
+ *     metadata was restored from a backup
  */
 public record Attributes(
     InodeId id,
@@ -74,12 +75,12 @@ public record Attributes(
         inode.getExtras());
   }
 
-  /** Bytes that it counts for quotas. */
+  /** Returns the bytes charged against quotas. */
   public long charge() {
     return Charges.bytes(type, length, extras);
   }
 
-  /** Bytes that are backed, or promised by fallocate(2). */
+  /** Returns the bytes that are backed by storage or preallocated by fallocate(2). */
   public long taken() {
     return allocated + extras.getUnwritten();
   }
@@ -92,22 +93,26 @@ public record Attributes(
     return type == FileType.REGULAR;
   }
 
-  /** Whether only its owner and theirs may remove entries, as in {@code /tmp}. */
+  /**
+   * Whether only the owner of the directory or of an entry may remove that entry, as in {@code
+   * /tmp}.
+   */
   public boolean isSticky() {
     return (mode & STICKY) != 0;
   }
 
-  /** The same without a name. */
+  /** Returns a copy with a link count of 0. */
   Attributes removed() {
     Timestamp mtime = Timestamp.newBuilder().setSeconds(mtimeSeconds).setNanos(mtimeNanos).build();
     return with(0, length, allocated, mtime, null, SetAttributes.getDefaultInstance());
   }
 
   /**
-   * The same with what has been written and set here but not committed yet. A file that has only
-   * that counts as backed: without blocks tar(1) takes every byte for zero.
+   * Returns a copy that includes this mount's uncommitted writes and attribute changes. A file with
+   * only uncommitted data is reported as allocated, because tar(1) treats a file without blocks as
+   * all zeros.
    *
-   * @param set mode, owner and access time, as far as they were set
+   * @param set the uncommitted mode, owner and access time, if any
    */
   public Attributes withUncommitted(
       long newLength, Timestamp mtime, Timestamp changed, SetAttributes set) {

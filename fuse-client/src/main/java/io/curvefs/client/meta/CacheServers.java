@@ -12,8 +12,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Which memcached servers the mounts of the file system share and the key with which they sign what
- * they put there, as last heard, and who is to be told of changes. Thread-safe.
+ * Holds the latest known list of memcached servers shared by the file system's mounts and the key
+ * for signing cached values, and notifies listeners of changes. Thread-safe.
  */
 final class CacheServers {
   private static final Logger log = LoggerFactory.getLogger(CacheServers.class);
@@ -24,7 +24,7 @@ final class CacheServers {
   @GuardedBy("this")
   private Consumer<List<CacheServer>> listener = servers -> {};
 
-  /** Empty: the cluster is open. */
+  /** Empty if authentication is disabled. */
   @GuardedBy("this")
   private ByteString key = ByteString.EMPTY;
 
@@ -32,7 +32,8 @@ final class CacheServers {
   private Consumer<byte[]> keyListener = none -> {};
 
   /**
-   * The listener hears of the key if there is one, now or later; before servers that come with it.
+   * Sets the listener for the signing key. It is called as soon as a key is known, and before the
+   * servers from the same update are reported.
    */
   synchronized void listenForKey(Consumer<byte[]> newListener) {
     keyListener = newListener;
@@ -41,7 +42,10 @@ final class CacheServers {
     }
   }
 
-  /** A routing without a key takes none away: who signs goes on with it. */
+  /**
+   * Applies a routing update. An update without a key keeps the current key, so a mount that signs
+   * continues to sign.
+   */
   synchronized void update(Routing routing) {
     if (!routing.getCacheKey().isEmpty() && !routing.getCacheKey().equals(key)) {
       key = routing.getCacheKey();
@@ -50,14 +54,16 @@ final class CacheServers {
     use(routing.getCacheCluster());
   }
 
-  /** The listener hears of what is known now, then of each change, in order. */
+  /** Sets the listener. It is called with the current servers, then with each change, in order. */
   synchronized void listen(Consumer<List<CacheServer>> newListener) {
     listener = newListener;
     newListener.accept(latest);
   }
 
   /**
-   * @param cluster without servers: the file system uses none
+   * Switches to a memcached cluster.
+   *
+   * @param cluster has no servers if the file system does not use memcached
    */
   private synchronized void use(CacheCluster cluster) {
     List<CacheServer> servers = cluster.getServersList();

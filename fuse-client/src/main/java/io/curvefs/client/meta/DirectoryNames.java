@@ -20,14 +20,17 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Directories whose names are all known, because they have been listed whole under a lease, and
- * every change since was made here: listing them asks nobody, nor does creating files in them. For
- * as long as names may be answered without asking, those can be listed too that somebody has walked
- * ahead of others. Also asks for pages of directories whose names are looked up one by one, once
- * single requests have cost about as much. Thread-safe.
+ * Caches complete directory listings. If a directory was fully listed under a lease and only this
+ * mount has changed it since, listing it and looking up names before a create need no request. A
+ * directory prefetched by a tree walk is also listed from the cache until the entry timeout
+ * expires. When names are looked up one by one, a page of the listing is prefetched once the
+ * lookups have cost about as much as that page. Thread-safe.
  */
 final class DirectoryNames {
-  /** Most directories are small, or have just been made. */
+  /**
+   * The cost of the first page, in lookups. It is low because most directories are small or newly
+   * created.
+   */
   static final int FIRST_PRICE = 2;
 
   static final int FIRST_NAMES = 64;
@@ -37,12 +40,14 @@ final class DirectoryNames {
 
   static final int NAMES = 256;
 
-  /** Of a name that was taken away here: a page that is on its way may still have it. */
+  /**
+   * Tombstone for an entry that this mount removed; an in-flight page may still contain the entry.
+   */
   private static final Dentry GONE = Dentry.getDefaultInstance();
 
   private static final int DIRECTORY_WEIGHT = 16;
 
-  /** Directories share counters of changes. */
+  /** The number of change counters, which directories share by hash. */
   private static final int STRIPES = 1024;
 
   private final Pages pages;
@@ -51,7 +56,10 @@ final class DirectoryNames {
   private final Cache<InodeId, Directory> directories;
   private final AtomicLongArray changes = new AtomicLongArray(STRIPES);
 
-  /** What is asked for together. Answers are remembered by who asks. */
+  /**
+   * Fetches a page of a listing. The implementation also caches the entries and attributes in the
+   * response.
+   */
   interface Pages {
     MetaClient.Answer list(InodeId directory, ByteString after, int max) throws RefusedException;
   }
@@ -60,7 +68,7 @@ final class DirectoryNames {
     @GuardedBy("this")
     private int lookups;
 
-    /** Whether a page is asked for on behalf of lookups. */
+    /** Whether a prefetch triggered by lookups is in flight. */
     @GuardedBy("this")
     private boolean isAsking;
 
@@ -77,39 +85,39 @@ final class DirectoryNames {
     @GuardedBy("this")
     private boolean isWhole;
 
-    /** The names up to there, and others that were made here. */
+    /** The entries up to {@code end}, plus later ones created by this mount. */
     @GuardedBy("this")
     private final TreeMap<ByteString, Dentry> names =
         new TreeMap<>(ByteString.unsignedLexicographicalComparator());
 
-    /** Of the first page; null: that was not leased. */
+    /** The lease stamp of the first page, or null if that page was not leased. */
     @GuardedBy("this")
     private HeldLeases.@Nullable Question leased;
 
     @GuardedBy("this")
     private long since;
 
-    /** Whether it was begun by somebody who walks it ahead of others. */
+    /** Whether the listing was started by a prefetching tree walk. */
     @GuardedBy("this")
     private boolean isWalked;
 
-    /** Of the directory, when the first page was listed. */
+    /** The directory's version when the first page was listed. */
     @GuardedBy("this")
     private long version;
 
-    /** Pages that were asked for before it began anew count no more. */
+    /** Counts resets. Pages requested before the last reset are discarded. */
     @GuardedBy("this")
     private int beginnings;
 
-    /** Whether what is known may still be added to. */
+    /** Whether the cached entries are still valid, so that further pages may be added. */
     @GuardedBy("this")
     private boolean isTrue(InodeId directory, long now, long keptNanos) {
       return leased != null ? leased.holdsNames(directory) : now - since < keptNanos;
     }
 
     /**
-     * A page is about to be asked for. With the first one it begins anew: what was made here before
-     * is in it, or is gone again.
+     * Prepares for a page request. A request for the first page resets the listing, because that
+     * page reflects all earlier changes by this mount.
      */
     @GuardedBy("this")
     private void ask(
@@ -158,16 +166,17 @@ final class DirectoryNames {
       }
     }
 
-    /** Whether all names are known. */
+    /** Whether the listing is complete and covered by a valid lease. */
     @GuardedBy("this")
     private boolean isKnown(InodeId directory) {
       return isWhole && leased != null && leased.holdsNames(directory);
     }
 
     /**
-     * Whether all names are known as of a while ago, and that is good enough.
+     * Whether the listing is complete, was prefetched by a walk, and is recent enough to serve
+     * without a lease.
      *
-     * @param last what is known of the directory, however old
+     * @param last the directory's last cached attributes, regardless of age
      */
     @GuardedBy("this")
     private boolean isFresh(
@@ -181,8 +190,10 @@ final class DirectoryNames {
   }
 
   /**
-   * @param kept how long names may be answered that are not leased: then a directory begins anew
-   * @param namesMax how many names are remembered, about
+   * Creates an empty cache.
+   *
+   * @param kept how long unleased entries may be served before the directory's listing is reset
+   * @param namesMax the approximate maximum number of cached entries
    */
   DirectoryNames(Pages pages, Duration kept, int namesMax, LongSupplier nanoTime) {
     this.pages = pages;
@@ -202,9 +213,10 @@ final class DirectoryNames {
   }
 
   /**
-   * A name of the directory is not known.
+   * Handles a lookup miss in the directory, and prefetches a page if enough lookups have
+   * accumulated.
    *
-   * @return whether it may be by now
+   * @return whether a page was fetched, so that the name may now be cached
    */
   boolean lookUp(InodeId directory) {
     Directory known = directories.getIfPresent(directory);
@@ -232,7 +244,7 @@ final class DirectoryNames {
       listed(asked, pages.list(directory, asked.after, max));
       return true;
     } catch (RefusedException e) {
-      return false; // whoever asks for the name itself is told why
+      return false; // the individual lookup that follows reports the error
     } finally {
       synchronized (known) {
         known.isAsking = false;
@@ -244,12 +256,15 @@ final class DirectoryNames {
     return Math.floorMod(Long.hashCode(directory.value() * 0x9E3779B97F4A7C15L), STRIPES);
   }
 
-  /** Another number as soon as this mount has changed the names in a directory. */
+  /** Returns a counter that changes whenever this mount modifies the directory's entries. */
   long changesOf(InodeId directory) {
     return changes.get(stripe(directory));
   }
 
-  /** A name was asked for by itself, with an answer that is still good when others are needed. */
+  /**
+   * Counts an individual lookup whose response stays valid long enough to make prefetching
+   * worthwhile.
+   */
   void lookedUp(InodeId directory) {
     Directory known = directories.get(directory, absent -> new Directory());
     synchronized (known) {
@@ -257,7 +272,7 @@ final class DirectoryNames {
     }
   }
 
-  /** A page that somebody is about to ask for. */
+  /** A page request that is about to be sent. */
   static final class Asked {
     private final InodeId directory;
     private final Directory known;
@@ -273,9 +288,10 @@ final class DirectoryNames {
   }
 
   /**
-   * Somebody asks for the names behind one; {@link #listed} may follow.
+   * Registers a request for the entries after a name; {@link #listed} may follow.
    *
-   * @param isWalk whether it is for others, who may be told the same for a while
+   * @param isWalk whether this is a prefetching walk, whose result may be served to other callers
+   *     for a limited time
    */
   Asked ask(InodeId directory, ByteString after, boolean isWalk) {
     Directory known = directories.get(directory, absent -> new Directory());
@@ -298,16 +314,17 @@ final class DirectoryNames {
   }
 
   /**
-   * It has more names now. One that was given up stays so: it has not heard of all that was made.
+   * Updates the cache weight of a directory that has grown. An evicted directory is not reinserted,
+   * because it may have missed changes.
    */
   private void weigh(InodeId directory, Directory known) {
     directories.asMap().replace(directory, known, known);
   }
 
   /**
-   * This mount has changed what a name stands for.
+   * Records that this mount has changed a directory entry.
    *
-   * @param dentry null: nothing
+   * @param dentry the new entry, or null if it was removed
    */
   void changed(InodeId directory, ByteString name, @Nullable Dentry dentry) {
     Directory known = directories.getIfPresent(directory);
@@ -324,12 +341,18 @@ final class DirectoryNames {
     changed(directory);
   }
 
-  /** Comes last: who lists it now may have seen what was before. */
+  /**
+   * Increments the change counter. Must be called last, because a concurrent listing may have seen
+   * the previous state.
+   */
   private void changed(InodeId directory) {
     changes.incrementAndGet(stripe(directory));
   }
 
-  /** In one step within a directory: whoever lists it finds one of the names. */
+  /**
+   * Records a rename. Atomic within one directory, so that a concurrent listing sees one of the two
+   * names.
+   */
   void renamed(
       InodeId parent, ByteString name, InodeId newParent, ByteString newName, Dentry dentry) {
     Directory known = parent.equals(newParent) ? directories.getIfPresent(parent) : null;
@@ -345,7 +368,7 @@ final class DirectoryNames {
     }
   }
 
-  /** It is not known what this mount has made of the names in a directory. */
+  /** Invalidates a directory's listing after a change by this mount whose outcome is unknown. */
   void forget(InodeId directory) {
     Directory known = directories.getIfPresent(directory);
     if (known != null) {
@@ -356,7 +379,7 @@ final class DirectoryNames {
     changed(directory);
   }
 
-  /** What a name stands for; null: ask. */
+  /** Looks up a name. Returns null on a cache miss. */
   MetadataCache.@Nullable Found find(InodeId directory, ByteString name) {
     Directory known = directories.getIfPresent(directory);
     if (known == null) {
@@ -373,9 +396,9 @@ final class DirectoryNames {
   }
 
   /**
-   * The names behind one; null: ask.
+   * Returns the entries after a name, or null on a cache miss.
    *
-   * @param last what is known of the directory, however old
+   * @param last the directory's last cached attributes, regardless of age
    */
   NamespaceClient.@Nullable Page page(
       InodeId directory, ByteString after, @Nullable Attributes last) {
@@ -400,7 +423,7 @@ final class DirectoryNames {
     }
   }
 
-  /** Nothing that was asked for is remembered any more. */
+  /** Invalidates all cached listings. */
   void forgetAll() {
     directories.invalidateAll();
   }

@@ -17,21 +17,21 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Looks names up and lists directories, from memory where that is allowed. Where one name after the
- * other is wanted it asks for many together. Thread-safe.
+ * Looks up names and lists directories, from the cache where allowed. Batches requests when names
+ * are accessed sequentially. Thread-safe.
  */
 final class DirectoryReads {
-  /** Names that are asked for together for somebody who goes through a directory slowly. */
+  /** The number of entries prefetched for a process that iterates slowly over a directory. */
   private static final int SIBLINGS = 256;
 
-  /** How long names wait for attributes that another group has. */
+  /** How long a listing waits for attributes stored in another Raft group. */
   private static final Duration BESIDE_NAMES_MAX = Duration.ofSeconds(1);
 
   private final MetaClient meta;
   private final MetadataCache cache;
   private final DirectoryNames names;
 
-  /** Whether answers are good for long although they are not leased. */
+  /** Whether responses stay valid for a long time even without a lease. */
   private final boolean keepsAnswers;
 
   /** Whether only leased attributes prove that an inode is unchanged. */
@@ -40,7 +40,10 @@ final class DirectoryReads {
   private final Predicate<InodeId> isRemoved;
 
   /**
-   * @param isRemoved whether a directory was removed here: somebody may still work in it
+   * Creates the reader.
+   *
+   * @param isRemoved whether this mount removed a directory, which may still be a process's working
+   *     directory
    */
   DirectoryReads(
       MetaClient meta, MetaOptions options, MetadataCache cache, Predicate<InodeId> isRemoved) {
@@ -54,12 +57,12 @@ final class DirectoryReads {
             this::listAhead, options.entryTimeout(), options.knownFiles(), System::nanoTime);
   }
 
-  /** To be told of what this mount changes. */
+  /** Returns the listing cache, which must be notified of this mount's changes. */
   DirectoryNames names() {
     return names;
   }
 
-  /** Whether an answer is still good when somebody comes to need what was asked for with it. */
+  /** Whether a response stays valid long enough for prefetched data to be used. */
   private boolean lasts(HeldLeases.@Nullable Question leased) {
     return leased != null || keepsAnswers;
   }
@@ -90,7 +93,7 @@ final class DirectoryReads {
     return known.child();
   }
 
-  /** What a name leads to according to a lease, or null if no lease covers it. */
+  /** Returns the lookup result covered by a lease, or null if no lease covers the name. */
   MetadataCache.@Nullable Found leased(InodeId parent, ByteString name) {
     MetadataCache.Found found = cache.leasedName(parent, name);
     return found != null ? found : names.find(parent, name);
@@ -104,7 +107,10 @@ final class DirectoryReads {
         : cache.versionWithName(parent, name, child.id());
   }
 
-  /** See {@link NamespaceClient#leadsTo}. An inode's version grows when it loses a name. */
+  /**
+   * See {@link NamespaceClient#leadsTo}. An inode's version increases when one of its links is
+   * removed.
+   */
   boolean leadsTo(InodeId parent, ByteString name, InodeId child, long version)
       throws RefusedException {
     MetadataCache.Found found = leased(parent, name);
@@ -171,25 +177,30 @@ final class DirectoryReads {
   }
 
   /**
-   * Names of a listing are looked up one after the other, so slowly that what it brought is old:
-   * the next ones are asked for together.
+   * Prefetches the next entries of a listing whose names are looked up in order, but so slowly that
+   * the cached results have expired.
    */
   private void listFrom(InodeId parent, ByteString name, MetadataCache.Listing listing) {
     try {
       list(parent, before(name), SIBLINGS, listing);
     } catch (RefusedException e) {
-      // Who asks for the name itself is told why.
+      // The individual lookup that follows reports the error.
     }
   }
 
-  /** A name that sorts just before another: a listing from there on begins with that. */
+  /**
+   * Returns a name that sorts just before the given one, so that a listing after it starts with the
+   * given name.
+   */
   private static ByteString before(ByteString name) {
     int last = name.size() - 1;
     byte[] end = {(byte) (name.byteAt(last) - 1), (byte) 0xff};
     return name.substring(0, last).concat(UnsafeByteOperations.unsafeWrap(end));
   }
 
-  /** Attributes that a listing could not bring are asked for together, when the first is wanted. */
+  /**
+   * Fetches the attributes that a listing lacked in one batch, when the first of them is needed.
+   */
   private void askWithSiblings(InodeId wanted, MetadataCache.Listing listing, Duration max)
       throws RefusedException {
     if (cache.mayAnswer(wanted)) {
@@ -217,14 +228,15 @@ final class DirectoryReads {
     try {
       askWithSiblings(child, listing, BESIDE_NAMES_MAX);
     } catch (RefusedException e) {
-      return null; // names are shown although another group does not answer
+      return null; // list the entries even if another Raft group is unresponsive
     }
     return cache.listed(child);
   }
 
   /**
-   * A page, if the stats behind a listing would ask nothing either. Else it is asked for again,
-   * which brings them all: there may be more than is remembered.
+   * Returns a cached page, but only if the stat calls that follow a listing would also hit the
+   * cache. Otherwise returns null, because refetching the page also fetches all its attributes,
+   * which may have been evicted.
    */
   private NamespaceClient.@Nullable Page known(InodeId directory, ByteString after) {
     NamespaceClient.Page page = names.page(directory, after, cache.lastAttributes(directory));
@@ -238,7 +250,7 @@ final class DirectoryReads {
         : null;
   }
 
-  /** A page that nobody has asked for. */
+  /** Prefetches a page. */
   private MetaClient.Answer listAhead(InodeId directory, ByteString after, int max)
       throws RefusedException {
     long asked = cache.asking();
@@ -250,7 +262,7 @@ final class DirectoryReads {
   /**
    * See {@link NamespaceClient#list}.
    *
-   * @param max names, at most
+   * @param max the maximum number of entries
    */
   NamespaceClient.Page list(
       InodeId directory, ByteString after, int max, MetadataCache.Listing listing)
@@ -279,10 +291,10 @@ final class DirectoryReads {
   }
 
   /**
-   * Takes what a page has brought.
+   * Caches the entries and attributes of a page.
    *
    * @param listing see {@link MetadataCache#heard}
-   * @return inodes whose attributes it has not
+   * @return the inodes whose attributes the page lacks
    */
   private List<InodeId> heard(
       InodeId directory,
@@ -307,14 +319,17 @@ final class DirectoryReads {
     return elsewhere;
   }
 
-  /** A page; an empty one when the directory was removed here, and somebody works in it. */
+  /**
+   * Fetches a page. Returns an empty page if this mount removed the directory while a process still
+   * uses it.
+   */
   private MetaClient.Answer listed(InodeId directory, ByteString after, int max)
       throws RefusedException {
     try {
       MetaClient.Answer answer = meta.list(directory, after, max);
       if (answer.reply().getInodes(0).getNlink() > 0) {
         return answer;
-      } // else it is in the trash
+      } // otherwise the directory is in the trash
     } catch (RefusedException e) {
       if (e.refusal() != Refusal.ENOENT) {
         throw e;

@@ -11,8 +11,8 @@ import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 
 /**
- * Reads the attributes of an encoded {@link Inode}. A listing brings thousands: building the
- * messages first takes several times as long. One thread.
+ * Decodes attributes directly from a serialized {@link Inode}. A listing contains thousands of
+ * inodes, and building the messages first takes several times as long. Not thread-safe.
  */
 final class EncodedInode {
   private final CodedInputStream in;
@@ -45,7 +45,7 @@ final class EncodedInode {
     this.in = inode.newCodedInput();
   }
 
-  /** As {@link Attributes#of} of the inode that these bytes are. */
+  /** Equivalent to parsing the bytes and calling {@link Attributes#of}. */
   static Attributes attributes(ByteString inode) {
     EncodedInode read = new EncodedInode(inode);
     try {

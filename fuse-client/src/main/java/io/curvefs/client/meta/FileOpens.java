@@ -12,8 +12,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Opens files, for reading from memory where that is allowed. Where many are opened one by one it
- * asks for those beside them too. Thread-safe.
+ * Opens files, serving read-only opens from the cache where allowed. When many files are opened one
+ * by one, it prefetches adjacent inodes. Thread-safe.
  */
 final class FileOpens {
   private final MetaClient meta;
@@ -21,7 +21,7 @@ final class FileOpens {
   private final OpenCache openable;
   private final Neighbours neighbours = new Neighbours(this::know);
 
-  /** Whether answers may still be good when others need them. */
+  /** Whether responses stay valid long enough to make prefetching worthwhile. */
   private final boolean asksTogether;
 
   FileOpens(MetaClient meta, MetaOptions options, MetadataCache cache) {
@@ -42,7 +42,7 @@ final class FileOpens {
       if (known != null) {
         return known;
       }
-      meta.closed(inode); // it was changed or removed before it was held
+      meta.closed(inode); // the file was changed or removed before the open was recorded
     }
     return open(inode, false);
   }
@@ -61,9 +61,9 @@ final class FileOpens {
   }
 
   /**
-   * Opens a file as it is now: one request.
+   * Opens a file with one request, bypassing the cache.
    *
-   * @param toWrite the answer will soon be old
+   * @param toWrite whether the open is for writing, so that the response will soon be stale
    */
   NamespaceClient.Opened open(InodeId inode, boolean toWrite) throws RefusedException {
     MetaClient.Answer answer;
@@ -97,10 +97,10 @@ final class FileOpens {
   }
 
   /**
-   * Asks for files, see {@link NamespaceClient#files}.
+   * Fetches files; see {@link NamespaceClient#files}.
    *
-   * @param found takes them
-   * @return whether any of them can be opened from memory
+   * @param found receives the fetched files
+   * @return whether any of them can be opened from the cache
    */
   boolean ask(Collection<InodeId> inodes, int chunks, List<FileChunks> found)
       throws RefusedException {
@@ -116,7 +116,7 @@ final class FileOpens {
     return isOfUse;
   }
 
-  /** What is known of a file counts no more. */
+  /** Invalidates the cached open state of a file. */
   void forget(InodeId file) {
     openable.forget(file);
   }

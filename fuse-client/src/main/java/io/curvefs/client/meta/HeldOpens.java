@@ -16,17 +16,17 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What this mount holds open, as the metaservers are to know it: they keep a file that is unlinked
- * meanwhile. A close is told with the next beat; a close that overtakes a later open does not undo
- * it, because opens are numbered. What is only held, without having asked, is told with the next
- * beat, if it is still open then. Thread-safe.
+ * Tracks the files that this mount has open, for reporting to the metaservers, which retain a file
+ * that is unlinked while open. Closes are reported with the next heartbeat. Opens are numbered, so
+ * a delayed close report cannot cancel a later open. A file opened from the cache is reported with
+ * the next heartbeat if it is still open then. Thread-safe.
  */
 final class HeldOpens {
   private static final class State {
     int handles;
     long lastNumber;
 
-    /** Whether a metaserver may have heard of it, and is to hear of its end. */
+    /** Whether a metaserver may know of the open, so that the close must be reported. */
     boolean mayBeKnown;
   }
 
@@ -39,51 +39,62 @@ final class HeldOpens {
   @GuardedBy("this")
   private long lastNumber;
 
-  /** Files in {@link #open} that the metaservers may not know of. */
+  /** Files in {@link #open} that may not have been reported to the metaservers. */
   @GuardedBy("this")
   private final Set<InodeId> untold = new HashSet<>();
 
-  /** Removals of names under way. */
+  /** The number of in-flight requests that remove directory entries. */
   @GuardedBy("this")
   private int removals;
 
-  /** Messages under way that tell of those. */
+  /** The number of in-flight reports of open files. */
   @GuardedBy("this")
   private int telling;
 
-  /** Whether a message with closes is under way. */
+  /** Whether a report of closes is in flight. */
   @GuardedBy("this")
   private boolean closing;
 
   @GuardedBy("this")
   private long closingsEnded;
 
-  /** Opens whose answers have not come yet: the metaserver may know more than we do. */
+  /** The numbers of in-flight opens, which the metaserver may already have recorded. */
   @GuardedBy("this")
   private final TreeSet<Long> asking = new TreeSet<>();
 
   /**
-   * Number of the last open when {@link #whole} was last called, which leaves out {@link #asking}.
+   * The last open number at the latest call of {@link #whole}, whose result omits the opens in
+   * {@link #asking}.
    */
   @GuardedBy("this")
   private long lastInWhole;
 
-  /** A number for an open that is about to be asked for; {@link #answered} follows. */
+  /**
+   * Allocates a number for an open request that is about to be sent. Must be followed by {@link
+   * #answered}.
+   */
   synchronized long next() {
     asking.add(++lastNumber);
     return lastNumber;
   }
 
-  /** The open with this number was refused, or is {@link #opened} now. */
+  /**
+   * Completes the open with this number, which has either failed or been recorded by {@link
+   * #opened}.
+   */
   synchronized void answered(long number) {
     asking.remove(number);
   }
 
-  /** The open with this number was granted; by a former leader, if a new one has asked since. */
+  /**
+   * Records a successful open. If a new leader has since requested a full report, a former leader
+   * granted the open and it must be reported again.
+   */
   synchronized void opened(InodeId inode, long number) {
     State state = open.computeIfAbsent(inode, i -> new State());
     state.handles++;
-    // A later open may have come and gone before this one's answer: its close would end this too.
+    // A later open may have been closed before this response arrived; reporting that close would
+    // also close this open.
     Long closedSince = closed.remove(inode);
     long last = closedSince == null ? number : Math.max(number, closedSince);
     state.lastNumber = Math.max(state.lastNumber, last);
@@ -95,20 +106,23 @@ final class HeldOpens {
     }
   }
 
-  /** This mount is going to remove names: only the metaservers can tell whose files stay. */
+  /**
+   * Marks the start of a removal of directory entries. Only the metaservers can determine which
+   * files survive it.
+   */
   synchronized void removing() {
     removals++;
   }
 
-  /** After each {@link #removing}. */
+  /** Marks the end of a removal. Must follow each {@link #removing}. */
   synchronized void removed() {
     removals--;
   }
 
   /**
-   * Holds open what the metaservers may not know to be.
+   * Records an open locally, without a request to the metaservers.
    *
-   * @return false: ask them
+   * @return false if the caller must send an open request instead
    */
   synchronized boolean hold(InodeId inode) {
     State state = open.get(inode);
@@ -136,7 +150,7 @@ final class HeldOpens {
     }
   }
 
-  /** Everything held open, and the number up to which that is all. */
+  /** All open files, and the open number up to which the list is complete. */
   record Whole(List<OpenInode> opened, long upTo) {}
 
   synchronized Whole whole() {
@@ -146,7 +160,10 @@ final class HeldOpens {
     return new Whole(opened, asking.isEmpty() ? lastNumber : asking.first() - 1);
   }
 
-  /** Everything is about to be told, by {@link #whole}; {@link #toldWhole} follows. */
+  /**
+   * Marks the start of a full report built by {@link #whole}. Must be followed by {@link
+   * #toldWhole}.
+   */
   synchronized void tellWhole() {
     telling++;
   }
@@ -156,9 +173,9 @@ final class HeldOpens {
   }
 
   /**
-   * Closes that have not been told yet; they count as told from now on. None while opens are being
-   * told, which a close must not overtake; nor those behind an open whose answer has not come,
-   * which may be of the same file.
+   * Removes and returns the unreported closes. Returns none while a report of opens is in flight,
+   * because a close must not overtake it. Holds back closes numbered after an in-flight open, which
+   * may be for the same file.
    */
   synchronized List<OpenInode> takeClosed() {
     if (telling > 0) {
@@ -177,7 +194,7 @@ final class HeldOpens {
     return taken;
   }
 
-  /** After each {@link #takeClosed}: its message has been answered, or has failed. */
+  /** Marks the report of closes as completed or failed. Must follow each {@link #takeClosed}. */
   synchronized void closesTold() {
     if (closing) {
       closing = false;
@@ -186,12 +203,15 @@ final class HeldOpens {
     }
   }
 
-  /** How many messages with closes have ended. */
+  /** Returns the number of close reports that have completed or failed. */
   synchronized long closingsEnded() {
     return closingsEnded;
   }
 
-  /** Waits until the closes up to now have been told, or the deadline; not for later ones. */
+  /**
+   * Waits until the closes so far have been reported or the deadline expires. Does not wait for
+   * later closes.
+   */
   synchronized void awaitClosesTold(Deadline deadline) throws InterruptedException {
     long awaited = closingsEnded + (closing ? 1 : 0) + (closed.isEmpty() ? 0 : 1);
     while (closingsEnded < awaited && hasClosed() && deadline.left().toMillis() > 0) {
@@ -199,12 +219,12 @@ final class HeldOpens {
     }
   }
 
-  /** Whether the metaservers may take files for open that are closed. */
+  /** Whether the metaservers may still consider a closed file open. */
   synchronized boolean hasClosed() {
     return closing || !closed.isEmpty();
   }
 
-  /** Whether the file is open, and the metaservers may not know. */
+  /** Whether the file is open but may not have been reported to the metaservers. */
   synchronized boolean isUntold(@Nullable InodeId inode) {
     return inode != null && untold.contains(inode);
   }
@@ -213,7 +233,7 @@ final class HeldOpens {
     return !untold.isEmpty();
   }
 
-  /** All that the metaservers may not know to be open, to be told now; {@link #told} follows. */
+  /** Starts a report and returns all unreported opens. Must be followed by {@link #told}. */
   synchronized List<OpenInode> tellHeld() {
     telling++;
     List<OpenInode> held = new ArrayList<>();
@@ -227,7 +247,9 @@ final class HeldOpens {
   }
 
   /**
-   * @param known those of what {@link #tellHeld} gave that the metaservers know now
+   * Ends a report of opens.
+   *
+   * @param known the opens from {@link #tellHeld} that the metaservers acknowledged
    */
   synchronized void told(Collection<OpenInode> known) {
     telling--;
@@ -240,7 +262,7 @@ final class HeldOpens {
     }
   }
 
-  /** Telling of these closes failed. */
+  /** Requeues closes whose report failed. */
   synchronized void closedUntold(List<OpenInode> closes) {
     for (OpenInode inode : closes) {
       closed.merge(new InodeId(inode.getInode()), inode.getNumber(), Math::max);

@@ -23,28 +23,34 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps a lease of each raft group that is asked for anything: one question after the other, which
- * the group's leader answers when there is something to forget. Never blocks: a change that another
- * mount makes waits for this one. Thread-safe.
+ * Renews a lease for each Raft group that this mount uses, with back-to-back long polls that the
+ * leader completes early to recall cached metadata. Never blocks, because mutations by other mounts
+ * wait for this mount's acknowledgement. Thread-safe.
  */
 final class LeaseKeeper implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(LeaseKeeper.class);
 
-  /** A new leader hears of this mount as soon as there is one. */
+  /**
+   * The deadline of one poll, including retries. The retries reach a new leader as soon as it is
+   * elected.
+   */
   private static final Duration ASK_MAX = Duration.ofSeconds(8);
 
-  /** So long an answer may be held back. */
+  /** How long the leader may delay its response to a poll. */
   private static final int WAIT_MILLIS = 2000;
 
-  /** A change that another mount makes may wait for an answer that was lost. */
+  /**
+   * The timeout of one attempt. It is short because another mount's mutation may be waiting on a
+   * lost response.
+   */
   private static final Duration ATTEMPT_MAX = Duration.ofMillis(WAIT_MILLIS + 1000);
 
-  /** After an answer that has neither waited nor brought anything. */
+  /** The pause after an immediate response without recalls. */
   private static final int PAUSE_MILLIS = 10;
 
   private static final int FAILED_PAUSE_MILLIS = 500;
 
-  /** Where there are no leases now: an earlier version runs on some metaserver. */
+  /** The pause when no lease is granted because a metaserver runs an older version. */
   private static final int NONE_PAUSE_MILLIS = 1000;
 
   private final HeldLeases leases;
@@ -57,7 +63,9 @@ final class LeaseKeeper implements AutoCloseable {
   private volatile boolean closed;
 
   /**
-   * @param timer runs short tasks only
+   * Creates the renewer.
+   *
+   * @param timer must run only short tasks
    */
   LeaseKeeper(
       HeldLeases leases,
@@ -74,7 +82,7 @@ final class LeaseKeeper implements AutoCloseable {
     this.timer = timer;
   }
 
-  /** From now on there is a lease of the group, if its leader gives one. */
+  /** Starts acquiring and renewing a lease of the group, if its leader grants one. */
   void use(GroupId group) {
     if (!groups.contains(group) && groups.add(group)) {
       reporter.used(group);
@@ -86,11 +94,13 @@ final class LeaseKeeper implements AutoCloseable {
     try {
       timer.schedule(() -> ask(group, forgotten), pauseMillis, TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException e) {
-      // closed
+      // already closed
     }
   }
 
   /**
+   * Sends one poll.
+   *
    * @param forgotten see {@code KeepOpenRequest.forgotten}
    */
   private void ask(GroupId group, long forgotten) {
@@ -121,7 +131,7 @@ final class LeaseKeeper implements AutoCloseable {
                 reply.getForgetList().forEach(inode -> leases.forget(new InodeId(inode)));
                 if (reply.getLeaseMillis() > 0) {
                   long end = HeldLeases.end(asked, Duration.ofMillis(reply.getLeaseMillis()));
-                  // The group's leader forgets this mount as soon as its session is over.
+                  // The leader stops sending recalls to this mount as soon as its session expires.
                   long latest = Math.min(end, session.leaseEnd());
                   leases.take(session.id, group, reply.getLease(), latest);
                 }
@@ -155,8 +165,9 @@ final class LeaseKeeper implements AutoCloseable {
   }
 
   /**
-   * Whoever removes a file must know first that it was opened here from memory. What was forgotten
-   * cannot be opened so any more.
+   * Acknowledges a recall. Files opened from the cache are reported first, because the leader must
+   * know of them before it removes a file. The recalled files can no longer be opened from the
+   * cache.
    */
   private void forgotten(GroupId group, SessionKeeper.ClientSession session, long number) {
     if (!files.hasUntold()) {
@@ -175,7 +186,7 @@ final class LeaseKeeper implements AutoCloseable {
             });
   }
 
-  /** What was not said to be forgotten is named again with the next answer. */
+  /** Retries after a failure. The leader repeats unacknowledged recalls in its next response. */
   private void failed(GroupId group, SessionKeeper.ClientSession session, Throwable failure) {
     if (failure instanceof RefusedException refused
         && refused.refusal() == Refusal.SESSION_EXPIRED) {

@@ -10,8 +10,8 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * The locks that this mount holds on one file, across sessions. After a session has expired they
- * are reclaimed together in the next one, or lost together and for good. Thread-safe.
+ * The locks that this mount holds on one file, across sessions. After a session expires they are
+ * either all reclaimed in the next session or all lost permanently. Thread-safe.
  */
 public final class LockClaim {
   private final InodeId file;
@@ -43,7 +43,9 @@ public final class LockClaim {
     return first;
   }
 
-  /** Whether a reclaim was refused: another host may have held a conflicting lock. */
+  /**
+   * Whether a reclaim was rejected, in which case another host may have held a conflicting lock.
+   */
   public boolean isLost() {
     return lost;
   }
@@ -53,9 +55,9 @@ public final class LockClaim {
   }
 
   /**
-   * Notes that a reclaim is about to be sent.
+   * Records that a reclaim is about to be sent.
    *
-   * @return the sessions to reclaim from; none: this session holds the locks
+   * @return the sessions to reclaim from; empty if this session already holds the locks
    */
   synchronized List<SessionId> reclaiming(SessionId session) {
     if (holder.equals(session)) {
@@ -66,10 +68,10 @@ public final class LockClaim {
   }
 
   /**
-   * A reclaim has succeeded.
+   * Records a successful reclaim.
    *
-   * @param from what {@link #reclaiming} returned for it
-   * @return false: a concurrent one was answered first
+   * @param from the result of the matching {@link #reclaiming} call
+   * @return false if a concurrent reclaim completed first
    */
   synchronized boolean reclaimed(SessionId session, List<SessionId> from) {
     if (lost || !from.contains(holder)) {
@@ -81,10 +83,10 @@ public final class LockClaim {
   }
 
   /**
-   * A reclaim was refused.
+   * Records a rejected reclaim.
    *
-   * @param from what {@link #reclaiming} returned for it
-   * @return false: a concurrent one was answered first
+   * @param from the result of the matching {@link #reclaiming} call
+   * @return false if a concurrent reclaim completed first
    */
   synchronized boolean refused(List<SessionId> from) {
     if (lost || !from.contains(holder)) {

@@ -13,7 +13,7 @@ import io.curvefs.rpc.Deadline;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Locks of files, as the metaservers keep them for all mounts. Thread-safe. */
+/** Acquires and releases the file locks that the metaservers manage for all mounts. Thread-safe. */
 public final class LockClient {
   private final MetaClient meta;
   private final MetadataCache cache;
@@ -24,18 +24,18 @@ public final class LockClient {
   }
 
   /**
-   * The first lock of a file, with the claim that it starts.
+   * The result of acquiring the first lock on a file, with the new claim.
    *
-   * @param file at that moment; null: it is gone
-   * @param doubt why it is unknown whether the lock was taken; null: it was
+   * @param file the file's attributes at that moment, or null if it no longer exists
+   * @param doubt the failure that left the outcome unknown, or null if the lock was acquired
    */
   public record First(
       LockClaim claim, @Nullable Attributes file, @Nullable RefusedException doubt) {}
 
   /**
-   * Takes a lock of a file on which this mount holds none. The claim lasts until {@link #end}.
+   * Acquires a lock on a file on which this mount holds none. The claim lasts until {@link #end}.
    *
-   * @throws RefusedException EAGAIN when another's is in the way
+   * @throws RefusedException EAGAIN if another owner holds a conflicting lock
    */
   public First first(InodeId file, FileLock lock) throws RefusedException {
     GroupId group = meta.space().groupOf(file);
@@ -63,10 +63,11 @@ public final class LockClient {
   }
 
   /**
-   * Takes a further lock, changes one or releases one.
+   * Acquires an additional lock, or changes or releases one.
    *
-   * @return the file at that moment; null: it is gone
-   * @throws RefusedException EAGAIN when another's is in the way; EIO when the claim is lost
+   * @return the file's attributes at that moment, or null if it no longer exists
+   * @throws RefusedException EAGAIN if another owner holds a conflicting lock; EIO if the claim is
+   *     lost
    */
   public @Nullable Attributes set(LockClaim claim, FileLock lock) throws RefusedException {
     InodeId file = claim.file();
@@ -78,7 +79,7 @@ public final class LockClient {
     return meta.changes().holds(claim, meta.changes().deadline());
   }
 
-  /** A claim has no locks any more. */
+  /** Discards a claim that no longer holds any locks. */
   public void end(LockClaim claim) {
     meta.reclaimer().remove(claim);
   }
@@ -94,36 +95,37 @@ public final class LockClient {
     }
     Attributes now = Attributes.of(reply.getInode());
     Attributes last = cache.lastAttributes(file);
-    if (last == null || last.version() < now.version()) { // else what is leased stays so
+    // otherwise keep the cached entry and its lease
+    if (last == null || last.version() < now.version()) {
       cache.put(now);
     }
     return now;
   }
 
-  /** Whether a failure of {@link #set} leaves open what has come of it. */
+  /** Whether a failure of {@link #set} leaves its outcome unknown. */
   public static boolean isInDoubt(RefusedException failure) {
     return Unanswered.isNoAnswer(failure);
   }
 
-  /** The locks of all mounts. */
+  /** Returns the locks that all mounts hold on a file. */
   public List<FileLock> of(InodeId file) throws RefusedException {
     GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value());
     return meta.read(file, ReadRequest.newBuilder().setGetLocks(get)).getLocksList();
   }
 
   /**
-   * From now on a file is changed only while the locks of a claim are held.
+   * Allows further changes to a file only while the locks of a claim are held.
    *
-   * @param claim that has an exclusive lock; null: none has
+   * @param claim the claim that holds an exclusive lock, or null to remove the fence
    */
   public void fence(InodeId file, @Nullable LockClaim claim) {
     meta.changes().fence(file, claim);
   }
 
   /**
-   * Before a file is written to; waits while the session's lease is in doubt.
+   * Checks the fence before a write to a file. Waits while the session's lease is in doubt.
    *
-   * @throws RefusedException EIO when it is {@link #fence fenced}, and those locks are lost
+   * @throws RefusedException EIO if the file is {@link #fence fenced} and its locks are lost
    */
   public void requireKept(InodeId file) throws RefusedException {
     meta.changes().requireLocks(file);

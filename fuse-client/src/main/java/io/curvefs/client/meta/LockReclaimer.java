@@ -18,13 +18,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reclaims the mount's locks as soon as it has a new session, so that other hosts cannot take those
- * of programs that are idle. Thread-safe.
+ * Reclaims the mount's locks as soon as it has a new session, so that other hosts cannot take over
+ * the locks of idle applications. Thread-safe.
  */
 final class LockReclaimer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(LockReclaimer.class);
 
-  /** A group that is silent for so long is skipped until the next heartbeat. */
+  /** A group that is unresponsive for this long is skipped until the next heartbeat. */
   private static final Duration RECLAIM_MAX = Duration.ofSeconds(5);
 
   private final Set<LockClaim> claims = ConcurrentHashMap.newKeySet();
@@ -52,7 +52,7 @@ final class LockReclaimer implements AutoCloseable {
     try {
       thread.execute(() -> reclaim(due, changes, routes));
     } catch (RejectedExecutionException e) {
-      // closed: the locks end with the session
+      // already closed; the locks expire with the session
     }
   }
 

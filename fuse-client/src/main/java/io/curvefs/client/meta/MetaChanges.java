@@ -32,9 +32,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Changes metadata, each time exactly once however often the request has to be sent: it has a slot
- * of the session and a number there, by which its group knows it again. When the session expires,
- * the group is asked whether the request was applied; if not, it is retried in the next session.
+ * Sends metadata mutations with exactly-once semantics. Each request carries a session slot and a
+ * sequence number, by which the Raft group detects retries. If the session expires, the group is
+ * queried for whether the request was applied; if it was not, it is retried in the next session.
  * Thread-safe.
  */
 final class MetaChanges {
@@ -50,12 +50,14 @@ final class MetaChanges {
   private final Duration operationMax;
   private final Unanswered unanswered = new Unanswered();
 
-  /** Files that programs here have locked exclusively. */
+  /** Files that applications on this mount have locked exclusively. */
   private final Map<InodeId, LockClaim> locked = new ConcurrentHashMap<>();
 
   /**
-   * @param admission told of each group that is about to admit the session
-   * @param operationMax the longest wait for an answer
+   * Creates the sender.
+   *
+   * @param admission notified of each group that is about to admit the session
+   * @param operationMax the timeout of one operation
    */
   MetaChanges(
       LeaderClient leaders,
@@ -77,9 +79,9 @@ final class MetaChanges {
   }
 
   /**
-   * Has a file changed only while the locks of a claim are held.
+   * Allows changes to a file only while the locks of a claim are held.
    *
-   * @param claim null: at any time
+   * @param claim the claim, or null to remove the fence
    */
   void fence(InodeId file, @Nullable LockClaim claim) {
     if (claim == null) {
@@ -90,7 +92,9 @@ final class MetaChanges {
   }
 
   /**
-   * @throws RefusedException EIO when the file is fenced and the locks are lost
+   * Checks that a fenced file's locks are still held.
+   *
+   * @throws RefusedException EIO if the file is fenced and its locks are lost
    */
   void requireLocks(InodeId file) throws RefusedException {
     LockClaim claim = locked.get(file);
@@ -99,7 +103,9 @@ final class MetaChanges {
     }
   }
 
-  /** Whether the current session holds the locks of a claim; reclaims them if it is a new one. */
+  /**
+   * Whether the current session holds the locks of a claim. Reclaims them if the session is new.
+   */
   @CanIgnoreReturnValue
   boolean holds(LockClaim claim, Deadline deadline) throws RefusedException {
     return !claim.isLost() && inSession(deadline, session -> holds(claim, session, deadline));
@@ -120,7 +126,7 @@ final class MetaChanges {
         log.info("inode {}: reclaimed its locks in session {}", claim.file(), session.id);
       }
     } catch (RefusedException e) {
-      // ENOENT: the file is gone. BAD_REQUEST: the metaserver is of an earlier version.
+      // ENOENT: the file was deleted. BAD_REQUEST: the metaserver runs an older version.
       if (!Set.of(Refusal.ENOLCK, Refusal.ENOENT, Refusal.BAD_REQUEST).contains(e.refusal())) {
         throw e;
       }
@@ -135,7 +141,7 @@ final class MetaChanges {
     return Deadline.in(operationMax);
   }
 
-  /** Requests about blocks that wait for an answer. */
+  /** Returns the block requests whose outcome is still unknown. */
   Unanswered unanswered() {
     return unanswered;
   }
@@ -145,12 +151,15 @@ final class MetaChanges {
     T run(SessionKeeper.ClientSession session) throws RefusedException;
   }
 
-  /** {@link #inSession(Deadline, SessionCall)} within the bound of an operation. */
+  /** Calls {@link #inSession(Deadline, SessionCall)} with the operation timeout. */
   <T> T inSession(SessionCall<T> call) throws RefusedException {
     return inSession(deadline(), call);
   }
 
-  /** Makes a call in the current session, and again in the next one whenever that expires. */
+  /**
+   * Runs a call in the current session, and retries it in a new session whenever the session
+   * expires.
+   */
   <T> T inSession(Deadline deadline, SessionCall<T> call) throws RefusedException {
     while (true) {
       SessionKeeper.ClientSession session = sessions.current(deadline);
@@ -166,18 +175,24 @@ final class MetaChanges {
   }
 
   /**
-   * What a change has made of inodes, of which some may be repeated without asking.
+   * The response to a mutation, and the changed inodes that may be cached under a lease.
    *
-   * @param question null: none of it may
-   * @param leased inodes of which it may
+   * @param question the lease stamp, or null if nothing is leased
+   * @param leased the inodes that the lease covers
    */
   record Changed(MutateReply reply, HeldLeases.@Nullable Question question, Set<Long> leased) {
-    /** What to ask whether the attributes of an inode are still so; null: it is not known. */
+    /**
+     * Returns the stamp that validates an inode's attributes, or null if no valid lease covers
+     * them.
+     */
     HeldLeases.@Nullable Question leased(InodeId inode) {
       return isLeased(inode) && question != null && question.holds(inode) ? question : null;
     }
 
-    /** The same for the names in a directory. */
+    /**
+     * Returns the stamp that validates a directory's entries, or null if no valid lease covers
+     * them.
+     */
     HeldLeases.@Nullable Question leasedNames(InodeId directory) {
       return isLeased(directory) && question != null && question.holdsNames(directory)
           ? question
@@ -190,18 +205,18 @@ final class MetaChanges {
   }
 
   /**
-   * Changes something.
+   * Sends a mutation.
    *
-   * @param where an inode of the group that is to carry it out: the directory, or the inode itself
+   * @param where the directory or inode whose Raft group executes the mutation
    */
   Changed change(InodeId where, MutateRequest.Builder request) throws RefusedException {
     return new Operation(where, request, locked.get(where), null).run();
   }
 
   /**
-   * Changes something by means of what a session has reserved or uploaded.
+   * Sends a mutation that depends on blocks reserved or uploaded by a specific session.
    *
-   * @throws RefusedException EIO when that session ended before the change was applied
+   * @throws RefusedException EIO if that session ended before the mutation was applied
    */
   Changed changeIn(SessionId owner, InodeId where, MutateRequest.Builder request)
       throws RefusedException {
@@ -209,25 +224,25 @@ final class MetaChanges {
   }
 
   /**
-   * Changes the locks of a claim that has some.
+   * Changes the locks of a claim that already holds some.
    *
-   * @throws RefusedException EIO when they are lost
+   * @throws RefusedException EIO if the locks are lost
    */
   Changed changeLocks(LockClaim claim, MutateRequest.Builder request) throws RefusedException {
     return new Operation(claim.file(), request, claim, null).run();
   }
 
-  /** One change, through as many sessions as it takes. */
+  /** One mutation, retried across as many sessions as needed. */
   private final class Operation {
     private final InodeId where;
     private final GroupId group;
     private final MutateRequest.Builder request;
     private final Deadline deadline = deadline();
 
-    /** Locks that must be held; null: none. */
+    /** The locks that must be held, or null if none. */
     private final @Nullable LockClaim claim;
 
-    /** The only session in which it may be applied; null: any. */
+    /** The only session in which the mutation may be applied, or null for any session. */
     private final @Nullable SessionId owner;
 
     Operation(
@@ -249,7 +264,7 @@ final class MetaChanges {
     }
 
     private Changed attempt(SessionKeeper.ClientSession session) throws RefusedException {
-      // A lock that was granted in the expired session may be gone: it is requested again.
+      // A lock granted in the expired session may have been released, so request it again.
       boolean takesLock = request.getSetLock().getLock().getType() != FileLock.Type.NONE;
       if (request.getSequence() != 0 && !takesLock) { // it was sent in an earlier session
         MutateReply lost = lostReply(session);
@@ -265,7 +280,8 @@ final class MetaChanges {
                 .formatted(owner, where));
       }
       if (claim != null && !holds(claim, session, deadline)) {
-        // A journal tries again after any other refusal, until the fence is gone and it succeeds.
+        // The write-back journal retries after any other error, and would succeed once the fence is
+        // removed.
         throw request.getCommit().getStagedCount() > 0
             ? new RefusedException(
                 Refusal.ENOENT, "the lock on inode %s was lost with the session".formatted(where))
@@ -274,7 +290,9 @@ final class MetaChanges {
       return change(group, session, request, deadline);
     }
 
-    /** The reply to the last attempt; null: sending the request again is safe. */
+    /**
+     * Returns the stored reply to the last attempt, or null if it is safe to resend the request.
+     */
     private @Nullable MutateReply lostReply(SessionKeeper.ClientSession session)
         throws RefusedException {
       ReadRequest read =
@@ -298,11 +316,13 @@ final class MetaChanges {
           throw e;
         }
       }
-      // No replies were kept, as by earlier versions. A commit can tell whether it was applied.
+      // No replies were stored, as with older versions. A commit can detect whether it was already
+      // applied.
       if (request.hasCommit()) {
         request.getCommitBuilder().setRepeated(true);
       } else if (request.hasCommitBlocks() && owner != null) {
-        throw new RefusedException(Refusal.TIMED_OUT); // the writer finds out from the file
+        // the writer determines the outcome by inspecting the file
+        throw new RefusedException(Refusal.TIMED_OUT);
       } else if (!request.hasCommitBlocks() && !request.hasSetLock()) {
         throw new RefusedException(
             Refusal.EIO,
@@ -340,7 +360,7 @@ final class MetaChanges {
         .setTarget(routes.target(group, session.id.value()))
         .setSlot(slot.number)
         .setSequence(slot.next());
-    if (!request.hasTime()) { // else it is of a change that was shown here before
+    if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
       request.setTime(clock.now());
     }
     HeldLeases.Change change = leases.change(group);
@@ -348,7 +368,7 @@ final class MetaChanges {
     return send(new Unanswered.Request(group, session, slot, request.build()), change, deadline);
   }
 
-  /** Sends a request again; its slot is free then, unless it waits on. */
+  /** Resends a request. Its slot is released unless the request remains in doubt. */
   MutateReply send(Unanswered.Request request, Deadline deadline) throws RefusedException {
     return send(request, leases.change(request.group()), deadline).reply;
   }
@@ -372,7 +392,8 @@ final class MetaChanges {
     try {
       return Answers.await(answer);
     } catch (RefusedException e) {
-      if (e.refusal() == Refusal.EINTR) { // nobody will remember what names stand for then
+      // the caller will not update the cached entries, so invalidate them
+      if (e.refusal() == Refusal.EINTR) {
         answer.thenAccept(
             changed ->
                 changed.reply.getChangedList().forEach(id -> leases.forget(new InodeId(id))));
@@ -389,7 +410,7 @@ final class MetaChanges {
     }
   }
 
-  /** Also when nobody waits for the answer any more. */
+  /** Updates the lease state after a failure. Runs even if the caller has stopped waiting. */
   private void failed(HeldLeases.Change change, @Nullable Throwable failure) {
     if (failure == null) {
       return;

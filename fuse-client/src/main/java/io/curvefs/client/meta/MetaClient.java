@@ -51,12 +51,12 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The metaservers as one: every call goes to the leader of the group it concerns, is repeated over
- * leader changes, and ends within the operation's bound. Asks, remembers nothing but the session.
- * Thread-safe.
+ * The client for the metaserver cluster. Routes each call to the leader of the relevant Raft group,
+ * retries it across leader changes, and completes it within the operation timeout. Caches no
+ * metadata and keeps only the session state. Thread-safe.
  */
 public final class MetaClient implements AutoCloseable {
-  /** Names of one page of a listing. */
+  /** The maximum number of entries in one page of a listing. */
   public static final int LIST_PAGE = 2048;
 
   private static final int INODES_PER_REQUEST = 1000;
@@ -76,7 +76,7 @@ public final class MetaClient implements AutoCloseable {
   private final OpenReporter reporter;
   private final HeldLeases leases = new HeldLeases(LeaseClock::nanos);
 
-  /** Null: this client asks for no leases. */
+  /** Null if this client does not use leases. */
   private final @Nullable LeaseKeeper leaseKeeper;
 
   private final MetaChanges changes;
@@ -128,11 +128,11 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * Finds a file system and registers with its cluster.
+   * Looks up a file system and registers a session with its cluster.
    *
    * @param servers addresses of metaservers, at least one
-   * @param description of the mount; its id and file system are filled in
-   * @throws RefusedException NO_SUCH_FILE_SYSTEM, or UNREACHABLE within the bound
+   * @param description describes the mount; its id and file system are filled in
+   * @throws RefusedException NO_SUCH_FILE_SYSTEM, or UNREACHABLE if the connect timeout expires
    */
   public static MetaClient connect(
       List<HostPort> servers,
@@ -165,17 +165,20 @@ public final class MetaClient implements AutoCloseable {
     return reclaimer;
   }
 
-  /** The longest wait for an answer. */
+  /** Returns the timeout of one operation. */
   Duration operationMax() {
     return operationMax;
   }
 
-  /** Whether there is a session whose lease surely runs now. */
+  /** Whether there is a session whose lease is certain to be valid now. */
   boolean hasSession() {
     return sessions.hasCurrent();
   }
 
-  /** The file system as it was when last heard of, with what is needed to reach its bucket. */
+  /**
+   * Returns the last received description of the file system, including the settings for accessing
+   * its bucket.
+   */
   public FileSystem fileSystem() {
     return routes.fileSystem();
   }
@@ -185,47 +188,55 @@ public final class MetaClient implements AutoCloseable {
     return routes.takeAttributesWithCommits();
   }
 
-  /** Whether all metaservers keep locks, ACLs, quotas, promised space and shared objects. */
+  /** Whether all metaservers support locks, ACLs, quotas, preallocation and shared objects. */
   public boolean actsAsOneHost() {
     return routes.actAsOneHost();
   }
 
-  /** The uuid of the cluster that it is in. */
+  /** Returns the UUID of the file system's cluster. */
   public String cluster() {
     return routes.cluster();
   }
 
-  /** The file system as it is now: {@link #fileSystem} hears of changes a few seconds later. */
+  /**
+   * Fetches the current description of the file system. {@link #fileSystem} lags by a few seconds.
+   */
   public FileSystem latestFileSystem() throws RefusedException {
     return sessions.latestRouting(deadline()).getFileSystem();
   }
 
   /**
-   * Tells of the memcached servers that the file system's mounts share: at once of those known now,
-   * then whenever they change, a few seconds after {@code curvefs cachecluster} changed them; none:
-   * an empty list. There is one listener, the last given; it is called in order, by the thread that
-   * keeps the session alive, and so must return within a few seconds.
+   * Sets the listener for the memcached servers that the file system's mounts share, replacing any
+   * previous listener. It is called immediately with the current list, which is empty if there are
+   * no servers, and again a few seconds after each change by {@code curvefs cachecluster}. Calls
+   * are made in order on the heartbeat thread, so the listener must return within a few seconds.
    */
   public void onCacheServers(Consumer<List<CacheServer>> listener) {
     cacheServers.listen(listener);
   }
 
-  /** As {@link #onCacheServers}, of the key that signs values there: once the cluster is closed. */
+  /**
+   * Like {@link #onCacheServers}, for the key that signs memcached values. Called once
+   * authentication is enabled.
+   */
   public void onCacheKey(Consumer<byte[]> listener) {
     cacheServers.listenForKey(listener);
   }
 
-  /** Each heartbeat says how much is in the write-back journal; asking must not wait. */
+  /**
+   * Sets the source of the write-back journal size reported in each heartbeat. The supplier must
+   * not block.
+   */
   public void tellOfStaged(LongSupplier bytes) {
     sessions.tellOfStaged(bytes);
   }
 
-  /** What mounts on volumes ask beside files. */
+  /** Returns the client for the space requests of mounts that use volumes. */
   public SpaceClient space() {
     return space;
   }
 
-  /** What was removed and is kept for a while. */
+  /** Returns the client for the trash, which retains removed files for a limited time. */
   public TrashClient trash() {
     return trash;
   }
@@ -234,7 +245,7 @@ public final class MetaClient implements AutoCloseable {
     return quotas;
   }
 
-  /** Any current session: the upper half of new slice ids. */
+  /** Returns the id of a current session, which forms the upper half of new slice ids. */
   public SessionId session() throws RefusedException {
     return sessions.current(deadline()).id;
   }
@@ -243,23 +254,25 @@ public final class MetaClient implements AutoCloseable {
     return Deadline.in(operationMax);
   }
 
-  /** Tells of closed files now rather than with the next beat. */
+  /** Reports closed files now instead of with the next heartbeat. */
   public void reportOpensNow() {
     try {
       reporter.report(sessions.current(Deadline.in(Duration.ofMillis(1))));
     } catch (RefusedException e) {
-      // No session now; the next one reports.
+      // There is no session now; the next session sends the report.
     }
   }
 
-  /** Hears the coordinator's news now rather than with the next heartbeat. */
+  /**
+   * Sends a heartbeat now, to receive the coordinator's updates without waiting for the next one.
+   */
   void beatNow() {
     sessions.beatNow();
   }
 
   /**
-   * The session is about to be admitted to the group: from then on each new leader waits for its
-   * word.
+   * Marks a group as used before it admits the session. From then on, each new leader of the group
+   * waits for this session's report.
    */
   void use(GroupId group) {
     if (leaseKeeper != null) {
@@ -292,9 +305,9 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * An answer, of which some may be repeated without asking.
+   * A read response, parts of which may be cached under a lease.
    *
-   * @param notLeased inodes of which it may not
+   * @param notLeased the inodes that the lease does not cover
    */
   record Answer(ReadReply reply, HeldLeases.@Nullable Question question, Set<Long> notLeased) {
     static Answer unleased(ReadReply reply) {
@@ -302,14 +315,14 @@ public final class MetaClient implements AutoCloseable {
     }
 
     /**
-     * What to ask whether the answer is still true of an inode, and of the names in it; null: it is
-     * not known.
+     * Returns the stamp that validates the response for an inode and its directory entries, or null
+     * if no lease covers the inode.
      */
     HeldLeases.@Nullable Question leased(InodeId inode) {
       return reply.getLease() == 0 || notLeased.contains(inode.value()) ? null : question;
     }
 
-    /** One of the inodes that it tells of. */
+    /** Pairs the attributes of an inode in this response with their lease stamp. */
     Heard heard(Inode inode) {
       Attributes attributes = Attributes.of(inode);
       return new Heard(attributes, leased(attributes.id()));
@@ -331,8 +344,9 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * The answer holds the dentry, and the inode where it lives in the directory's group; neither, if
-   * there is no such name: earlier metaservers refuse with ENOENT.
+   * Looks up a name. The response contains the dentry, and also the inode if it is stored in the
+   * directory's Raft group. If the name does not exist it contains neither; older metaservers fail
+   * with ENOENT instead.
    */
   Answer lookup(InodeId parent, ByteString name) throws RefusedException {
     return ask(
@@ -343,7 +357,7 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * Attributes that were asked for.
+   * Fetched attributes with their lease stamp.
    *
    * @param leased see {@link Answer#leased}
    */
@@ -357,12 +371,15 @@ public final class MetaClient implements AutoCloseable {
     return byGroup;
   }
 
-  /** Attributes of those of the inodes that exist; one request for each group they live in. */
+  /**
+   * Fetches the attributes of the given inodes, skipping those that do not exist. Sends one request
+   * per Raft group.
+   */
   List<Heard> inodes(Collection<InodeId> ids) throws RefusedException {
     return inodes(ids, operationMax);
   }
 
-  /** The same within another bound. */
+  /** Fetches the attributes of the given inodes with a custom timeout. */
   List<Heard> inodes(Collection<InodeId> ids, Duration max) throws RefusedException {
     Deadline deadline = Deadline.in(max);
     List<CompletableFuture<Answer>> replies = new ArrayList<>();
@@ -389,7 +406,9 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * @param max names, up to {@link #LIST_PAGE}
+   * Fetches a page of a listing.
+   *
+   * @param max the maximum number of entries, up to {@link #LIST_PAGE}
    */
   Answer list(InodeId directory, ByteString after, int max) throws RefusedException {
     return ask(
@@ -403,9 +422,10 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * The current attributes and first chunks; the inode is held open until {@link #closed}.
+   * Opens a file and returns its current attributes and first chunks. The inode stays open until
+   * {@link #closed}.
    *
-   * @param toWrite the answer will soon be old
+   * @param toWrite whether the open is for writing, so that the response will soon be stale
    */
   Answer open(InodeId inode, boolean toWrite) throws RefusedException {
     GroupId group = routes.groupOf(inode);
@@ -427,7 +447,7 @@ public final class MetaClient implements AutoCloseable {
       openFiles.opened(inode, number);
       return answer;
     } catch (RefusedException e) {
-      if (Unanswered.isNoAnswer(e)) { // it may be carried out all the same: tell of its end
+      if (Unanswered.isNoAnswer(e)) { // the open may still be applied, so report a close
         openFiles.opened(inode, number);
         openFiles.close(inode);
       }
@@ -438,10 +458,10 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * Holds open without asking, until {@link #closed}. The metaservers are told with the next beat,
-   * or by {@link #removing}.
+   * Opens a file locally, without a request, until {@link #closed}. The open is reported with the
+   * next heartbeat or by {@link #removing}.
    *
-   * @return false when something is being removed: ask
+   * @return false if a removal is in flight, in which case the caller must send an open request
    */
   boolean hold(InodeId inode) throws RefusedException {
     use(routes.groupOf(inode));
@@ -455,16 +475,17 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * What a name stands for that is about to be removed.
+   * The target of a directory entry that is about to be removed.
    *
-   * @param inode null: nothing
+   * @param inode null if the entry does not exist
    */
   record Lost(@Nullable InodeId inode) {}
 
   /**
-   * Removes something when the metaservers know whether it is held open.
+   * Runs a removal after making sure that the metaservers know whether this mount has the target
+   * open.
    *
-   * @param lost null: it is not known what
+   * @param lost the target, or null if unknown
    */
   <T> T removing(@Nullable Lost lost, Removal<T> removal) throws RefusedException {
     openFiles.removing();
@@ -487,9 +508,9 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * Chunks of a file.
+   * Fetches chunks of a file.
    *
-   * @return chunk rows with the inode they belong to at that moment
+   * @return the chunk rows and the inode as of the same moment
    */
   public ReadReply chunks(InodeId inode, int first, int count) throws RefusedException {
     return askChunks(inode, first, count).reply;
@@ -504,18 +525,18 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * A file that was asked for.
+   * A fetched file with its lease stamp.
    *
    * @param leased see {@link Answer#leased}
    */
   record HeardFile(FileChunks file, HeldLeases.@Nullable Question leased) {}
 
   /**
-   * Those of the inodes that exist, with their first chunks: one request for each group they live
-   * in, more when there are more than 1000 or when they have very many extents. Whole is a file
-   * whose length is within {@code chunks_known} chunks.
+   * Fetches the given inodes with their first chunks, skipping those that do not exist. Sends one
+   * request per Raft group, or more if there are over 1000 inodes or very many extents. A file is
+   * complete if its length is within {@code chunks_known} chunks.
    *
-   * @param chunks of each file, 1 to 64
+   * @param chunks the number of chunks per file, 1 to 64
    */
   List<HeardFile> files(Collection<InodeId> ids, int chunks) throws RefusedException {
     List<HeardFile> found = new ArrayList<>();
@@ -557,27 +578,28 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /**
-   * How full the file system is.
+   * The usage and limits of the file system.
    *
-   * @param bytes of files; on volumes, all that is not free: also what is reserved, or was freed
-   *     lately
-   * @param bytesMax on volumes, or by a quota; 0: there is no end
-   * @param inodesMax by a quota; 0: there is no end
+   * @param bytes bytes used by files; on volumes, all space that is not free, including reserved
+   *     and quarantined blocks
+   * @param bytesMax the volume capacity or quota; 0 if unlimited
+   * @param inodesMax the inode quota; 0 if unlimited
    */
   public record Usage(long bytes, long inodes, long bytesMax, long inodesMax) {}
 
   /**
-   * Adds up what every group says now.
+   * Sums the current usage of all Raft groups.
    *
-   * @param poolSet which volumes count, if there are any: what is elsewhere is no room for a file
+   * @param poolSet the poolset whose volumes are counted, if the file system uses volumes; a file
+   *     cannot use space in other poolsets
    */
   Usage usage(String poolSet) throws RefusedException {
     return new UsageSum(this, routes).of(poolSet);
   }
 
-  // ---- changing ----
+  // ---- mutations ----
 
-  /** What changes something. */
+  /** Returns the sender for metadata mutations. */
   MetaChanges changes() {
     return changes;
   }

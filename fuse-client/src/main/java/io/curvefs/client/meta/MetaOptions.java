@@ -5,18 +5,18 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How metadata is asked for and kept.
+ * Options for metadata requests and caching.
  *
- * @param attributeTimeout how long attributes may be answered from memory
- * @param entryTimeout how long a name may be
- * @param negativeTimeout how long the absence of a name may be
- * @param openCache how long what a metaserver said of a file may be used by opens for reading;
- *     zero: each open asks, so that it sees what others closed before
- * @param operationMax how long one operation may wait for the metaservers, elections included
- * @param knownFiles how many files may be known at the same time; about 1 KiB of heap each
- * @param leases whether what metaservers let this client rely on is answered from memory, however
- *     old it is
- * @param tokens of a closed cluster; null: those of this user
+ * @param attributeTimeout how long attributes may be served from the cache
+ * @param entryTimeout how long a directory entry may be served from the cache
+ * @param negativeTimeout how long the absence of a name may be served from the cache
+ * @param openCache how long read-only opens may use a file's cached metadata; if zero, each open
+ *     revalidates it, which gives close-to-open consistency
+ * @param operationMax the timeout of one metadata operation, including leader elections
+ * @param knownFiles the maximum number of cached files, at about 1 KiB of heap each
+ * @param leases whether leased metadata is served from the cache regardless of its age
+ * @param tokens the tokens for a cluster with authentication enabled; null to use the current
+ *     user's
  */
 public record MetaOptions(
     Duration attributeTimeout,
@@ -39,7 +39,10 @@ public record MetaOptions(
           Duration.ZERO,
           Duration.ofSeconds(60));
 
-  /** As many known files as by default, and no leases: few ask for the same twice. */
+  /**
+   * Creates options with the default cache size and without leases, for clients that rarely read
+   * the same metadata twice.
+   */
   public MetaOptions(
       Duration attributeTimeout,
       Duration entryTimeout,
@@ -80,7 +83,10 @@ public record MetaOptions(
     return leases && openCache.isZero() && !longTimeouts;
   }
 
-  /** Whether answers are still good when somebody comes to need them, leased or not. */
+  /**
+   * Whether the timeouts are long enough for prefetched metadata to stay valid until it is used,
+   * even without a lease.
+   */
   boolean keepsAnswers() {
     return attributeTimeout.compareTo(LONG) >= 0
         && entryTimeout.compareTo(LONG) >= 0

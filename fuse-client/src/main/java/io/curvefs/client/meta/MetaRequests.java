@@ -21,7 +21,7 @@ final class MetaRequests {
     this.registry = registry;
   }
 
-  /** Sends a request that counts as one, however often it has to be repeated. */
+  /** Sends a request and counts it once, regardless of retries. */
   <T> CompletableFuture<T> send(Enum<?> operation, Supplier<CompletableFuture<T>> request) {
     Meters counting = meters.computeIfAbsent(operation, this::meters);
     counting.asked.increment();
@@ -39,7 +39,7 @@ final class MetaRequests {
         LatencyTimers.timer(registry, "curvefs.meta.answers", "operation", operation.name()));
   }
 
-  /** The operation of messages that have no kinds. */
+  /** Operation labels for messages that have no kind field. */
   enum Kind {
     KEEP_OPEN
   }

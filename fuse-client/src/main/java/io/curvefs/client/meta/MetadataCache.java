@@ -15,16 +15,22 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Names and attributes that may be answered without asking, for as long as the mount's timeouts
- * allow, or as the metaservers let the mount rely on them. What a directory listing brought may,
- * beyond that, be used once by the stats that follow the listing without a pause: {@code ls -l} of
- * a large directory asks nothing per entry. Thread-safe.
+ * Caches directory entries and attributes until the mount's timeouts expire, or for as long as a
+ * lease covers them. Results of a directory listing may also be used once after their timeout, by
+ * stat calls that follow the listing without a pause, so {@code ls -l} of a large directory sends
+ * no per-entry requests. Thread-safe.
  */
 public final class MetadataCache {
-  /** Of both; find(1) reads 100,000 names before it asks for their attributes. */
+  /**
+   * The maximum number of listing results, for entries and attributes each. find(1) reads 100,000
+   * names before it requests their attributes.
+   */
   private static final int LISTED_MAX = 120_000;
 
-  /** Names and inodes share them: at worst an answer is not remembered. */
+  /**
+   * The number of hash buckets, shared by entries and inodes. A collision at worst prevents a
+   * response from being cached.
+   */
   private static final int CHANGES = 1 << 16;
 
   private final LongSupplier nanoTime;
@@ -35,18 +41,24 @@ public final class MetadataCache {
   /** About 260 bytes of heap each. */
   private final Remembered<InodeId, KnownInode> inodes;
 
-  /** The same. */
+  /** Also about 260 bytes of heap each. */
   private final Remembered<NameKey, KnownName> names;
 
   private static final long NOT_ASKED = -1;
 
-  /** Counts changes that this mount has made to names and inodes, and what it has heard. */
+  /**
+   * A sequence number, incremented when this mount changes an entry or inode and when attributes
+   * are cached.
+   */
   private final AtomicLong changes = new AtomicLong();
 
-  /** The number of the last one, by hash of what was changed. */
+  /** The sequence number of the last change, by hash of the changed entry or inode. */
   private final AtomicLongArray lastChanges = new AtomicLongArray(CHANGES);
 
-  /** Compares by hand, as {@link InodeId} does. */
+  /**
+   * The key of a directory entry. Implements equals and hashCode explicitly, as {@link InodeId}
+   * does.
+   */
   private record NameKey(InodeId parent, ByteString name) {
     @Override
     public int hashCode() {
@@ -60,7 +72,10 @@ public final class MetadataCache {
   }
 
   /**
-   * @param filesMax names and attributes that are kept, besides those of listings
+   * Creates an empty cache.
+   *
+   * @param filesMax the maximum number of cached entries and attributes, not counting listing
+   *     results
    * @param nanoTime the monotonic clock
    */
   MetadataCache(
@@ -87,18 +102,18 @@ public final class MetadataCache {
             known -> known.isSpent(nanoTime.getAsLong(), entryNanos));
   }
 
-  /** A listing whose entries are being looked at one after the other. */
+  /** A directory listing whose entries are being accessed in order. */
   public static final class Listing {
     private static final int PAGES_MAX = 1024;
 
-    /** Whether each may be used once beyond its time. */
+    /** Whether each result may be used once after its timeout. */
     private final boolean isFollowed;
 
     private volatile long lastUse;
 
     /**
-     * Of each page the inodes that live in other raft groups, until somebody wants the attributes
-     * of one. Held softly: they can be asked for alone.
+     * For each page, the inodes stored in other Raft groups, kept until the attributes of one are
+     * needed. Softly referenced, because they can also be fetched individually.
      */
     @GuardedBy("this")
     private final List<SoftReference<List<InodeId>>> elsewhere = new ArrayList<>();
@@ -107,7 +122,7 @@ public final class MetadataCache {
       this.isFollowed = isFollowed;
     }
 
-    /** Takes the inodes of a page whose attributes it has not brought. */
+    /** Records the inodes whose attributes a page did not include. */
     synchronized void lacks(List<InodeId> page) {
       elsewhere.add(0, new SoftReference<>(page));
       if (elsewhere.size() > PAGES_MAX) {
@@ -115,7 +130,10 @@ public final class MetadataCache {
       }
     }
 
-    /** Those to be asked for together with one, which are handed out once; empty: none. */
+    /**
+     * Removes and returns the inodes to fetch in one batch with the given inode. Empty if there are
+     * none.
+     */
     synchronized List<InodeId> lackedWith(InodeId wanted) {
       for (SoftReference<List<InodeId>> each : elsewhere) {
         List<InodeId> page = each.get();
@@ -128,12 +146,12 @@ public final class MetadataCache {
     }
   }
 
-  /** Something known, and until when. */
+  /** A cached value with its expiry. */
   private abstract static class Known {
     private final long freshUntil;
     final @Nullable Listing listing;
 
-    /** Tells whether it is still true; null: nobody does. */
+    /** The lease stamp that validates the value, or null if it is not leased. */
     final HeldLeases.@Nullable Question leased;
 
     private volatile boolean used;
@@ -166,17 +184,18 @@ public final class MetadataCache {
 
     abstract boolean isLeased();
 
-    /** Whether it was leased, and has changed since. */
+    /** Whether the value was leased and has since been recalled. */
     abstract boolean isForgotten();
 
     /**
-     * Whether it may be used now; that may be once, unless it was leased: then its end is known.
+     * Whether the value may be used now. A listing result may be used once after its timeout,
+     * unless it was leased, in which case the lease decides.
      */
     boolean answers(long now, long pauseNanosMax) {
       return isFresh(now) || (leased == null && !isSpent(now, pauseNanosMax));
     }
 
-    /** Whether its time is over, unless it is leased. */
+    /** Whether the value has expired, disregarding any lease. */
     boolean isSpent(long now, long pauseNanosMax) {
       Listing from = listing;
       return freshUntil - now <= 0
@@ -187,10 +206,13 @@ public final class MetadataCache {
   private static final class KnownInode extends Known {
     final Attributes attributes;
 
-    /** When it was asked for, by {@link #asking}; negative: it was not. */
+    /**
+     * The sequence number from {@link #asking} when the attributes were requested; negative if they
+     * were not requested explicitly.
+     */
     final long asked;
 
-    /** When it was known, by the same count. */
+    /** The sequence number when the attributes were cached. */
     final long learnt;
 
     KnownInode(
@@ -220,7 +242,7 @@ public final class MetadataCache {
   private static final class KnownName extends Known {
     private final InodeId parent;
 
-    /** Null: there is no such name. */
+    /** Null for a negative entry. */
     final @Nullable InodeId child;
 
     /** A version of the child at which it had this name; 0 if none is known. */
@@ -253,13 +275,13 @@ public final class MetadataCache {
   }
 
   /**
-   * What a name stands for, as far as it is known.
+   * A cached lookup result.
    *
-   * @param isLeased whether it does for certain
+   * @param isLeased whether a lease guarantees that it is current
    */
   record Found(@Nullable InodeId child, @Nullable Listing listing, boolean isLeased) {}
 
-  /** Null: not known, ask. */
+  /** Looks up a name. Returns null on a cache miss. */
   @Nullable Found name(InodeId parent, ByteString name) {
     KnownName known = names.use(new NameKey(parent, name));
     if (known == null || !known.isUsable(nanoTime.getAsLong(), entryNanos)) {
@@ -269,7 +291,7 @@ public final class MetadataCache {
     return new Found(known.child, known.listing, known.isLeased());
   }
 
-  /** Null: not known, ask. */
+  /** Returns the cached attributes, or null on a cache miss. */
   @Nullable Attributes attributes(InodeId inode) {
     KnownInode known = inodes.use(inode);
     return known != null && known.isUsable(nanoTime.getAsLong(), attributeNanos)
@@ -277,7 +299,10 @@ public final class MetadataCache {
         : null;
   }
 
-  /** What a name leads to, or null unless a lease on its directory or on its inode covers it. */
+  /**
+   * Returns the lookup result, or null unless a lease on the directory or on the child inode covers
+   * it.
+   */
   @Nullable Found leasedName(InodeId parent, ByteString name) {
     KnownName known = names.look(new NameKey(parent, name));
     return known != null && (known.isLeased() || isChildUnchanged(known))
@@ -291,7 +316,7 @@ public final class MetadataCache {
     return now != null && now.version() == known.childVersion;
   }
 
-  /** Null unless a lease guarantees that they are current. */
+  /** Returns the cached attributes, or null unless a lease guarantees that they are current. */
   @Nullable Attributes leasedAttributes(InodeId inode) {
     KnownInode known = inodes.look(inode);
     return known != null && known.isLeased() ? known.attributes : null;
@@ -309,7 +334,7 @@ public final class MetadataCache {
     return known != null && known.learnt <= asked ? known.attributes.version() : 0;
   }
 
-  /** Whether a name is known to lead to an inode; does not use it. */
+  /** Whether a cached entry resolves to the inode. Does not count as a use of the entry. */
   boolean leadsTo(InodeId parent, ByteString name, InodeId child) {
     KnownName known = names.look(new NameKey(parent, name));
     return known != null
@@ -317,7 +342,10 @@ public final class MetadataCache {
         && known.answers(nanoTime.getAsLong(), entryNanos);
   }
 
-  /** {@link #attributes} that stay to be used; null: not known, ask. */
+  /**
+   * Like {@link #attributes}, but does not consume the single use of a listing result. Returns null
+   * on a cache miss.
+   */
   @Nullable Attributes listed(InodeId inode) {
     KnownInode known = inodes.look(inode);
     long now = nanoTime.getAsLong();
@@ -329,9 +357,9 @@ public final class MetadataCache {
   }
 
   /**
-   * The listing that has brought a name which nobody has looked up since, if it is too old to
-   * answer but was followed until a moment ago. What it brings is handed out with the names, so
-   * that nobody looks them up until that is old.
+   * Returns the listing that supplied an entry if the entry has expired without ever being looked
+   * up and the listing was in use until recently; otherwise null. The kernel receives the
+   * attributes with the listing, so it sends lookups only after they expire.
    */
   @Nullable Listing slowlyFollowed(InodeId parent, ByteString name) {
     KnownName known = names.look(new NameKey(parent, name));
@@ -351,13 +379,13 @@ public final class MetadataCache {
     return isOld && now - listing.lastUse <= 2 * handedOut ? listing : null;
   }
 
-  /** Whether {@link #attributes} would answer now; that it does may be once. */
+  /** Whether {@link #attributes} would hit now, possibly only once. */
   boolean mayAnswer(InodeId inode) {
     KnownInode known = inodes.look(inode);
     return known != null && known.answers(nanoTime.getAsLong(), attributeNanos);
   }
 
-  /** Whether a name and its attributes will be answered without asking. */
+  /** Whether both an entry and its attributes will be served from the cache. */
   boolean knows(InodeId parent, ByteString name, InodeId child) {
     KnownName itsName = names.look(new NameKey(parent, name));
     KnownInode inode = inodes.look(child);
@@ -365,15 +393,16 @@ public final class MetadataCache {
     return itsName != null && itsName.isFresh(now) && inode != null && inode.isFresh(now);
   }
 
-  /** The attributes last heard of, however old. */
+  /** Returns the last cached attributes, regardless of age. */
   @Nullable Attributes lastAttributes(InodeId inode) {
     KnownInode known = inodes.use(inode);
     return known == null ? null : known.attributes;
   }
 
   /**
-   * The one that was asked for when the other was known, if any; that may be of an older version
-   * when the metadata was put back from a copy. Else the newer one, the second of the same version.
+   * Selects the more recent of two values. A value requested after the other was cached wins, even
+   * if its version is lower, as after a restore from a backup. Otherwise the higher version wins,
+   * and the second argument wins a tie.
    */
   private static KnownInode newest(KnownInode one, KnownInode other) {
     if (one.asked >= other.learnt || other.asked >= one.learnt) {
@@ -382,14 +411,17 @@ public final class MetadataCache {
     return one.attributes.version() > other.attributes.version() ? one : other;
   }
 
-  /** Takes news; older ones than known are passed over, since answers may overtake each other. */
+  /**
+   * Caches attributes. Ignores versions older than the cached one, because responses can arrive out
+   * of order.
+   */
   void put(Attributes attributes) {
     put(attributes, null);
   }
 
   /**
-   * The same for an inode that was asked for by its id or name: the answer shows every change that
-   * was acknowledged before. A listing may not.
+   * Caches attributes that were requested by id or name. Unlike a listing, such a response reflects
+   * every previously acknowledged change.
    *
    * @param asked see {@link #asking}
    */
@@ -398,19 +430,24 @@ public final class MetadataCache {
   }
 
   /**
-   * @param leased tells whether they are still true; null: nobody does
+   * Caches attributes that were requested by id or name, with their lease.
+   *
+   * @param leased the lease stamp, or null if they are not leased
    */
   void put(Attributes attributes, HeldLeases.@Nullable Question leased, long asked) {
     put(attributes, null, leased, asked);
   }
 
-  /** The same for what was asked without changing anything. */
+  /**
+   * Caches attributes from a read request, and expires them if this mount has changed the inode
+   * since the request.
+   */
   void answered(Attributes attributes, HeldLeases.@Nullable Question leased, long asked) {
     put(attributes, leased, asked);
     outdateIfChanged(attributes.id(), asked);
   }
 
-  /** Takes what this mount has made of an inode, and of its directory if that came with it. */
+  /** Caches the inode from a mutation response, and its directory if the response includes it. */
   Attributes made(MetaChanges.Changed changed) {
     if (changed.reply().hasParent()) {
       made(changed.reply().getParent(), changed);
@@ -429,11 +466,11 @@ public final class MetadataCache {
   }
 
   /**
-   * The same for what a metaserver has said without being told of a change. If this mount has
-   * changed the inode since, and does not know what came of it, it is to be asked for again.
+   * Caches attributes from a listing or batch read. Expires them if this mount has since made a
+   * change to the inode whose result it does not know.
    *
-   * @param heard the attributes, and what tells whether they are still true
-   * @param listing that has brought it; null: it was asked for
+   * @param heard the attributes and their lease stamp
+   * @param listing the listing that supplied them, or null if they were requested directly
    * @param asked see {@link #asking}
    */
   void heard(MetaClient.Heard heard, @Nullable Listing listing, long asked) {
@@ -458,12 +495,18 @@ public final class MetadataCache {
     inodes.put(attributes.id(), next, listing != null);
   }
 
-  /** To be taken before names are asked for, and handed over with the answers. */
+  /**
+   * Returns the current sequence number. Call before sending a request, and pass the result when
+   * caching the response.
+   */
   long asking() {
     return changes.get();
   }
 
-  /** This mount has changed what a name stands for: answers that were asked for before are old. */
+  /**
+   * Records that this mount has changed a directory entry, so that responses to earlier requests
+   * are discarded.
+   */
   void changed(InodeId parent, ByteString name) {
     NameKey key = new NameKey(parent, name);
     changed(key);
@@ -479,11 +522,11 @@ public final class MetadataCache {
   }
 
   /**
-   * Takes what a metaserver has said of a name.
+   * Caches a lookup result from a metaserver.
    *
-   * @param child null: there is no such name
-   * @param listing that has brought it; null: it was asked for
-   * @param leased tells whether it is still true; null: nobody does
+   * @param child the inode, or null if the name does not exist
+   * @param listing the listing that supplied it, or null if it was requested directly
+   * @param leased the lease stamp, or null if it is not leased
    * @param asked see {@link #asking}
    */
   void heard(
@@ -497,6 +540,8 @@ public final class MetadataCache {
   }
 
   /**
+   * Caches a lookup result with the child's version.
+   *
    * @param childVersion see {@link #versionWithName}
    */
   void heard(
@@ -513,14 +558,14 @@ public final class MetadataCache {
     }
     put(key, child, childVersion, listing, leased);
     if (lastChanges.get(place(key)) > asked) {
-      names.forget(key); // it was changed in between, and may have come back
+      names.forget(key); // changed concurrently, so the put may have restored a stale entry
     }
   }
 
   /**
-   * Takes what this mount has made of a name; {@link #changed} comes first.
+   * Caches an entry as this mount has changed it. Call {@link #changed} first.
    *
-   * @param leased tells whether it is still true; null: nobody does
+   * @param leased the lease stamp, or null if it is not leased
    */
   void made(
       InodeId parent,
@@ -551,7 +596,7 @@ public final class MetadataCache {
     return newListing(true);
   }
 
-  /** One that nobody has asked for: what it brings has its time, and no more. */
+  /** Creates a listing for a prefetch, whose results cannot be used after their timeout. */
   Listing newListingAhead() {
     return newListing(false);
   }
@@ -567,8 +612,8 @@ public final class MetadataCache {
   }
 
   /**
-   * The attributes are to be asked for again. The version that is known stays, so that answers
-   * which are on their way, and older, are passed over.
+   * Expires the attributes. The cached version is kept so that older responses still in flight are
+   * ignored.
    */
   void expire(InodeId inode) {
     changed(inode);

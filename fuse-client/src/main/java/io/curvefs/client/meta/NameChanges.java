@@ -16,7 +16,10 @@ import io.curvefs.proto.Unlink;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** Changes what names stand for, and sees to it that this mount knows at once. Thread-safe. */
+/**
+ * Creates, links, renames and removes directory entries, and updates this mount's caches
+ * immediately. Thread-safe.
+ */
 public final class NameChanges {
   private final MetaClient meta;
   private final MetaChanges changes;
@@ -26,7 +29,9 @@ public final class NameChanges {
   private final Cache<InodeId, Attributes> removed;
 
   /**
-   * @param removed takes what was removed here, but for regular files
+   * Creates the mutator.
+   *
+   * @param removed receives the inodes that this mount removes, except regular files
    */
   NameChanges(
       MetaClient meta,
@@ -42,14 +47,16 @@ public final class NameChanges {
     this.removed = removed;
   }
 
-  /** What is known of a name; null: nothing. */
+  /** Returns the cached lookup result, or null on a cache miss. */
   private MetadataCache.@Nullable Found name(InodeId parent, ByteString name) {
     MetadataCache.Found known = cache.name(parent, name);
     return known != null ? known : names.find(parent, name);
   }
 
   /**
-   * @param child what the name stands for now; null: nothing
+   * Updates the caches after a change to an entry.
+   *
+   * @param child the entry's new inode, or null if it was removed
    */
   private void changed(
       InodeId parent, ByteString name, @Nullable InodeId child, MetaChanges.Changed changed) {
@@ -78,7 +85,10 @@ public final class NameChanges {
     MetaChanges.Changed run() throws RefusedException;
   }
 
-  /** Changes what a name stands for; what was known of it counts no more when that fails. */
+  /**
+   * Runs a mutation of an entry, and invalidates the cached entry if the failure shows that it may
+   * be stale.
+   */
   private MetaChanges.Changed naming(InodeId parent, ByteString name, Naming action)
       throws RefusedException {
     try {
@@ -86,7 +96,7 @@ public final class NameChanges {
     } catch (RefusedException e) {
       if (e.refusal() == Refusal.EEXIST
           || e.refusal() == Refusal.ENOENT
-          || Unanswered.isNoAnswer(e)) { // it may have been carried out
+          || Unanswered.isNoAnswer(e)) { // it may have been applied
         cache.changed(parent, name);
         names.forget(parent);
       }
@@ -95,8 +105,8 @@ public final class NameChanges {
   }
 
   /**
-   * Takes a name from an inode. That may be the end of a file: it must not be opened from memory
-   * any more when the metaservers need not be told of those that are.
+   * Runs a mutation that removes a link and so may delete a file. The file is evicted from the open
+   * cache before the removal ends, because opens from the cache are allowed again after that.
    */
   private MetaChanges.Changed removing(MetadataCache.@Nullable Found lost, Naming action)
       throws RefusedException {
@@ -111,7 +121,7 @@ public final class NameChanges {
         });
   }
 
-  /** The new file is held open until {@link NamespaceClient#close}. */
+  /** Creates a file, which stays open until {@link NamespaceClient#close}. */
   public Attributes createOpen(Create.Builder create) throws RefusedException {
     return created(
         create, meta.createOpen(new InodeId(create.getParent()), mutation().setCreate(create)));
@@ -128,7 +138,9 @@ public final class NameChanges {
   }
 
   /**
-   * @param lost what a name stood for that was removed or given to another inode
+   * Expires an inode that has lost a link.
+   *
+   * @param lost the previous target of the entry that was removed or replaced
    */
   private void forgetRemoved(MetadataCache.@Nullable Found lost) {
     if (lost == null || lost.child() == null) {
@@ -187,9 +199,10 @@ public final class NameChanges {
   }
 
   /**
-   * Renames unless the new name is taken.
+   * Renames an entry unless the new name exists.
    *
-   * @throws RefusedException EEXIST if it is; EINVAL when the metaserver is too old to see to that
+   * @throws RefusedException EEXIST if it exists; EINVAL if the metaserver is too old to support
+   *     this
    */
   public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws RefusedException {
@@ -197,9 +210,9 @@ public final class NameChanges {
   }
 
   /**
-   * Has two names change places.
+   * Atomically exchanges two entries.
    *
-   * @throws RefusedException EINVAL when the metaserver is too old for that
+   * @throws RefusedException EINVAL if the metaserver is too old to support this
    */
   public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
       throws RefusedException {
@@ -243,7 +256,7 @@ public final class NameChanges {
       }
       if (changed != null && changed.reply().getChangedCount() > 0 && !asked.hasExchange()) {
         renamed(parent, name, newParent, newName, changed);
-      } else { // or two names of one file, of which both stay
+      } else { // also when both names are links to one file, in which case both remain
         names.forget(parent);
         names.forget(newParent);
       }

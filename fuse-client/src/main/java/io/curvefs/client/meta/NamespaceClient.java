@@ -29,8 +29,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Names and attributes of the mounted file system, from memory where that is allowed. What this
- * mount changes, it sees at once. Thread-safe.
+ * Provides the directory entries and attributes of the mounted file system, from the cache where
+ * allowed. This mount sees its own changes immediately. Thread-safe.
  */
 public final class NamespaceClient {
   private static final int REMOVED_KEPT = 10_000;
@@ -46,8 +46,9 @@ public final class NamespaceClient {
   private final LockClient locks;
 
   /**
-   * Pipes, devices, links and directories that were removed here. A program may hold one open, or
-   * work in it, of which the metaservers know nothing: they keep regular files only.
+   * FIFOs, devices, symbolic links and directories that this mount removed. A process may still
+   * have one open or use it as its working directory, but the metaservers retain only open regular
+   * files.
    */
   private final Cache<InodeId, Attributes> removed =
       Caffeine.newBuilder().maximumSize(REMOVED_KEPT).build();
@@ -79,18 +80,19 @@ public final class NamespaceClient {
     return options;
   }
 
-  // ---- names ----
+  // ---- directory entries ----
 
   /**
-   * The inode behind a name.
+   * Resolves a name to its inode.
    *
-   * @throws RefusedException ENOENT when there is none; ESTALE when the directory is gone
+   * @throws RefusedException ENOENT if the name does not exist; ESTALE if the directory no longer
+   *     exists
    */
   public InodeId child(InodeId parent, ByteString name) throws RefusedException {
     return directories.child(parent, name);
   }
 
-  /** {@link #child} as it is now. */
+  /** Like {@link #child}, but bypasses the cache. */
   public InodeId ask(InodeId parent, ByteString name) throws RefusedException {
     return directories.ask(parent, name);
   }
@@ -106,8 +108,8 @@ public final class NamespaceClient {
   }
 
   /**
-   * Whether a name leads to an inode now. Sends a request only if both the directory and the inode
-   * may have changed.
+   * Whether a name currently resolves to an inode. Sends a request only if both the directory and
+   * the inode may have changed.
    *
    * @param version see {@link #versionWithName}
    */
@@ -116,7 +118,7 @@ public final class NamespaceClient {
     return directories.leadsTo(parent, name, child, version);
   }
 
-  /** What is remembered of a name counts no more. */
+  /** Invalidates a cached entry and its directory's cached listing. */
   public void forgetName(InodeId parent, ByteString name) {
     cache.forgetName(parent, name);
     directoryNames.forget(parent);
@@ -130,21 +132,22 @@ public final class NamespaceClient {
     }
   }
 
-  /** Another number as soon as this mount has changed the names in a directory. */
+  /** Returns a counter that changes whenever this mount modifies the directory's entries. */
   public long changesOf(InodeId directory) {
     return directoryNames.changesOf(directory);
   }
 
-  /** Marks the beginning of a walk through a directory. */
+  /** Starts an iteration over a directory. */
   public MetadataCache.Listing beginListing() {
     return cache.newListing();
   }
 
   /**
-   * The names behind {@code after}; what comes with them is remembered for the stats that follow.
+   * Lists the entries after {@code after}, and caches their attributes for the stat calls that
+   * follow.
    *
-   * @throws RefusedException ESTALE when another mount has removed the directory: its name may lead
-   *     to another by now
+   * @throws RefusedException ESTALE if another mount has removed the directory; its name may now
+   *     refer to another directory
    */
   public Page list(InodeId directory, ByteString after, MetadataCache.Listing listing)
       throws RefusedException {
@@ -152,8 +155,8 @@ public final class NamespaceClient {
   }
 
   /**
-   * What a listing has brought of a name, to be shown beside it; null: it is old by now, or has
-   * changed here. Whoever looks the name up may use it all the same.
+   * Returns the attributes that a listing supplied for an entry, or null if they have expired or
+   * this mount has changed them. They remain available for a later lookup.
    */
   public @Nullable Attributes listed(
       InodeId parent, ByteString name, InodeId child, MetadataCache.Listing listing) {
@@ -161,9 +164,9 @@ public final class NamespaceClient {
   }
 
   /**
-   * A name with its attributes.
+   * A directory entry with its attributes.
    *
-   * @param attributes null: gone since
+   * @param attributes null if the inode has since been deleted
    */
   public record WholeEntry(ByteString name, @Nullable Attributes attributes) {}
 
@@ -176,9 +179,9 @@ public final class NamespaceClient {
   }
 
   /**
-   * The names behind {@code after} with all their attributes: one request, and one more for each
-   * other group that children live in. Names, attributes and the page itself are then known for the
-   * mount's timeouts, so that listing the directory asks nothing.
+   * Lists the entries after {@code after} with all their attributes, using one request plus one for
+   * each other Raft group that stores children. The entries, attributes and page are then cached
+   * for the mount's timeouts, so listing the directory needs no request.
    */
   public WholePage listWhole(InodeId directory, ByteString after) throws RefusedException {
     return directories.listWhole(directory, after);
@@ -187,20 +190,24 @@ public final class NamespaceClient {
   // ---- attributes ----
 
   /**
-   * @throws RefusedException ENOENT when the inode is gone
+   * Returns an inode's attributes, from the cache if possible.
+   *
+   * @throws RefusedException ENOENT if the inode no longer exists
    */
   public Attributes attributes(InodeId inode) throws RefusedException {
     Attributes known = cache.attributes(inode);
     return known != null ? known : freshAttributes(inode);
   }
 
-  /** The same; those that were last seen while no metaserver answers. */
+  /** Returns an inode's attributes, or the last cached ones if no metaserver responds. */
   public Attributes attributesOrLast(InodeId inode) throws RefusedException {
     return attributesOrLast(inode, meta.operationMax());
   }
 
   /**
-   * @param max how long metaservers are waited for
+   * Returns an inode's attributes, or the last cached ones after a timeout.
+   *
+   * @param max how long to wait for the metaservers
    */
   public Attributes attributesOrLast(InodeId inode, Duration max) throws RefusedException {
     Attributes last = cache.lastAttributes(inode);
@@ -241,28 +248,29 @@ public final class NamespaceClient {
   }
 
   /**
-   * The attributes that were last seen, however old; asks if there are none. A file that is open
-   * keeps the length of its last open: that is close-to-open.
+   * Returns the last cached attributes regardless of age, and fetches them if there are none. Under
+   * close-to-open consistency, an open file keeps the length that it had at its last open.
    */
   public Attributes lastKnown(InodeId inode) throws RefusedException {
     Attributes last = lastSeen(inode);
     return last != null ? last : attributes(inode);
   }
 
-  /** The attributes that were last seen, however old; null: never seen. */
+  /** Returns the last cached attributes regardless of age, or null if there are none. */
   public @Nullable Attributes lastSeen(InodeId inode) {
     return cache.lastAttributes(inode);
   }
 
   /**
-   * The pool set that blocks of a file come from, or of what is created in a directory; on volumes.
+   * Returns the poolset that supplies blocks for a file, or for files created in a directory.
+   * Applies only to volumes.
    */
   public String poolSetOf(InodeId inode) throws RefusedException {
     String own = lastKnown(inode).poolSet();
     return own.isEmpty() ? meta.fileSystem().getVolumeStorage().getPoolSet() : own;
   }
 
-  /** How full the file system is; on volumes, the pool set of an inode. */
+  /** Returns the usage of the file system; on volumes, that of the inode's poolset. */
   public MetaClient.Usage usage(InodeId inode) throws RefusedException {
     return meta.usage(meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
   }
@@ -270,22 +278,22 @@ public final class NamespaceClient {
   // ---- files ----
 
   /**
-   * An inode that is held open until {@link #close}, with what reading it needs first.
+   * An inode that stays open until {@link #close}, with the metadata needed for the first reads.
    *
-   * @param chunks the first ones
-   * @param asked when they were asked for, or before, on the monotonic clock
+   * @param chunks the first chunks
+   * @param asked a monotonic time no later than the request for the chunks
    */
   public record Opened(Attributes attributes, FileChunks chunks, long asked) {}
 
   /**
-   * Opens for reading what is known of the file, if it is leased or was heard within {@code
-   * open_cache}; asks where nothing is.
+   * Opens a file for reading from cached metadata that is leased or younger than {@code
+   * open_cache}. Otherwise sends a request.
    */
   public Opened openKnown(InodeId inode) throws RefusedException {
     return files.openKnown(inode);
   }
 
-  /** Opens a file as it is now, most likely to write to it: one request. */
+  /** Opens a file with one request, bypassing the cache. Typically used for writing. */
   public Opened open(InodeId inode) throws RefusedException {
     return files.open(inode, true);
   }
@@ -294,7 +302,7 @@ public final class NamespaceClient {
     meta.closed(inode);
   }
 
-  /** As {@link MetaClient#chunks}; the attributes that come with them are news. */
+  /** Like {@link MetaClient#chunks}, and also caches the attributes in the response. */
   public ReadReply chunks(InodeId inode, int first, int count) throws RefusedException {
     long asked = cache.asking();
     MetaClient.Answer answer = meta.askChunks(inode, first, count);
@@ -303,11 +311,11 @@ public final class NamespaceClient {
   }
 
   /**
-   * Those of the inodes that exist, with their first chunks, in as few requests as may be; their
-   * attributes are news. Nothing is held open, so the extents may be gone by the time they are
-   * used.
+   * Fetches the given inodes with their first chunks in as few requests as possible, skipping those
+   * that do not exist, and caches their attributes. The files are not opened, so their extents may
+   * be deleted before they are used.
    *
-   * @param chunks of each file, 1 to 64
+   * @param chunks the number of chunks per file, 1 to 64
    */
   public List<FileChunks> files(Collection<InodeId> inodes, int chunks) throws RefusedException {
     List<FileChunks> found = new ArrayList<>();
@@ -315,7 +323,7 @@ public final class NamespaceClient {
     return found;
   }
 
-  // ---- changing ----
+  // ---- mutations ----
 
   public LockClient locks() {
     return locks;
@@ -335,16 +343,19 @@ public final class NamespaceClient {
   }
 
   /**
-   * Sets attributes that this mount has shown already.
+   * Commits attributes that this mount has already exposed to applications.
    *
-   * @param changed since when
+   * @param changed the time of the change
    */
   public void setAttributes(SetAttributes attributes, Timestamp changed) throws RefusedException {
     InodeId inode = new InodeId(attributes.getInode());
     cache.made(changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
   }
 
-  /** Only where {@link MetaClient#actsAsOneHost}, as the next two. */
+  /**
+   * Sets ACLs and capabilities. Like the next two methods, requires {@link
+   * MetaClient#actsAsOneHost}.
+   */
   public void setRights(SetRights.Builder set) throws RefusedException {
     cache.made(changes.change(new InodeId(set.getInode()), mutation().setSetRights(set)));
   }
@@ -359,10 +370,11 @@ public final class NamespaceClient {
   }
 
   /**
-   * Gives a chunk the same bytes in other objects.
+   * Replaces a chunk's extents with ones that hold the same data in other objects.
    *
-   * @param session that has written them: with its end they may be taken for leaked
-   * @throws RefusedException CHANGED when the chunk begins with other extents by now
+   * @param session the session that wrote the objects; after it ends they may be collected as
+   *     leaked
+   * @throws RefusedException CHANGED if the chunk now starts with different extents
    */
   public void compact(ReplaceExtents.Builder replace, SessionId session) throws RefusedException {
     changes.changeIn(session, new InodeId(replace.getInode()), mutation().setCompact(replace));
@@ -380,11 +392,13 @@ public final class NamespaceClient {
   }
 
   /**
-   * Makes slices part of a file.
+   * Commits slices to a file.
    *
-   * @param attributes that change in the same moment: mode, owner and access time at most
-   * @throws RefusedException CHANGED when the session was lost meanwhile, and the file has changed
-   *     so that nobody can tell whether this was committed; for staged slices, when it was
+   * @param attributes attributes to change atomically with the commit: only mode, owner and access
+   *     time
+   * @throws RefusedException CHANGED if the session was lost and later changes to the file make it
+   *     impossible to determine whether this commit was applied; for journaled slices, if the
+   *     commit was already applied
    */
   public Attributes commit(CommitExtents.Builder commit, SetAttributes attributes)
       throws RefusedException {
@@ -399,10 +413,10 @@ public final class NamespaceClient {
   }
 
   /**
-   * A request that brings attributes beside what else it is for. Metaservers that do not understand
-   * that are told of them before.
+   * Returns a request builder that also carries attribute changes. If the metaservers do not
+   * support that, sends the attributes in a separate request first.
    *
-   * @param changed when they were set, or later
+   * @param changed the time at which they were set, or later
    */
   private MutateRequest.Builder with(SetAttributes attributes, Timestamp changed)
       throws RefusedException {
@@ -417,10 +431,11 @@ public final class NamespaceClient {
   }
 
   /**
-   * Makes blocks part of a file.
+   * Commits volume blocks to a file.
    *
-   * @param attributes as above
-   * @param session that has reserved them; null: none are needed
+   * @param attributes attributes to change atomically with the commit: only mode, owner and access
+   *     time
+   * @param session the session that reserved the blocks, or null if no reserved blocks are needed
    */
   public Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
@@ -445,7 +460,7 @@ public final class NamespaceClient {
                 .setRemoveXattr(RemoveXattr.newBuilder().setInode(inode.value()).setName(name))));
   }
 
-  /** Forgets everything that could be asked again. */
+  /** Invalidates all cached metadata that can be fetched again. */
   public void forgetAll() {
     cache.forgetAll();
     files.forgetAll();

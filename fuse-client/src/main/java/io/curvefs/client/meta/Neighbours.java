@@ -7,28 +7,30 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Asks for files that were created just before and after one that is opened. So the first epoch
- * over a set costs a few requests for hundreds of files, in whatever order it reads them. So many
- * are asked for together only once single requests have cost as much, and ever more seldom while
- * that is in vain. Thread-safe.
+ * Prefetches the inodes created just before and after an opened file, so the first epoch over a
+ * dataset needs only a few requests per hundreds of files, in any read order. A batch is fetched
+ * only once individual requests have cost as much as the batch, with exponential backoff while
+ * batches yield nothing usable. Thread-safe.
  */
 final class Neighbours {
-  /** What a batch of files costs, in opens. */
+  /** The cost of one batch, in individual opens. */
   static final int PRICE = 16;
 
   private static final int PRICE_MAX = 1024;
 
-  /** Asked for together: those whose inode numbers differ in the last bits only. */
+  /** The batch size. A batch consists of the inodes whose numbers differ only in the low bits. */
   static final int FILES = 256;
 
   private final Requests requests;
   private final AtomicInteger opens = new AtomicInteger();
   private volatile int price = PRICE;
 
-  /** What is asked for together. Answers are remembered by who asks. */
+  /** Fetches a batch of files. The implementation also caches the responses. */
   interface Requests {
     /**
-     * @return whether any of them can be opened from memory now
+     * Fetches and caches the files.
+     *
+     * @return whether any of them can now be opened from the cache
      */
     boolean files(List<InodeId> inodes) throws RefusedException;
   }
@@ -37,15 +39,18 @@ final class Neighbours {
     this.requests = requests;
   }
 
-  /** A file was asked for by itself, with an answer that is still good when others are needed. */
+  /**
+   * Counts an individual open whose response stays valid long enough to make prefetching
+   * worthwhile.
+   */
   void opened() {
     opens.incrementAndGet();
   }
 
   /**
-   * What an open of the file needs is not known.
+   * Handles a cache miss on open, and prefetches a batch if enough opens have accumulated.
    *
-   * @return whether it may be by now
+   * @return whether the file may now be cached
    */
   boolean open(InodeId file) {
     if (opens.get() < price) {
@@ -62,7 +67,7 @@ final class Neighbours {
       price = isOfUse ? PRICE : Math.min(2 * price, PRICE_MAX);
       return isOfUse;
     } catch (RefusedException e) {
-      return false; // whoever asks for the file itself is told why
+      return false; // the individual open that follows reports the error
     }
   }
 }

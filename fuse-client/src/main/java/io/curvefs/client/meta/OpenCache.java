@@ -11,15 +11,15 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What metaservers last answered of files, for opens that may be as old as that (mount option
- * {@code open_cache}), or while the metaservers let the mount rely on it. Serialized: most files
- * have one extent, and there may be hundreds of thousands. Thread-safe.
+ * Caches the first chunks of files, for opens that tolerate stale metadata (mount option {@code
+ * open_cache}) or are covered by a lease. Entries are stored serialized, because most files have
+ * one extent and there may be hundreds of thousands. Thread-safe.
  */
 final class OpenCache {
-  /** Of a file with one extent, with what the entry takes beside. */
+  /** The size of an entry for a file with one extent, including overhead. */
   private static final int FILE_BYTES = 168;
 
-  /** What an entry takes beside its bytes, about. */
+  /** The approximate overhead of an entry in addition to its serialized data. */
   private static final int ENTRY_BYTES = 160;
 
   private final long freshNanos;
@@ -27,9 +27,9 @@ final class OpenCache {
   private final Cache<InodeId, Known> files;
 
   /**
-   * What is known of a file.
+   * The cached chunks of a file.
    *
-   * @param asked when it was asked for, or was as true as then, on the monotonic clock
+   * @param asked the monotonic time at which they were requested or last known to be valid
    */
   record Answer(FileChunks chunks, long asked) {}
 
@@ -48,8 +48,10 @@ final class OpenCache {
   }
 
   /**
-   * @param fresh how long an answer is good enough; zero: not at all
-   * @param filesMax how many are kept, if most are small
+   * Creates an empty cache.
+   *
+   * @param fresh how long an unleased entry may be used; zero for never
+   * @param filesMax the maximum number of entries, assuming mostly small files
    * @param nanoTime the monotonic clock
    */
   OpenCache(Duration fresh, int filesMax, LongSupplier nanoTime) {
@@ -63,11 +65,11 @@ final class OpenCache {
   }
 
   /**
-   * Takes a file's attributes and first chunks, of one moment.
+   * Caches a file's first chunks, read at the same moment as its attributes.
    *
-   * @param leased tells whether they are still true; null: nobody does
-   * @param asked when they were asked for, on the monotonic clock
-   * @return whether they are of use
+   * @param leased the lease stamp, or null if they are not leased
+   * @param asked the monotonic time of the request
+   * @return whether they were cacheable
    */
   boolean put(
       Attributes attributes, FileChunks chunks, HeldLeases.@Nullable Question leased, long asked) {
@@ -90,10 +92,10 @@ final class OpenCache {
   }
 
   /**
-   * The first chunks of a file as of the version that was last heard of; null: not known, or not
-   * fresh.
+   * Returns the first chunks of the latest known version of a file, or null if they are not cached
+   * or have expired.
    *
-   * @param last the newest attributes known
+   * @param last the newest cached attributes
    */
   @Nullable Answer find(Attributes last) {
     Known known = files.getIfPresent(last.id());
@@ -112,7 +114,7 @@ final class OpenCache {
     }
   }
 
-  /** Whether {@link #find} would answer now. */
+  /** Whether {@link #find} would hit now. */
   boolean knows(Attributes last) {
     Known known = files.getIfPresent(last.id());
     return known != null

@@ -24,14 +24,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells the leader of each group that the session has used what it holds open: closes with every
- * beat, and what is held without having asked; everything to a leader that is new. Thread-safe, but
- * for {@link #report}, which is for one thread.
+ * Reports open files to the leader of each Raft group that the session has used. Each heartbeat
+ * reports closes and files opened from the cache; a new leader receives a full report. Thread-safe,
+ * except that {@link #report} must be called by one thread only.
  */
 final class OpenReporter {
   private static final Logger log = LoggerFactory.getLogger(OpenReporter.class);
 
-  /** For all groups together: the lease must not run out over groups that are silent. */
+  /**
+   * The timeout for all groups together, so that unresponsive groups cannot make the session's
+   * lease expire.
+   */
   private static final Duration TELL_MAX = Duration.ofSeconds(5);
 
   /** See {@code KeepOpenReply.lease}. */
@@ -43,14 +46,16 @@ final class OpenReporter {
   private final MetaRequests requests;
   private final HeldLeases leases;
 
-  /** Groups in which the session is or may be admitted: their leaders wait for our word. */
+  /** Groups that have or may have admitted the session. Their leaders wait for its report. */
   private final Set<GroupId> groups = ConcurrentHashMap.newKeySet();
 
-  /** By group, who knows all we hold open. */
+  /** For each group, the leader that last received a full report. */
   private final Map<GroupId, Told> told = new ConcurrentHashMap<>();
 
   /**
-   * @param term of the leader that was told
+   * Identifies an acknowledged full report.
+   *
+   * @param term the term of the leader that received it
    */
   private record Told(SessionId session, long term) {}
 
@@ -84,7 +89,9 @@ final class OpenReporter {
   }
 
   /**
-   * @param known takes those of {@code held} that their leaders know now
+   * Sends one report to each group.
+   *
+   * @param known receives the opens in {@code held} that their leaders acknowledged
    */
   private void report(
       SessionKeeper.ClientSession session,
@@ -96,7 +103,7 @@ final class OpenReporter {
     for (GroupId group : groups) {
       boolean silent = !closed.containsKey(group) && !held.containsKey(group);
       if (silent && leases.hasLease(group) && term(session, group) != 0) {
-        continue; // its leader hears of this mount all the time
+        continue; // lease polls already keep this leader informed
       }
       KeepOpenRequest.Builder request =
           request(session, group)
@@ -120,10 +127,10 @@ final class OpenReporter {
   }
 
   /**
-   * Tells a group's leader of all that is held open, and that this mount has no lease of an earlier
-   * one.
+   * Sends a group's leader a full report of open files, which also confirms that this mount holds
+   * no lease from an earlier leader.
    *
-   * @param term of the leader
+   * @param term the leader's term
    */
   CompletableFuture<KeepOpenReply> tellWhole(
       SessionKeeper.ClientSession session, GroupId group, long term, Deadline deadline) {
@@ -134,14 +141,15 @@ final class OpenReporter {
         .whenComplete(
             (reply, failure) -> {
               files.toldWhole();
-              if (reply != null && reply.getTerm() == term) { // a newer leader asks for it again
+              // a newer leader requests its own report
+              if (reply != null && reply.getTerm() == term) {
                 told.put(group, new Told(session.id, reply.getTerm()));
               }
             });
   }
 
   /**
-   * Tells a group's leader of what is held open without having asked.
+   * Reports files opened from the cache to a group's leader.
    *
    * @param forgotten see {@code KeepOpenRequest.forgotten}
    */
@@ -153,9 +161,10 @@ final class OpenReporter {
   }
 
   /**
-   * Returns when the leaders know of all that is held open; any thread.
+   * Reports all unreported opens and waits for the leaders to acknowledge them. May be called by
+   * any thread.
    *
-   * @throws RefusedException when a leader could not be told
+   * @throws RefusedException if a report fails
    */
   void tellHeld(SessionKeeper.ClientSession session, Deadline deadline) throws RefusedException {
     List<OpenInode> known = new ArrayList<>();
@@ -185,14 +194,14 @@ final class OpenReporter {
     return byGroup;
   }
 
-  /** One that tells nothing yet. */
+  /** Returns an empty report request. */
   KeepOpenRequest.Builder request(SessionKeeper.ClientSession session, GroupId group) {
     return KeepOpenRequest.newBuilder()
         .setTarget(target(session, group))
         .setTerm(term(session, group));
   }
 
-  /** The term of the leader that knows all we hold open in this session; 0: none does. */
+  /** Returns the term of the leader that has this session's full report, or 0 if none has. */
   private long term(SessionKeeper.ClientSession session, GroupId group) {
     Told last = told.get(group);
     return last != null && last.session.equals(session.id) ? last.term : 0;

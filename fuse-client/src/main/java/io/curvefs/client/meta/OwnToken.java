@@ -20,13 +20,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Gets a token for a mount whose cluster is being closed around it, and keeps it for the next one.
+ * Obtains a token for a running mount while authentication is being enabled on its cluster, and
+ * saves it for the next mount.
  */
 record OwnToken(Passport passport, Routes routes, ScheduledExecutorService timer) {
   private static final Logger log = LoggerFactory.getLogger(OwnToken.class);
   private static final int NOTE_CHARS_MAX = 200;
 
-  /** It allows what the session does now. */
+  /** Obtains a token with the same permissions that the session has now. */
   void take(String fileSystem, Session session, Duration bound) throws RefusedException {
     if (passport.isOfCluster()) {
       return;

@@ -21,7 +21,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** Quotas of directory trees, and what all raft groups count for them. Thread-safe. */
+/** Sets directory quotas and sums their usage across all Raft groups. Thread-safe. */
 public final class QuotaClient {
   private final MetaClient meta;
   private final Routes routes;
@@ -32,17 +32,19 @@ public final class QuotaClient {
   }
 
   /**
-   * What trees have.
+   * The quota usage of directory trees.
    *
-   * @param uses by directory, without the directory itself; only those that have a quota
-   * @param isRecounting whether more may come to count without being written; told of all only
+   * @param uses usage by directory, excluding the directory itself; only directories with a quota
+   *     are included
+   * @param isRecounting whether a background recount may still raise the usage; reported only when
+   *     all quotas are queried
    */
   public record Counted(Map<InodeId, QuotaUse> uses, boolean isRecounting) {}
 
   /**
-   * One request to each group.
+   * Sums the usage, with one request to each Raft group.
    *
-   * @param directories none: all
+   * @param directories the directories to query; empty for all
    */
   public Counted count(Collection<Long> directories, Duration max) throws RefusedException {
     GetQuotas get = GetQuotas.newBuilder().addAllDirectories(directories).build();
@@ -74,9 +76,10 @@ public final class QuotaClient {
   }
 
   /**
-   * Returns before what the tree has is counted. Only where {@link MetaClient#actsAsOneHost}.
+   * Sets a quota, and returns before the tree's existing content is counted. Requires {@link
+   * MetaClient#actsAsOneHost}.
    *
-   * @param quota null: it has none any more
+   * @param quota the new quota, or null to remove it
    */
   public void set(InodeId directory, @Nullable Quota quota) throws RefusedException {
     SetQuota.Builder set = SetQuota.newBuilder().setDirectory(directory.value());
@@ -86,7 +89,9 @@ public final class QuotaClient {
     meta.changes().change(directory, MutateRequest.newBuilder().setSetQuota(set));
   }
 
-  /** What a directory has is to count for its quotas; in the background, as after {@link #set}. */
+  /**
+   * Starts a background recount of a directory's content against its quotas, as {@link #set} does.
+   */
   public void recount(InodeId directory) throws RefusedException {
     Recount.Builder recount = Recount.newBuilder().setDirectory(directory.value());
     meta.changes().change(directory, MutateRequest.newBuilder().setRecount(recount));

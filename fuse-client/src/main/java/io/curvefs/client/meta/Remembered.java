@@ -13,9 +13,9 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps what is used often, and beside it what listings of directories have brought and nobody has
- * used yet. That is used once, soon, and in the order in which it came; a cache that keeps what is
- * used often would turn it away. Thread-safe.
+ * A cache with two segments: a frequency-based main segment, and a FIFO segment for directory
+ * listing results that have not been used yet. Those results are used once, soon and in order, so a
+ * frequency-based cache would not admit them. Thread-safe.
  */
 final class Remembered<K, V> {
   private final Cache<K, V> used;
@@ -28,8 +28,10 @@ final class Remembered<K, V> {
   private final Map<K, V> listed = new LinkedHashMap<>();
 
   /**
-   * @param newest which one counts, of what was known and what came later
-   * @param isSpent whether what was listed is of no use any more
+   * Creates an empty cache.
+   *
+   * @param newest chooses between a cached value and a later one
+   * @param isSpent whether a listing result has expired
    */
   Remembered(int usedMax, int listedMax, BinaryOperator<V> newest, Predicate<V> isSpent) {
     this.used = Caffeine.newBuilder().maximumSize(usedMax).build();
@@ -38,7 +40,7 @@ final class Remembered<K, V> {
     this.isSpent = isSpent;
   }
 
-  /** Does not use it. Null: nothing is known. */
+  /** Returns the value without promoting it to the main segment, or null on a miss. */
   @Nullable V look(K key) {
     V known = used.getIfPresent(key);
     if (known != null) {
@@ -49,13 +51,13 @@ final class Remembered<K, V> {
     }
   }
 
-  /** Null: nothing is known. */
+  /** Returns the value and promotes it to the main segment, or returns null on a miss. */
   @Nullable V use(K key) {
     V known = used.getIfPresent(key);
     return known != null || look(key) == null ? known : replace(key, same -> same);
   }
 
-  /** In one step: what somebody forgets meanwhile must not come back. */
+  /** Replaces a value atomically, so that a concurrently invalidated value is not restored. */
   @CanIgnoreReturnValue
   @Nullable V replace(K key, UnaryOperator<V> change) {
     return used.asMap()
@@ -68,7 +70,9 @@ final class Remembered<K, V> {
   }
 
   /**
-   * @param isListed whether a listing has brought it
+   * Caches a value.
+   *
+   * @param isListed whether the value comes from a listing
    */
   void put(K key, V next, boolean isListed) {
     if (isListed && used.getIfPresent(key) == null && offer(key, next)) {
@@ -90,7 +94,10 @@ final class Remembered<K, V> {
     }
   }
 
-  /** False when there is no room, for others are still to be used. */
+  /**
+   * Adds a value to the listing segment. Returns false if the segment is full and its oldest value
+   * has not expired.
+   */
   private boolean offer(K key, V next) {
     synchronized (listed) {
       V before = listed.remove(key);

@@ -18,7 +18,7 @@ import java.util.Objects;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** Which group an inode lives in and which servers a group has, as last heard. Thread-safe. */
+/** The latest known mapping from inodes to Raft groups and from groups to servers. Thread-safe. */
 final class Routes {
   static final GroupId COORDINATOR = new GroupId(0);
 
@@ -26,21 +26,26 @@ final class Routes {
   private volatile Routing routing = Routing.getDefaultInstance();
   private volatile News news = () -> {};
 
-  /** Has {@link #update} called with what is known now. */
+  /** Fetches the current routing and passes it to {@link #update}. */
   @FunctionalInterface
   interface News {
     void get() throws RefusedException;
   }
 
   /**
-   * @param firstServers where to find the coordinator at first, and when all others are gone
+   * Creates an empty routing table.
+   *
+   * @param firstServers seed servers for finding the coordinator, initially and when all others are
+   *     unavailable
    */
   Routes(List<HostPort> firstServers) {
     this.firstServers = List.copyOf(firstServers);
   }
 
   /**
-   * @param asked for when an inode lies where nothing was when last heard
+   * Sets the refresher.
+   *
+   * @param asked called when an inode belongs to a partition that is not in the table
    */
   void ask(News asked) {
     news = asked;
@@ -68,12 +73,12 @@ final class Routes {
     return routing.getOneHost();
   }
 
-  /** The cluster that the file system is in. */
+  /** Returns the UUID of the file system's cluster. */
   String cluster() {
     return routing.getClusterUuid();
   }
 
-  /** Where a request of a data group goes; {@code session} 0: of none. */
+  /** Returns the target for a request to a data group. A {@code session} of 0 means no session. */
   Target.Builder target(GroupId group, int session) {
     return Target.newBuilder()
         .setGroup(group.value())
@@ -101,7 +106,7 @@ final class Routes {
     return group;
   }
 
-  /** The same without asking; null: not known. */
+  /** Returns the inode's group without refreshing the routing, or null if it is unknown. */
   @Nullable GroupId knownGroupOf(InodeId inode) {
     FileSystem fileSystem = routing.getFileSystem();
     return inode.partition() < fileSystem.getPartitionGroupsCount()
@@ -111,7 +116,7 @@ final class Routes {
 
   List<HostPort> members(GroupId group) {
     Routing current = routing;
-    if (group.equals(COORDINATOR)) { // any server knows who leads it
+    if (group.equals(COORDINATOR)) { // any server knows the coordinator's leader
       return Stream.concat(
               current.getServersList().stream().map(LeaderClient::address), firstServers.stream())
           .distinct()

@@ -33,18 +33,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the mount registered with the coordinator. While the lease runs the session is current.
- * Once it may have run out, nothing is sent until there is a new session: whoever asks waits for
- * it, within a bound. Thread-safe.
+ * Keeps the mount's session with the coordinator alive. The session is current while its lease is
+ * valid. Once the lease may have expired, no requests are sent until there is a current session
+ * again; callers wait for one until their deadline. Thread-safe.
  */
 final class SessionKeeper implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SessionKeeper.class);
 
-  /** Beats in the time of one lease: several may be lost. */
+  /** Heartbeats per lease period, so that several can be lost. */
   private static final int BEATS_PER_LEASE = 5;
 
   /**
-   * How far before its end we take the lease for lost: the answer to a beat is older than it looks.
+   * The fraction of the lease after which it is treated as expired, because a heartbeat response is
+   * already old when it arrives.
    */
   private static final double LEASE_SHARE = 0.9;
 
@@ -65,21 +66,24 @@ final class SessionKeeper implements AutoCloseable {
   /** Held while the routing is replaced, not while it is requested. */
   private final Object refreshing = new Object();
 
-  /** How often the routing has been replaced. */
+  /** The number of times the routing has been replaced. */
   @GuardedBy("refreshing")
   private long refreshes;
 
   @GuardedBy("this")
   private @Nullable ClientSession current;
 
-  /** The file system has been deleted, or the token refused: nobody needs to wait for a session. */
+  /**
+   * The permanent error that callers get instead of waiting for a session: the file system was
+   * deleted or the token was rejected.
+   */
   @GuardedBy("this")
   private @Nullable RefusedException gone;
 
   @GuardedBy("this")
   private boolean closed;
 
-  /** A registration: what requests are made with. */
+  /** One registration with the coordinator, under which requests are sent. */
   static final class ClientSession {
     final SessionId id;
     private final Duration lease;
@@ -92,7 +96,7 @@ final class SessionKeeper implements AutoCloseable {
       renewed(askedAt);
     }
 
-    /** The lease began anew at the latest when the answered question was sent. */
+    /** Extends the lease, counting from the time the acknowledged heartbeat was sent. */
     private void renewed(long askedAt) {
       leaseEnd = askedAt + (long) (lease.toNanos() * LEASE_SHARE);
     }
@@ -101,7 +105,7 @@ final class SessionKeeper implements AutoCloseable {
       return leaseEnd - LeaseClock.nanos() > 0;
     }
 
-    /** When the session may be over, on {@link LeaseClock}, if it is not renewed before. */
+    /** Returns the {@link LeaseClock} time at which the session may expire unless it is renewed. */
     long leaseEnd() {
       return leaseEnd;
     }
@@ -112,9 +116,11 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * @param onBeat called after each answered beat, and with a new session before anybody uses it,
-   *     on the keeper's thread
-   * @param thread of its own; closed with this
+   * Creates the keeper.
+   *
+   * @param onBeat called on the keeper's thread after each acknowledged heartbeat, and with each
+   *     new session before it is used
+   * @param thread a dedicated executor, shut down when this keeper is closed
    */
   SessionKeeper(
       LeaderClient leaders,
@@ -138,9 +144,9 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * Registers for the first time and begins to beat.
+   * Registers the first session and starts sending heartbeats.
    *
-   * @param operationMax how long an operation waits for routing that it needs
+   * @param operationMax how long an operation waits for a routing refresh
    */
   void start(Deadline deadline, Duration operationMax) throws RefusedException {
     refreshRouting(deadline);
@@ -158,7 +164,8 @@ final class SessionKeeper implements AutoCloseable {
     }
     Routing latest = latestRouting(deadline);
     synchronized (refreshing) {
-      // Of concurrent replies the newer wins. A later one always does: a restore lowers the epoch.
+      // Among concurrent replies, the higher epoch wins. A later refresh always wins, because a
+      // restore lowers the epoch.
       if (refreshes == before || latest.getEpoch() > routes.epoch()) {
         refreshes++;
         routes.update(latest);
@@ -168,9 +175,10 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * What the next beat would bring; nothing is updated by it.
+   * Fetches the current routing without applying it.
    *
-   * @throws RefusedException NO_SUCH_FILE_SYSTEM also when there is another of this name by now
+   * @throws RefusedException NO_SUCH_FILE_SYSTEM if the file system was deleted, even if another
+   *     now has its name
    */
   Routing latestRouting(Deadline deadline) throws RefusedException {
     Routing latest =
@@ -215,10 +223,10 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * The session to make requests with.
+   * Returns the current session, waiting for one if necessary.
    *
-   * @throws RefusedException BUSY when the lease was lost and there is no new session by the
-   *     deadline; NO_SUCH_FILE_SYSTEM when there will never be one
+   * @throws RefusedException BUSY if the lease was lost and there is no new session by the
+   *     deadline; NO_SUCH_FILE_SYSTEM if there will never be one
    */
   synchronized ClientSession current(Deadline deadline) throws RefusedException {
     while (current == null || !current.isCurrent()) {
@@ -240,35 +248,37 @@ final class SessionKeeper implements AutoCloseable {
     return current;
   }
 
-  /** The session to make requests with; null: there is none just now. */
+  /** Returns the current session without waiting, or null if there is none. */
   synchronized @Nullable ClientSession currentNow() {
     return current != null && current.isCurrent() ? current : null;
   }
 
-  /** Whether this session's lease surely runs now. */
+  /** Whether this session's lease is certain to be valid now. */
   synchronized boolean isCurrent(SessionId id) {
     return current != null && current.id.equals(id) && current.isCurrent();
   }
 
-  /** Whether there is a session whose lease surely runs now. */
+  /** Whether there is a session whose lease is certain to be valid now. */
   synchronized boolean hasCurrent() {
     return current != null && current.isCurrent();
   }
 
   /**
-   * Whether this session has ended. One whose lease may have run out has not until somebody says
-   * so: a beat that is answered goes on with it.
+   * Whether this session has ended. A session whose lease may have expired has not ended until a
+   * metaserver confirms it; an acknowledged heartbeat resumes it.
    */
   synchronized boolean isOver(SessionId id) {
     return current == null || !current.id.equals(id);
   }
 
-  /** The session of this id, also while its lease may have run out; null: it is over. */
+  /**
+   * Returns the session with this id even if its lease may have expired, or null if it has ended.
+   */
   synchronized @Nullable ClientSession find(SessionId id) {
     return isOver(id) ? null : current;
   }
 
-  /** The session of this id turned out to be over. */
+  /** Marks the session as expired and triggers the registration of a new one. */
   synchronized void lost(SessionId id) {
     if (current != null && current.id.equals(id)) {
       log.warn("session {} has expired; registering a new one", id);
@@ -282,12 +292,12 @@ final class SessionKeeper implements AutoCloseable {
     stagedBytes = bytes;
   }
 
-  /** Beats soon rather than in its turn: there is something to tell. */
+  /** Sends a heartbeat as soon as possible, ahead of schedule. */
   void beatNow() {
     try {
       thread.execute(this::beat);
     } catch (RejectedExecutionException e) {
-      // closed: the end of the session tells everything
+      // already closed; ending the session makes the report unnecessary
     }
   }
 
@@ -303,7 +313,8 @@ final class SessionKeeper implements AutoCloseable {
       if (session == null) {
         refreshRouting(Deadline.in(BEAT_MAX));
         ClientSession next = register(Deadline.in(BEAT_MAX));
-        // The metaservers have forgotten what the last one held open: a removal must not be faster.
+        // The metaservers have dropped the previous session's open files. Report them before any
+        // removal can be sent.
         onBeat.accept(next);
         begin(next);
         return;
@@ -362,7 +373,7 @@ final class SessionKeeper implements AutoCloseable {
                     deadline)));
   }
 
-  /** Ends the session, so that nobody has to wait for its lease to run out. */
+  /** Closes the session, so that other mounts need not wait for its lease to expire. */
   @Override
   public void close() {
     ClientSession session;

@@ -9,8 +9,9 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 
 /**
- * The numbered slots of one session in one group: each carries one request at a time, and its
- * sequence number lets the server know a request that it has answered before. Thread-safe.
+ * The request slots of one session in one Raft group. Each slot carries one request at a time, and
+ * its sequence number lets the server detect a retry of a request that it has already executed.
+ * Thread-safe.
  */
 final class SessionSlots {
   /** More than a mount has threads; servers allow 1024. */
@@ -31,7 +32,7 @@ final class SessionSlots {
   @GuardedBy("this")
   private boolean expired;
 
-  /** One request at a time, from {@link SessionSlots#take} to {@link SessionSlots#give}. */
+  /** Carries one request at a time, from {@link SessionSlots#take} to {@link SessionSlots#give}. */
   static final class Slot {
     final int number;
     private long sequence;
@@ -54,7 +55,7 @@ final class SessionSlots {
   }
 
   /**
-   * A slot of its own for the caller; waits while all are taken.
+   * Acquires a slot for the caller, waiting while all are in use.
    *
    * @throws RefusedException SESSION_EXPIRED after {@link #expire}; BUSY at the deadline
    */
@@ -73,10 +74,13 @@ final class SessionSlots {
     if (expired) {
       throw new RefusedException(Refusal.SESSION_EXPIRED);
     }
-    return free.pop(); // the one used last: few slots in use, few rows at the server
+    return free.pop(); // LIFO: using few slots keeps few rows on the server
   }
 
-  /** No slot is used again, so each keeps the reply to the request that was in flight in it. */
+  /**
+   * Prevents any reuse of the slots, so that the server retains the reply to each slot's last
+   * request.
+   */
   synchronized void expire() {
     expired = true;
     notifyAll();

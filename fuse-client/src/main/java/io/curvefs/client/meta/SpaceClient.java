@@ -20,18 +20,21 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
-/** What mounts on volumes ask of the metaservers about blocks that are no file's. Thread-safe. */
+/**
+ * Sends the metaserver requests with which a mount reserves, returns and discards volume blocks
+ * that belong to no file. Thread-safe.
+ */
 public final class SpaceClient {
   /**
-   * How long it takes every group to know of files that were closed here. A group believes for half
-   * of it that others have nothing to lend.
+   * How long it takes for this mount's closes to take effect in every Raft group. For half of this
+   * time, a group caches the result that other groups have no blocks to lend.
    */
   public static final Duration CLOSES_SHOW = Duration.ofSeconds(1);
 
-  /** How long to wait for the answer to what can be asked again at any time. */
+  /** The timeout for requests that can be retried at any time. */
   private static final Duration RETURN_MAX = Duration.ofSeconds(4);
 
-  /** For a beat, and the report of closed files behind it. */
+  /** The timeout for a heartbeat and the close report that follows it. */
   private static final Duration TELL_MAX = Duration.ofSeconds(10);
 
   private final AtomicLong closingsSeen = new AtomicLong();
@@ -41,7 +44,7 @@ public final class SpaceClient {
   private final SessionKeeper sessions;
   private final MetaChanges changes;
 
-  /** When a full volume was last a reason to tell of closed files; null: never. */
+  /** When a close report was last observed while a volume was full; null if never. */
   private volatile @Nullable Long closesTold;
 
   SpaceClient(MetaClient meta, Routes routes, HeldOpens openFiles, SessionKeeper sessions) {
@@ -52,36 +55,36 @@ public final class SpaceClient {
     this.changes = meta.changes();
   }
 
-  /** The group that an inode lives in, and its blocks come from. */
+  /** Returns the Raft group that stores an inode and allocates its blocks. */
   public GroupId groupOf(InodeId inode) throws RefusedException {
     return routes.groupOf(inode);
   }
 
-  /** All groups that blocks come from. */
+  /** Returns all Raft groups that allocate blocks. */
   public List<GroupId> groups() {
     return List.copyOf(routes.groups());
   }
 
-  /** Whether the session's lease surely runs now. */
+  /** Whether the session's lease is certain to be valid now. */
   public boolean isCurrent(SessionId session) {
     return sessions.isCurrent(session);
   }
 
-  /** Whether there is a session whose lease surely runs now. */
+  /** Whether there is a session whose lease is certain to be valid now. */
   public boolean hasSession() {
     return sessions.hasCurrent();
   }
 
   /**
-   * Waits until the mount's lease surely runs, be it of the same session or of a new one.
+   * Waits until the mount has a valid lease, in the same session or a new one.
    *
-   * @throws RefusedException BUSY when it does not within the bound of a request
+   * @throws RefusedException BUSY if the operation timeout expires first
    */
   public void awaitSession() throws RefusedException {
     changes.inSession(session -> session);
   }
 
-  /** Whether the session has ended, and with it what it had reserved. */
+  /** Whether the session has ended, which releases its reservations. */
   public boolean isOver(SessionId session) {
     return sessions.isOver(session);
   }
@@ -89,16 +92,17 @@ public final class SpaceClient {
   /**
    * Blocks reserved by a session.
    *
-   * @param number higher than that of each earlier reservation in the group
-   * @param scarce what is not needed soon is to be given back
+   * @param number higher than that of every earlier reservation in the group
+   * @param scarce whether space is low, so that blocks not needed soon should be returned
    */
   public record Reserved(SessionId session, long number, List<BlockRange> ranges, boolean scarce) {}
 
   /**
    * Reserves blocks.
    *
-   * @throws RefusedException ENOSPC; SPACE_RESTS: worth another try; SPACE_HELD_OPEN: it is when
-   *     some file was closed, see {@link #tellClosed}
+   * @throws RefusedException ENOSPC if there is no space; SPACE_RESTS if space is quarantined and a
+   *     retry may succeed; SPACE_HELD_OPEN if a retry may succeed after a file is closed, see
+   *     {@link #tellClosed}
    */
   public Reserved reserve(Reserve.Builder reserve) throws RefusedException {
     GroupId group = routes.groupOf(new InodeId(reserve.getInode()));
@@ -107,10 +111,11 @@ public final class SpaceClient {
   }
 
   /**
-   * Tells of files that were closed here: removed ones keep their blocks until it is known. Returns
-   * when it is, or after {@link #TELL_MAX}.
+   * Reports this mount's closed files, because a removed file keeps its blocks until its close is
+   * reported. Waits for the report for up to {@link #TELL_MAX}.
    *
-   * @return whether some were, so that within {@link #CLOSES_SHOW} there may be more space
+   * @return whether any closes were reported, so that space may be freed within {@link
+   *     #CLOSES_SHOW}
    */
   public boolean tellClosed() {
     if (openFiles.hasClosed()) {
@@ -118,10 +123,11 @@ public final class SpaceClient {
       try {
         openFiles.awaitClosesTold(Deadline.in(TELL_MAX));
       } catch (InterruptedException e) {
-        Thread.currentThread().interrupt(); // the writer's next pause ends with it
+        Thread.currentThread().interrupt(); // the interrupt ends the writer's next pause
       }
     }
-    // Also those of a beat that came by itself, between the refusal and this.
+    // Also count closes reported by a regular heartbeat between the failed reservation and this
+    // call.
     long ended = openFiles.closingsEnded();
     if (closingsSeen.getAndSet(ended) != ended) {
       closesTold = System.nanoTime();
@@ -141,10 +147,10 @@ public final class SpaceClient {
   }
 
   /**
-   * Gives back blocks that a session has reserved; its end would do so too. Does not wait long: an
-   * answer that does not come soon is seen to by {@link #settle}.
+   * Returns blocks that a session has reserved, as the end of the session would. Uses a short
+   * timeout; {@link #settle} resolves a request that times out.
    *
-   * @param numberMax what the session has reserved under a higher number stays
+   * @param numberMax reservations with a higher number are kept
    */
   public void giveBack(GroupId group, SessionId owner, long numberMax, List<BlockRange> ranges)
       throws RefusedException {
@@ -168,14 +174,14 @@ public final class SpaceClient {
   }
 
   /**
-   * Finds out what has become of reservations and returns that were not answered in time, and gives
-   * back what such a reservation has brought. Leaves the rest for the next call when there is no
-   * answer again.
+   * Resolves the outcome of reservations and returns that timed out, and returns any blocks that
+   * such a reservation obtained. After another timeout, leaves the remaining requests for the next
+   * call.
    */
   public void settle() {
     Unanswered.Request request = changes.unanswered().next();
     while (request != null) {
-      if (!sessions.isOver(request.session().id)) { // else they are free already
+      if (!sessions.isOver(request.session().id)) { // otherwise the blocks are already free
         try {
           MutateReply late = changes.send(request, Deadline.in(RETURN_MAX));
           if (late.getReservedCount() > 0) {
@@ -183,7 +189,7 @@ public final class SpaceClient {
           }
         } catch (RefusedException e) {
           if (Unanswered.isNoAnswer(e)) {
-            return; // it waits again
+            return; // the request has been requeued
           }
           // Nothing was reserved, or the session has ended.
         }
@@ -193,10 +199,10 @@ public final class SpaceClient {
   }
 
   /**
-   * Freed blocks of a group that are to be discarded on their volumes: within a quarter of the
-   * quarantine since before this call, not later.
+   * Fetches a group's freed blocks that should be discarded on their volumes. The discards must
+   * complete within a quarter of the quarantine period, counted from before this call.
    *
-   * @param done keys that this session was handed and has discarded, or is not going to
+   * @param done keys given to this session that it has discarded or will not discard
    */
   public Discards discards(GroupId group, List<ByteString> done, int rangesMax)
       throws RefusedException {

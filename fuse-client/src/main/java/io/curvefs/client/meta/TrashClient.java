@@ -18,9 +18,9 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 
-/** What is in the trash of the file system, whichever group keeps it. Thread-safe. */
+/** Lists, restores and empties the file system's trash across all Raft groups. Thread-safe. */
 public final class TrashClient {
-  /** Most inodes of one request that changes them. */
+  /** The maximum number of inodes in one mutation. */
   public static final int INODES_MAX = 500;
 
   private final MetaClient meta;
@@ -36,8 +36,8 @@ public final class TrashClient {
   }
 
   /**
-   * Directories that had names whose inodes are in the trash, without those that are in it
-   * themselves. A directory that is gone may be among them.
+   * Returns the directories from which entries were moved to the trash, except directories that are
+   * in the trash themselves. The result may include directories that no longer exist.
    */
   public List<InodeId> directories() throws RefusedException {
     Set<Long> found = new TreeSet<>();
@@ -58,12 +58,14 @@ public final class TrashClient {
     return found.stream().map(InodeId::new).toList();
   }
 
-  /** What had a name in a directory, be that there or not. */
+  /** Returns the trashed entries of a directory, which need not exist any more. */
   public TrashedNames names(InodeId directory) {
     return names(ListTrash.newBuilder().setParent(directory.value()));
   }
 
-  /** What had one name in a directory, the last removed first. */
+  /**
+   * Returns the trashed inodes that had a given name in a directory, most recently removed first.
+   */
   public List<Inode> named(InodeId directory, ByteString name) throws RefusedException {
     return names(ListTrash.newBuilder().setParent(directory.value()).setName(name)).next();
   }
@@ -77,12 +79,12 @@ public final class TrashClient {
   }
 
   /**
-   * Gives inodes the names that they had, in this directory: all of them, or none. Directories come
-   * back empty.
+   * Restores inodes under their former names in this directory, either all or none. Directories are
+   * restored empty.
    *
-   * @param inodes at most {@link #INODES_MAX}; those of one group are one step
-   * @throws RefusedException EEXIST when a name is taken, ESTALE when the directory is not there,
-   *     ENOENT when one of them is not in the trash any more
+   * @param inodes at most {@link #INODES_MAX}; those of one Raft group are restored in one step
+   * @throws RefusedException EEXIST if a name is in use, ESTALE if the directory does not exist,
+   *     ENOENT if an inode is no longer in the trash
    */
   public void restore(InodeId directory, Collection<InodeId> inodes) throws RefusedException {
     Restore.Builder restore = Restore.newBuilder().setParent(directory.value());
@@ -91,9 +93,10 @@ public final class TrashClient {
   }
 
   /**
-   * Lets go of inodes before their time. What was restored since they were listed stays.
+   * Purges inodes before their retention period ends. Inodes restored since they were listed are
+   * kept.
    *
-   * @param inodes of one group, at most {@link #INODES_MAX} and at least one
+   * @param inodes between 1 and {@link #INODES_MAX} inodes of one Raft group
    */
   public void empty(List<Inode> inodes) throws RefusedException {
     EmptyTrash.Builder empty = EmptyTrash.newBuilder();
@@ -107,7 +110,7 @@ public final class TrashClient {
             new InodeId(inodes.get(0).getId()), MutateRequest.newBuilder().setEmptyTrash(empty));
   }
 
-  /** The group that an inode lives in. */
+  /** Returns the Raft group that stores an inode. */
   public GroupId groupOf(InodeId inode) throws RefusedException {
     return routes.groupOf(inode);
   }

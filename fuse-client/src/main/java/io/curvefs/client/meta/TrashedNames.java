@@ -14,8 +14,8 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Names of one directory whose inodes are in the trash, in the order of their bytes. Each group
- * lists its own; here they are merged, a page of each in memory. For one thread.
+ * Iterates over the trashed entries of one directory in byte order of their names. Merges the
+ * listings of all Raft groups, keeping one page of each in memory. Not thread-safe.
  */
 public final class TrashedNames {
   private static final Comparator<ByteString> ORDER =
@@ -23,14 +23,16 @@ public final class TrashedNames {
 
   private final List<Pages> groups;
 
-  /** What one group lists. */
+  /** A cursor over the listing of one Raft group. */
   static final class Pages {
     private final Function<ByteString, CompletableFuture<ReadReply>> source;
     private final Deque<Inode> here = new ArrayDeque<>();
     private @Nullable CompletableFuture<ReadReply> next;
 
     /**
-     * @param source asks for the page behind another; behind nothing: for the first
+     * Requests the first page.
+     *
+     * @param source fetches the page after a position; an empty position selects the first page
      */
     Pages(Function<ByteString, CompletableFuture<ReadReply>> source) {
       this.source = source;
@@ -51,7 +53,10 @@ public final class TrashedNames {
     this.groups = groups;
   }
 
-  /** All that had the next name, the last removed first. Empty: there are no more names. */
+  /**
+   * Returns all inodes that had the next name, most recently removed first. Empty if there are no
+   * more names.
+   */
   public List<Inode> next() throws RefusedException {
     ByteString least = null;
     for (Pages group : groups) {

@@ -10,19 +10,22 @@ import java.util.Deque;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Requests that reserve blocks or give some back, and were not answered in time. What they have
- * reserved, or have not given back, would be nobody's for as long as the session lasts. So each
- * keeps its slot, and is sent again with its number until there is an answer: the first one, if
- * there was one. Thread-safe.
+ * Queues requests to reserve or return blocks that timed out. Their blocks would otherwise leak
+ * until the session ends. Each request keeps its slot and is resent with the same sequence number
+ * until a response arrives; if the original was executed, that is the original response.
+ * Thread-safe.
  */
 final class Unanswered {
-  /** Of the slots that a session has in a group; more wait for the session's end. */
+  /**
+   * Limits how many of a session's slots in a group are tied up. The blocks of further requests are
+   * freed when the session ends.
+   */
   private static final int REQUESTS_MAX = 128;
 
   @GuardedBy("this")
   private final Deque<Request> requests = new ArrayDeque<>();
 
-  /** A request, and the slot that it keeps. */
+  /** A request and the slot that it occupies. */
   record Request(
       GroupId group,
       SessionKeeper.ClientSession session,
@@ -33,7 +36,7 @@ final class Unanswered {
     }
   }
 
-  /** Whether a failure says nothing of what has become, or will become, of the request. */
+  /** Whether a failure leaves it unknown if the request was or will be applied. */
   static boolean isNoAnswer(RefusedException failure) {
     return switch (failure.refusal()) {
       case TIMED_OUT, UNREACHABLE, BUSY, EINTR -> true;
@@ -41,7 +44,9 @@ final class Unanswered {
     };
   }
 
-  /** Keeps the request with its slot, if it is of that kind and there are not too many. */
+  /**
+   * Queues the request with its slot, if it reserves or returns blocks and the queue is not full.
+   */
   synchronized boolean keep(Request request) {
     boolean aboutBlocks = request.message.hasReserve() || request.message.hasReturnBlocks();
     if (!aboutBlocks || requests.size() == REQUESTS_MAX) {
@@ -51,7 +56,10 @@ final class Unanswered {
     return true;
   }
 
-  /** Tells what the first attempt has reserved; if nothing yet, then nothing ever. */
+  /**
+   * Turns a reservation into a no-op with the same sequence number. Its response shows what the
+   * first attempt reserved, and it prevents a delayed first attempt from reserving anything.
+   */
   private static Request withoutReserving(Request request) {
     return new Request(
         request.group,
@@ -60,7 +68,7 @@ final class Unanswered {
         request.message.toBuilder().setReturnBlocks(ReturnBlocks.getDefaultInstance()).build());
   }
 
-  /** The one that has waited longest, which is not waiting then; null: none is. */
+  /** Removes and returns the oldest request, or null if there is none. */
   synchronized @Nullable Request next() {
     return requests.poll();
   }

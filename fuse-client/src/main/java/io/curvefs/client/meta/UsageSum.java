@@ -15,7 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** How full the file system is, from what each group says of its part. */
+/** Computes the usage of the file system by summing the reports of all Raft groups. */
 final class UsageSum {
   private final MetaClient meta;
   private final Routes routes;

@@ -1,6 +1,6 @@
 /**
- * The metadata of one mounted file system: requests to the metaservers, the session, and what may
- * be answered from memory. Knows no file handle and no byte of data.
+ * The metadata client of one mounted file system: metaserver requests, the session and the metadata
+ * caches. Independent of file handles and file data.
  */
 @NullMarked
 package io.curvefs.client.meta;

@@ -6,8 +6,8 @@ import io.curvefs.proto.ObjectStoreConfig;
 import java.util.function.Supplier;
 
 /**
- * Where a file system's bucket is now, and with which keys: an admin may change both while it is
- * mounted. Thread-safe.
+ * Supplies the current location and credentials of a file system's bucket, both of which an admin
+ * may change while it is mounted. Thread-safe.
  */
 final class BucketLocation implements Supplier<S3Location> {
   private record Known(ObjectStoreConfig config, S3Location location) {
@@ -20,7 +20,9 @@ final class BucketLocation implements Supplier<S3Location> {
   private volatile Known known;
 
   /**
-   * @param fileSystem as the metaservers have last told of it
+   * Creates the supplier.
+   *
+   * @param fileSystem supplies the latest description received from the metaservers
    */
   BucketLocation(Supplier<FileSystem> fileSystem) {
     this.fileSystem = fileSystem;

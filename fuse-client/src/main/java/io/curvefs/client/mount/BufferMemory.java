@@ -12,18 +12,18 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The mount's page pool over anonymous mappings, which cost nothing until they are used, have huge
- * pages where the kernel offers them, and go back to the system when idle. Thread-safe.
+ * Backs the mount's page pool with anonymous mappings. They use no physical memory until touched,
+ * use huge pages where available, and are returned to the system when idle. Thread-safe.
  */
 final class BufferMemory implements SlabSource, AutoCloseable {
   private static final int TRIM_SECONDS = 15;
   private static final long HUGE_PAGE_BYTES = 2L << 20;
 
-  // Of madvise(2).
+  // Advice values of madvise(2).
   private static final int MADV_DONTNEED = 4;
   private static final int MADV_HUGEPAGE = 14;
 
-  /** Slabs are cut from regions of this size, which keeps the number of mappings small. */
+  /** Slabs are carved from regions of this size, which keeps the number of mappings small. */
   private static final long REGION_BYTES = 256L << 20;
 
   private final ScheduledExecutorService timer =
@@ -65,7 +65,10 @@ final class BufferMemory implements SlabSource, AutoCloseable {
         NativeMemory.address(slab) - slab.position(), slab.capacity(), MADV_DONTNEED);
   }
 
-  /** The mappings stay: a thread that hangs on a disk may still use its pages. */
+  /**
+   * Stops trimming but keeps the mappings, because a thread blocked on a hung disk may still use
+   * its pages.
+   */
   @Override
   public void close() {
     timer.shutdownNow();

@@ -8,35 +8,39 @@ import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** How a mount gets at the bytes of its files. */
+/** The storage back end through which a mount reads and writes file data. */
 interface DataPath extends AutoCloseable {
-  /** A file that stays open gets its bytes committed after so long, so that others see it grow. */
+  /**
+   * Dirty data of a file that stays open is committed after this time, so that other mounts see the
+   * file grow.
+   */
   Duration COMMIT_AGE = Duration.ofSeconds(5);
 
-  /** Where they are kept, for people. */
+  /** Returns a human-readable description of where the data is stored. */
   String place();
 
   Contents contents();
 
-  /** What was asked for and cannot be had now, one line each. */
+  /** Returns one warning line for each requested feature that is currently unavailable. */
   default List<String> warnings() {
     return List.of();
   }
 
-  /** The tiers that a warmup fills; null: there are none. */
+  /** Returns the cache tiers that a warmup fills, or null if there are none. */
   @Nullable LastingTiers tiers();
 
   /**
-   * Empties caches.
+   * Drops the caches.
    *
-   * @param memoryOnly only blocks in memory, so that the next reads come from what lies below
+   * @param memoryOnly whether to drop only the memory tier, so that the next reads come from lower
+   *     tiers
    */
   void drop(boolean memoryOnly) throws IOException;
 
-  /** Has what it counts published. */
+  /** Registers the data path's metrics. */
   void register(MeterRegistry registry);
 
-  /** Call {@link Contents#flushAll} first. */
+  /** Closes the data path. Call {@link Contents#flushAll} first. */
   @Override
   void close();
 }

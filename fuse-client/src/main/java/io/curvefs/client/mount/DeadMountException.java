@@ -3,7 +3,7 @@ package io.curvefs.client.mount;
 import java.io.IOException;
 import java.nio.file.Path;
 
-/** A mount is in the tree, but no process serves it any more. */
+/** Thrown when a mount is still in the mount table but its process has exited. */
 public final class DeadMountException extends IOException {
   private static final long serialVersionUID = 1;
 

@@ -49,9 +49,9 @@ public record DiskCacheOptions(
   }
 
   /**
-   * The options of the disk cache among those that were given.
+   * Extracts the disk cache options from the given mount options.
    *
-   * @throws IllegalArgumentException naming the option that is wrong
+   * @throws IllegalArgumentException if an option is invalid; the message names it
    */
   static DiskCacheOptions from(Map<String, String> given, Path directoryDefault) {
     KeptFree free = OptionList.CACHE_FREE.in(given);
@@ -66,10 +66,10 @@ public record DiskCacheOptions(
   }
 
   /**
-   * What the disk tier of a file system is opened with; null for none.
+   * Returns the options for a file system's disk tier, or null if the disk cache is disabled.
    *
-   * @param queueBytesMax memory for blocks that wait to be written
-   * @param pageWaitMax how long a read waits for pages that others have
+   * @param queueBytesMax the memory for blocks waiting to be written
+   * @param pageWaitMax how long a read waits for free buffer pages
    */
   @Nullable DiskTierOptions tier(UUID fileSystem, long queueBytesMax, Duration pageWaitMax) {
     return bytesMax == 0

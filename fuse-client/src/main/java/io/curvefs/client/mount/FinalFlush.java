@@ -10,8 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Flushes all dirty data when a mount ends. A job waits through a long outage, but an unmount or a
- * shutdown must not: the flush is given up once it has made no progress for a while. Thread-safe.
+ * Flushes all dirty data when a mount ends. Applications wait through a long outage, but an unmount
+ * or shutdown must not, so the flush is abandoned once it has stalled for a while. Thread-safe.
  */
 final class FinalFlush {
   private static final Logger log = LoggerFactory.getLogger(FinalFlush.class);
@@ -22,7 +22,10 @@ final class FinalFlush {
   private volatile boolean hasGivenUp;
 
   /**
-   * @param stallMax how long the amount of dirty data may stay unchanged
+   * Creates the flush.
+   *
+   * @param stallMax how long the amount of dirty data may stay unchanged before the flush is
+   *     abandoned
    */
   FinalFlush(Runnable flush, LongSupplier dirtyBytes, Duration stallMax) {
     this.flush = flush;
@@ -30,7 +33,10 @@ final class FinalFlush {
     this.stallMax = stallMax;
   }
 
-  /** Returns whether the flush has ended. After giving up once, it does not wait again. */
+  /**
+   * Runs the flush and returns whether it completed. Once a flush has been abandoned, later calls
+   * do not wait.
+   */
   boolean run() {
     long before = dirtyBytes.getAsLong();
     CompletableFuture<Boolean> done =

@@ -2,17 +2,17 @@ package io.curvefs.client.mount;
 
 import java.util.List;
 
-/** Options that a mount of any file system may have, see mount(8), fstab(5), systemd.mount(5). */
+/**
+ * Mount options that apply to any file system type; see mount(8), fstab(5) and systemd.mount(5).
+ */
 final class GeneralOptions {
-  /** Flags that libfuse hands to the kernel. */
+  /** Flags that libfuse passes to the kernel. */
   static final List<String> PASSED =
       List.of(
           "suid", "nosuid", "dev", "nodev", "exec", "noexec", "sync", "async", "dirsync", "atime",
           "noatime");
 
-  /**
-   * Flags of the kernel too, which libfuse does not know: mount(8) and mount.curvefs see to them.
-   */
+  /** Kernel flags that libfuse does not know. mount(8) and mount.curvefs apply them. */
   static final List<String> SEEN_TO =
       List.of(
           "rw",
@@ -27,7 +27,10 @@ final class GeneralOptions {
           "symfollow",
           "nosymfollow");
 
-  /** For whoever reads fstab: nothing to do in a mount. So are those that begin with "x-". */
+  /**
+   * Options for programs that read fstab, which the mount process ignores, as it does all that
+   * begin with "x-".
+   */
   static final List<String> IGNORED =
       List.of(
           "defaults",
@@ -44,7 +47,7 @@ final class GeneralOptions {
           "loud",
           "silent");
 
-  /** What people are told of them. */
+  /** The help text for these options. */
   static final List<String> PARAGRAPHS =
       List.of(
           "As in mount(8): "

@@ -14,19 +14,21 @@ import java.util.UUID;
 import java.util.stream.Stream;
 
 /**
- * Where mounts of a file system at a mount point had their write-back journals, whatever the
- * options of the next one say: a symbolic link for each, in a directory that no option moves. For
- * one mount.
+ * Records where mounts of a file system at a mount point kept their write-back journals, so that
+ * the next mount finds them regardless of its options. Each record is a symbolic link in a fixed
+ * directory. Each mount uses its own instance.
  */
 final class JournalRegister {
   private final Path links;
   private final String fileSystemUuid;
 
-  /** Of the names of all links of this file system and mount point. */
+  /** The name prefix of all links for this file system and mount point. */
   private final String prefix;
 
   /**
-   * @param links directory of all of them; made if missing
+   * Creates the registry.
+   *
+   * @param links the directory of all links; created if missing
    */
   JournalRegister(Path links, String fileSystemUuid, Path mountPoint) {
     this.links = links;
@@ -39,8 +41,8 @@ final class JournalRegister {
   }
 
   /**
-   * Notes a journal of which this mount has the lock, before anything is written to it; that
-   * survives a power cut. It is no other mount point's any more.
+   * Durably registers a journal, and removes it from any other mount point. Call while holding the
+   * journal's lock and before writing to it.
    */
   void note(Path journal) throws IOException {
     for (Map.Entry<Path, Path> link : journals(fileSystemUuid + ".").entrySet()) {
@@ -55,17 +57,17 @@ final class JournalRegister {
     try {
       Files.createSymbolicLink(links.resolve(prefix + hash(journal)), journal);
     } catch (FileAlreadyExistsException e) {
-      return; // by a mount that begins at the same time
+      return; // created by a mount that is starting concurrently
     }
     SegmentDirectory.force(links);
   }
 
-  /** The journals that were noted and not forgotten. */
+  /** Returns the registered journals. */
   List<Path> noted() throws IOException {
     return List.copyOf(journals(prefix).values());
   }
 
-  /** By their links, whose names begin so. */
+  /** Returns the journals whose link names have the given prefix, keyed by link. */
   private Map<Path, Path> journals(String begin) throws IOException {
     try (Stream<Path> all = Files.list(links)) {
       Map<Path, Path> journals = new TreeMap<>();
@@ -82,12 +84,15 @@ final class JournalRegister {
     return begins(link, prefix);
   }
 
-  /** Earlier versions noted one journal for each mount point, and did not name it. */
+  /**
+   * Matches a link by prefix. Also accepts links from older versions, which registered one journal
+   * per mount point without a journal suffix.
+   */
   private static boolean begins(Path link, String begin) {
     return (link.getFileName() + ".").startsWith(begin);
   }
 
-  /** The journal is empty, and nobody has it. */
+  /** Unregisters a journal that is empty and not in use. */
   void forget(Path journal) throws IOException {
     for (Map.Entry<Path, Path> link : journals(prefix).entrySet()) {
       if (link.getValue().equals(journal)) {

@@ -3,13 +3,13 @@ package io.curvefs.client.mount;
 import io.curvefs.client.text.ByteSize;
 
 /**
- * What stays free of a disk: a share or a size.
+ * The minimum free space on a disk, as a fraction or a size.
  *
- * @param ratio at least 0 and below 1; 0 where it is a size
- * @param bytes 0 or more; 0 where it is a share
+ * @param ratio at least 0 and below 1; 0 if a size is given
+ * @param bytes 0 or more; 0 if a fraction is given
  */
 record KeptFree(double ratio, long bytes) {
-  /** Takes {@code 10%} or {@code 50G}. */
+  /** Parses a value such as {@code 10%} or {@code 50G}. */
   static KeptFree parse(String option, String text) {
     try {
       if (!text.endsWith("%")) {
@@ -20,7 +20,7 @@ record KeptFree(double ratio, long bytes) {
         return new KeptFree(percent / 100, 0);
       }
     } catch (IllegalArgumentException e) {
-      // said below
+      // reported below
     }
     throw new IllegalArgumentException(
         "option " + option + "=" + text + " is not a percentage such as 10% or a size such as 50G");

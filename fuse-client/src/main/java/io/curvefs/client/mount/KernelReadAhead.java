@@ -14,15 +14,19 @@ import org.slf4j.LoggerFactory;
 final class KernelReadAhead {
   private static final Logger log = LoggerFactory.getLogger(KernelReadAhead.class);
 
-  /** A page fault reads this much around its page, so more would hurt random access to mappings. */
+  /**
+   * A page fault reads this much around its page, so a larger value would hurt random access to
+   * mapped files.
+   */
   private static final int KIB = 512;
 
   private KernelReadAhead() {}
 
   /**
-   * Needs root and a writable /sys; without them the mount works with smaller requests.
+   * Raises the read-ahead. Requires root and a writable /sys; without them the mount works with
+   * smaller requests.
    *
-   * @param device of the mount, as MAJOR:MINOR
+   * @param device the mount's device, as MAJOR:MINOR
    */
   static void raise(String device) {
     try {

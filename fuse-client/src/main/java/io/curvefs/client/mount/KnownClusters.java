@@ -21,9 +21,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Which cluster this host last used a file system of, by the addresses of its metaservers. Nothing
- * is refused for it: it explains why a file system is missing. Lines {@code HOST:PORT UUID}, the
- * newest last; a line that is lost to another process is written again by the next mount.
+ * Records which cluster this host last used at each metaserver address. Used only to explain why a
+ * file system is missing, never to reject a mount. The file has lines {@code HOST:PORT UUID},
+ * newest last; a line lost to a concurrent update is rewritten by the next mount.
  */
 public final class KnownClusters {
   private static final Logger log = LoggerFactory.getLogger(KnownClusters.class);
@@ -36,7 +36,7 @@ public final class KnownClusters {
     this.file = file;
   }
 
-  /** Those of this host, or of the user who is not root. */
+  /** Returns the host-wide record for root, or the per-user record for other users. */
   public static KnownClusters ofThisUser() {
     return new KnownClusters(
         MountOptions.state(
@@ -45,7 +45,7 @@ public final class KnownClusters {
             .resolve("clusters"));
   }
 
-  /** A file system was found there. */
+  /** Records the cluster in which a file system was found at these addresses. */
   public void note(List<HostPort> servers, String cluster) {
     try {
       List<String> lines = new ArrayList<>(lines());
@@ -72,7 +72,10 @@ public final class KnownClusters {
     }
   }
 
-  /** The same refusal; that of a missing file system tells when another cluster answers now. */
+  /**
+   * Adds a hint to a NO_SUCH_FILE_SYSTEM error if a different cluster now responds at these
+   * addresses. Returns other errors unchanged.
+   */
   public RefusedException explain(RefusedException refused, List<HostPort> servers) {
     if (refused.refusal() != Refusal.NO_SUCH_FILE_SYSTEM) {
       return refused;
@@ -82,7 +85,10 @@ public final class KnownClusters {
         .orElse(refused);
   }
 
-  /** A sentence without its end, when none of the servers is of the cluster that was there. */
+  /**
+   * Returns a message, without a final period, if the servers now belong to a different cluster
+   * than the recorded one.
+   */
   public Optional<String> otherCluster(List<HostPort> servers) {
     try (RpcClient rpc = new RpcClient(1)) {
       List<String> known = lines();
@@ -106,7 +112,7 @@ public final class KnownClusters {
     return Optional.empty();
   }
 
-  /** Empty: no answer. */
+  /** Returns the server's cluster UUID, or an empty string if it does not respond. */
   private static String cluster(RpcClient rpc, HostPort server) {
     try {
       return rpc.call(

@@ -13,19 +13,24 @@ package io.curvefs.client.mount;
  */
 record MemoryBudget(
     long writeBytes, long cacheBytes, long readAheadBytes, long transferBytes, long streamBytes) {
-  /** The default budget is this part of the memory of the host or container. */
+  /** The default budget is the memory of the host or container divided by this number. */
   private static final int HOST_PART = 8;
 
   private static final long SHARE_MIN = 16L << 20;
   private static final long TRANSFER_MIN = 32L << 20;
 
-  /** The default on small hosts, and on volumes, whose latency needs little in flight. */
+  /**
+   * The default share on small hosts, and on volumes, whose low latency needs little data in
+   * flight.
+   */
   private static final long SMALL_SHARE = 96L << 20;
 
   private static final long VOLUME_STREAM = 32L << 20;
 
   /**
-   * @param hostBytes the memory of the host, or the limit of the control group
+   * Derives the budget from the mount options.
+   *
+   * @param hostBytes the memory of the host, or the cgroup limit
    */
   static MemoryBudget of(MountOptions options, long hostBytes, boolean onVolumes) {
     boolean isGiven = options.memoryBudgetBytes() != MountOptions.AUTO;

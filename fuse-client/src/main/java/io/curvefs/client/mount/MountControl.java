@@ -11,7 +11,10 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
-/** What commands can ask of a mount through attributes, mostly of its root. Thread-safe. */
+/**
+ * Serves the control interface of a mount: extended attributes, mostly of its root, through which
+ * commands query and control it. Thread-safe.
+ */
 final class MountControl implements ControlAttributes {
   static final String PID = PREFIX + "pid";
   static final String STATS = PREFIX + "stats";
@@ -19,15 +22,21 @@ final class MountControl implements ControlAttributes {
   static final String ACCESS_LOG = PREFIX + "access_log";
   static final String DROP_CACHES = PREFIX + "drop_caches";
 
-  /** The same where nothing can be set, with what to drop behind it: a read-only mount. */
+  /**
+   * The getxattr variant of {@link #DROP_CACHES}, for read-only mounts. The rest of the attribute
+   * name selects what to drop.
+   */
   static final String DROP_CACHES_BY_ASKING = DROP_CACHES + ".";
 
-  /** What waits in the write-back journal; setting it to {@link #LEAVE} leaves that there. */
+  /**
+   * Reports the write-back backlog. Setting it to {@link #LEAVE} leaves the backlog in the journal
+   * at unmount.
+   */
   static final String WRITEBACK = PREFIX + "writeback";
 
   static final String LEAVE = "leave";
 
-  /** Why the mount can do no warmups now; empty: it can. */
+  /** Reports why warmup is currently unavailable; empty if it is available. */
   static final String PROBLEM = WarmupMessages.PREFIX + "problem";
 
   private final String bucket;
@@ -39,23 +48,30 @@ final class MountControl implements ControlAttributes {
   private final Dropper dropper;
   private final Runnable leaver;
 
-  /** The value of {@link #DROP_CACHES} that means blocks in memory alone; any other means all. */
+  /**
+   * The value of {@link #DROP_CACHES} that drops only the memory tier. Any other value drops all
+   * caches.
+   */
   static final String MEMORY_ONLY = "memory";
 
-  /** Empties caches of the mount. */
+  /** Drops the mount's caches. */
   @FunctionalInterface
   interface Dropper {
     /**
-     * @param memoryOnly only blocks in memory, so that the next reads come from what lies below;
-     *     what the kernel has, and metadata, stay
+     * Drops the caches.
+     *
+     * @param memoryOnly whether to drop only the memory tier, so that the next reads come from
+     *     lower tiers; the kernel's caches and the metadata cache are then kept
      */
     void drop(boolean memoryOnly) throws IOException;
   }
 
   /**
-   * @param bucket endpoint and bucket, for people
-   * @param accessLog path of the access log; empty: there is none
-   * @param leaver has what is staged stay in the journal at the end of the mount
+   * Creates the control interface.
+   *
+   * @param bucket the endpoint and bucket, for display
+   * @param accessLog the path of the access log; empty if there is none
+   * @param leaver makes the mount leave its backlog in the journal at unmount
    */
   MountControl(
       String bucket,
@@ -77,7 +93,7 @@ final class MountControl implements ControlAttributes {
   @Override
   public @Nullable ByteString get(Asker asker, InodeId inode, String name) throws IOException {
     if (name.startsWith(DROP_CACHES_BY_ASKING)) {
-      warmup.rights().require(asker); // the kernel asks for read permission only
+      warmup.rights().require(asker); // the kernel checks only read permission
       drop(name.substring(DROP_CACHES_BY_ASKING.length()));
       return ByteString.EMPTY;
     }
@@ -89,7 +105,7 @@ final class MountControl implements ControlAttributes {
         default -> {
           String asked = name.substring(WarmupMessages.PREFIX.length());
           if (WarmupMessages.commandsOrNames(asked)) {
-            warmup.rights().require(asker); // the kernel asks for read permission only
+            warmup.rights().require(asker); // the kernel checks only read permission
           }
           yield warmup.attributes().get(asked);
         }
@@ -106,7 +122,7 @@ final class MountControl implements ControlAttributes {
         yield ByteString.copyFromUtf8(text.toString());
       }
       case WRITEBACK -> {
-        backlog.hurry(); // umount asks until there is nothing; stats asks once
+        backlog.hurry(); // umount polls until the backlog is empty; stats reads it once
         yield ByteString.copyFromUtf8(backlog.staged().map(StagedText::of).orElse(""));
       }
       default -> null;
@@ -115,7 +131,8 @@ final class MountControl implements ControlAttributes {
 
   @Override
   public boolean set(Asker asker, InodeId inode, String name, ByteString value) throws IOException {
-    warmup.rights().require(asker); // the kernel has looked at this inode, and knows less
+    // the kernel checks only this inode's permissions, which is not enough
+    warmup.rights().require(asker);
     if (name.equals(CurveFsAttributes.OP)) {
       warmup.curveFs().set(inode, value);
       return true;

@@ -12,19 +12,25 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 
-/** A mount on this host as commands see it: they talk to it through attributes of its root. */
+/**
+ * A handle through which commands control a mount on this host, using extended attributes of its
+ * root.
+ */
 public final class MountHandle {
   private static final int VALUE_BYTES_MAX = 64 << 10;
 
-  /** EOPNOTSUPP and ENODATA: the file system is not one of ours, or an older one. */
+  /** EOPNOTSUPP and ENODATA: the mount is not CurveFS, or runs an older version. */
   private static final int NOT_SUPPORTED = 95;
 
   static final int NO_DATA = 61;
 
-  /** ENOTCONN: the one answer that says that no process is there; any other came from one. */
+  /**
+   * ENOTCONN: the only error that means the mount process is dead. Any other error comes from a
+   * live process.
+   */
   private static final int NOT_CONNECTED = 107;
 
-  /** EROFS: the kernel lets nobody set anything. */
+  /** EROFS: the kernel rejects every setxattr on a read-only mount. */
   static final int READ_ONLY = 30;
 
   /** O_PATH and O_CLOEXEC. */
@@ -41,9 +47,10 @@ public final class MountHandle {
   }
 
   /**
-   * The mount that a path lies in.
+   * Returns the mount that contains a path.
    *
-   * @throws IOException when it lies in none, or only a part of it is to be seen from here
+   * @throws IOException if the path is not in a mount, or only a subdirectory of the mount is
+   *     visible here
    */
   public static MountHandle containing(Path path) throws IOException {
     Optional<MountTable.Entry> entry = MountTable.containing(path);
@@ -55,7 +62,7 @@ public final class MountHandle {
     return new MountHandle(whole.point(), whole.source());
   }
 
-  /** All CurveFS mounts of this host, as far as this process sees them. */
+  /** Returns all CurveFS mounts of this host that are visible to this process. */
   public static List<MountHandle> all() throws IOException {
     return MountTable.all().stream()
         .map(entry -> new MountHandle(entry.point(), entry.source()))
@@ -67,8 +74,8 @@ public final class MountHandle {
   }
 
   /**
-   * A mount that can be asked also when it was taken out of the tree. It does not end before this
-   * is closed.
+   * An open reference to a mount, through which it can be queried even after a lazy unmount. The
+   * mount does not end until this is closed.
    */
   public static final class Held implements AutoCloseable {
     private final int descriptor;
@@ -80,8 +87,8 @@ public final class MountHandle {
     }
 
     /**
-     * Whether something that was written there is not where others see it; what is in a write-back
-     * journal is not.
+     * Whether the mount has written data that other mounts cannot see yet, including data in the
+     * write-back journal.
      */
     public boolean hasUnwritten() throws IOException {
       Map<String, Double> values = mount.statistics();
@@ -95,7 +102,7 @@ public final class MountHandle {
     }
   }
 
-  /** Keeps hold of it. */
+  /** Opens a reference that keeps the mount alive. */
   public Held hold() throws IOException {
     int descriptor = LIBC.open(nulEnded(root), PLACE_ONLY, 0);
     if (descriptor < 0) {
@@ -105,24 +112,24 @@ public final class MountHandle {
   }
 
   /**
-   * The mount's process.
+   * Returns the id of the mount process.
    *
-   * @throws DeadMountException when there is none any more
-   * @throws IOException when it does not say; it may be alive all the same
+   * @throws DeadMountException if the process has exited
+   * @throws IOException if the query fails, in which case the process may still be alive
    */
   public long pid() throws IOException {
     return Long.parseLong(get(MountControl.PID));
   }
 
-  /** Endpoint and bucket. */
+  /** Returns the endpoint and bucket. */
   public String bucket() throws IOException {
     return get(MountControl.BUCKET);
   }
 
   /**
-   * Whether it is still there.
+   * Checks that the file system is still mounted.
    *
-   * @throws IOException when it is not: one line that says so
+   * @throws IOException if it is not, with a one-line message
    */
   public void requirePresent() throws IOException {
     if (MountTable.at(root).filter(MountTable.Entry::isCurveFs).isEmpty()) {
@@ -130,19 +137,19 @@ public final class MountHandle {
     }
   }
 
-  /** Where it writes its access log; empty when it writes none. */
+  /** Returns the path of the access log, or empty if it is disabled. */
   public Optional<Path> accessLog() throws IOException {
     return Optional.of(get(MountControl.ACCESS_LOG))
         .filter(path -> !path.isEmpty())
         .map(path -> Path.of(path));
   }
 
-  /** The metaservers that it was mounted from, and its file system. */
+  /** Returns the metaserver addresses and file system name that were mounted. */
   public MountSpec spec() {
     return MountSpec.parse(source);
   }
 
-  /** Everything it counts; docs/reference/metrics.md explains each. */
+  /** Returns all metrics of the mount, as documented in docs/reference/metrics.md. */
   public Map<String, Double> statistics() throws IOException {
     Map<String, Double> values = new TreeMap<>();
     for (String line : get(MountControl.STATS).lines().toList()) {
@@ -152,32 +159,35 @@ public final class MountHandle {
     return values;
   }
 
-  /** What waits in the mount's write-back journal; empty: it has none. */
+  /** Returns the write-back backlog, or empty if the mount has no journal. */
   public Optional<Staged> staged() throws IOException {
     return StagedText.parse(get(MountControl.WRITEBACK));
   }
 
   /**
-   * What is written and acknowledged, but not yet in the object store.
+   * Acknowledged writes that are not yet in the object store.
    *
-   * @param directory of the journal
-   * @param failure why the last attempt to upload failed; empty: it did not
-   * @param damaged what people are to know of the first ranges that the journal's disk has lost
+   * @param directory the journal's directory
+   * @param failure why the last upload attempt failed; empty if it succeeded
+   * @param damaged descriptions of the first ranges that were lost on the journal's disk
    */
   public record Staged(
       long files, long bytes, String directory, String failure, List<String> damaged) {}
 
-  /** Has what waits in the journal stay there when the mount ends. */
+  /** Makes the mount leave its backlog in the journal at unmount. */
   public void leaveStaged() throws IOException {
     setAttribute(MountControl.WRITEBACK, MountControl.LEAVE.getBytes(StandardCharsets.UTF_8));
   }
 
-  /** Empties every cache of the mount: the next reads are cold. */
+  /** Drops all caches of the mount, so that the next reads are cold. */
   public void dropCaches() throws IOException {
     drop("1");
   }
 
-  /** Empties memory, the kernel's too: the next reads come from what lies below, if it is there. */
+  /**
+   * Drops the in-memory caches, including the kernel's, so that the next reads come from lower
+   * tiers if those have the data.
+   */
   public void dropMemory() throws IOException {
     drop(MountControl.MEMORY_ONLY);
   }
@@ -197,7 +207,7 @@ public final class MountHandle {
     return new String(attribute(name), StandardCharsets.UTF_8);
   }
 
-  /** The mount did not do what it was asked for, or did not answer. */
+  /** Thrown when the mount rejects an attribute request or does not respond. */
   static final class AttributeException extends IOException {
     private static final long serialVersionUID = 1;
     final int errno;
@@ -209,7 +219,7 @@ public final class MountHandle {
   }
 
   /**
-   * The value of an attribute of the root.
+   * Reads an extended attribute of the root.
    *
    * @throws AttributeException with the errno
    */

@@ -3,18 +3,18 @@ package io.curvefs.client.mount;
 import java.util.Map;
 
 /**
- * A mount option: all that the parser, the help, {@code mount.curvefs} and the docs say of it.
+ * The definition of a mount option, shared by the parser, the help, {@code mount.curvefs} and the
+ * docs.
  *
- * @param name what stands before the {@code =}
- * @param form of its value
- * @param standard what holds where it is not given: a value as it would be written, or words where
- *     that depends on the mount
- * @param least smallest value that is taken; empty: any that has the form
- * @param help what it does, in one line of any length
+ * @param name the text before the {@code =}
+ * @param form the syntax of the value
+ * @param standard the default, in option syntax, or a description if it depends on the mount
+ * @param least the smallest accepted value; empty if there is no minimum
+ * @param help a one-line description of any length
  */
 record MountOption<T>(String name, OptionForm<T> form, String standard, String least, String help) {
 
-  /** As it is written: {@code cache_size=SIZE}. */
+  /** Returns the usage syntax, such as {@code cache_size=SIZE}. */
   String usage() {
     return form.sign().isEmpty() ? name : name + "=" + form.sign();
   }
@@ -24,16 +24,16 @@ record MountOption<T>(String name, OptionForm<T> form, String standard, String l
   }
 
   /**
-   * The value that was given, or the standard one.
+   * Returns the given value, or the default.
    *
-   * @param given texts of values by the names of options
-   * @throws IllegalArgumentException naming this option
+   * @param given unparsed values by option name
+   * @throws IllegalArgumentException if the value is invalid; the message names this option
    */
   T in(Map<String, String> given) {
     return in(given, standard);
   }
 
-  /** As {@link #in(Map)}, for an option whose standard value depends on the mount. */
+  /** Like {@link #in(Map)}, for an option whose default depends on the mount. */
   T in(Map<String, String> given, String otherwise) {
     return parse(given.getOrDefault(name, otherwise));
   }

@@ -12,32 +12,32 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The options of a mount, as {@code -o} takes them; {@link OptionList} says which there are.
+ * The parsed {@code -o} options of a mount, as defined in {@link OptionList}.
  *
- * @param diskCache options of the disk cache
- * @param memoryBudgetBytes all buffer memory; this and the next three may be {@link #AUTO}
- * @param memoryCacheBytes most bytes of blocks in memory
- * @param writeBufferBytes most bytes that are written but not yet in the object store
- * @param readAheadBytes how far a sequential read is run ahead of
- * @param readOnly refuse changes
- * @param noOpen the kernel opens files for reading without asking
- * @param passthrough the kernel reads files that are whole in the disk cache by itself
- * @param subDirectory path of the directory to show as the root; "/" for the whole file system
- * @param memcached use the memcached cluster that the file system is bound to
- * @param writtenToMemcached whether it gets blocks that are written here, not only what is read
- * @param meta timeouts of metadata
- * @param objectStoreMax how long one object may take, retries included
- * @param startMax how long the mount waits for metaservers, and for bucket or volumes, before it
- *     serves
- * @param threads that answer the kernel
- * @param allowOther other users may enter
- * @param localLocks locks of files count on this host alone
- * @param acls ACLs are enforced
- * @param writeback the write-back journal
- * @param passed on to the kernel
- * @param metrics where Prometheus may read; null: nowhere
- * @param accessLog file that gets a line for each request of the kernel; null: none
- * @param given the options with values as they were written, for messages
+ * @param diskCache the options of the disk cache
+ * @param memoryBudgetBytes the total buffer memory; this and the next three may be {@link #AUTO}
+ * @param memoryCacheBytes the size limit of the memory cache
+ * @param writeBufferBytes the limit on dirty data that is not yet in the object store
+ * @param readAheadBytes the maximum read-ahead of a sequential read
+ * @param readOnly whether changes are rejected
+ * @param noOpen whether the kernel opens files for reading without sending open requests
+ * @param passthrough whether the kernel directly reads files that are complete in the disk cache
+ * @param subDirectory the directory to mount as the root; "/" for the whole file system
+ * @param memcached whether to use the memcached cluster that the file system is bound to
+ * @param writtenToMemcached whether blocks written by this mount are stored in memcached, in
+ *     addition to blocks read
+ * @param meta the metadata timeouts and cache settings
+ * @param objectStoreMax the timeout for one object, including retries
+ * @param startMax how long startup waits for the metaservers, and for the bucket or volumes
+ * @param threads the number of threads that serve kernel requests
+ * @param allowOther whether other users may access the mount
+ * @param localLocks whether file locks apply only on this host
+ * @param acls whether ACLs are enforced
+ * @param writeback the options of the write-back journal
+ * @param passed flags passed to the kernel
+ * @param metrics the address of the Prometheus endpoint, or null for none
+ * @param accessLog the file that logs one line per kernel request, or null for none
+ * @param given the unparsed options, for use in messages
  */
 public record MountOptions(
     DiskCacheOptions diskCache,
@@ -97,18 +97,21 @@ public record MountOptions(
     }
   }
 
-  /** What mounts remember, whatever their options: of the host, or of the user who is not root. */
+  /**
+   * Returns the directory for persistent mount state, which no option changes: host-wide for root,
+   * per user otherwise.
+   */
   static Path state(boolean privileged, Path home) {
     return privileged ? Path.of("/var/lib/curvefs-client") : home.resolve(".local/state/curvefs");
   }
 
   /**
-   * Parses what stands behind {@code -o}.
+   * Parses the argument of {@code -o}.
    *
-   * @param text options separated by commas; empty: all defaults
-   * @param privileged the mounting user is root, who may let others in
-   * @param home of the mounting user, for the cache
-   * @throws IllegalArgumentException naming the option that is unknown or wrong
+   * @param text comma-separated options; empty for all defaults
+   * @param privileged whether the mounting user is root, who may allow access by other users
+   * @param home the mounting user's home directory, for the default cache location
+   * @throws IllegalArgumentException if an option is unknown or invalid; the message names it
    */
   public static MountOptions parse(String text, boolean privileged, Path home) {
     Map<String, String> given = new TreeMap<>();
@@ -180,7 +183,10 @@ public record MountOptions(
     return option.isIn(given) && option.in(given);
   }
 
-  /** Root's mounts are for all, unless asked otherwise: who may do what, permissions say. */
+  /**
+   * Whether other users may access the mount. The default is true for root's mounts, where file
+   * permissions control access.
+   */
   private static boolean allowOther(Map<String, String> given, boolean privileged) {
     boolean asked = isOn(OptionList.ALLOW_OTHER, given);
     boolean refused = isOn(OptionList.NO_ALLOW_OTHER, given);

@@ -15,23 +15,25 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A directory to mount on, and the commands that take mounts away. */
+/** Prepares directories as mount points, and runs the commands that unmount them. */
 public final class MountPoint {
   private static final Logger log = LoggerFactory.getLogger(MountPoint.class);
   private static final int COMMAND_SECONDS_MAX = 30;
 
-  /** Runs the other arguments with the first, in octal, as their last one. */
+  /**
+   * A shell script that decodes its first argument from octal escapes and appends it to the command
+   * formed by the other arguments.
+   */
   private static final String NAMED =
       "LC_ALL=C; name=$(printf '%b.' \"$0\"); exec \"$@\" \"${name%.}\"";
 
   private MountPoint() {}
 
   /**
-   * Makes sure that a directory can be mounted on. A mount there whose process is dead is taken
-   * away.
+   * Checks that a directory can be used as a mount point, and unmounts a dead mount there.
    *
-   * @return its canonical path
-   * @throws IOException one line that says what is in the way
+   * @return the directory's canonical path
+   * @throws IOException if it cannot be used, with a one-line reason
    */
   public static Path prepare(Path directory) throws IOException {
     Path absolute = directory.toAbsolutePath().normalize();
@@ -57,7 +59,10 @@ public final class MountPoint {
     }
   }
 
-  /** What is there was perhaps written while nothing was mounted, and would be hidden. */
+  /**
+   * Rejects a non-empty directory: its files may have been written while nothing was mounted, and
+   * the mount would hide them.
+   */
   private static void requireEmpty(Path directory) throws IOException {
     try (DirectoryStream<Path> entries = Files.newDirectoryStream(directory)) {
       if (entries.iterator().hasNext()) {
@@ -73,14 +78,14 @@ public final class MountPoint {
   }
 
   /**
-   * Has nobody write to a directory while nothing is mounted on it, not even root; as far as its
-   * file system and this user's rights allow that.
+   * Makes a directory immutable, so that even root cannot write to it while nothing is mounted.
+   * Best effort: this depends on the local file system and the user's privileges.
    */
   public static void protect(Path directory) throws IOException {
     run(directory, "chattr", "+i");
   }
 
-  /** Removes a directory that {@link #protect} was used on, unless something is in it. */
+  /** Removes a directory protected by {@link #protect}, unless it is not empty. */
   public static void remove(Path directory) throws IOException {
     run(directory, "chattr", "-i");
     try {
@@ -90,7 +95,10 @@ public final class MountPoint {
     }
   }
 
-  /** A mount that answers with an error, or refuses to answer, has a process that says so. */
+  /**
+   * Whether the mount's process has exited. Any other error, including a denied request, implies a
+   * live process.
+   */
   private static boolean isDead(Path mountPoint) {
     try {
       MountHandle.containing(mountPoint).pid();
@@ -104,8 +112,8 @@ public final class MountPoint {
   }
 
   /**
-   * Takes a mount away, when nothing there is in use. With {@code -c}, which not everybody may use,
-   * umount asks the mount nothing: it might not answer for long.
+   * Unmounts a file system unless it is busy. Tries {@code umount -c} first, which not all users
+   * may run, because it does not access the mount and so cannot block on it.
    */
   public static boolean unmount(Path directory) throws IOException {
     return run(directory, "umount", "-c")
@@ -113,14 +121,17 @@ public final class MountPoint {
         || run(directory, "fusermount", "-u");
   }
 
-  /** Takes a mount out of the tree at once; what is open there stays open. */
+  /** Unmounts lazily: the mount is detached immediately and open files stay open. */
   public static boolean detach(Path directory) throws IOException {
     return run(directory, "umount", "-c", "-l")
         || run(directory, "umount", "-l")
         || run(directory, "fusermount", "-u", "-z");
   }
 
-  /** Runs a command on a directory, whose name may be of bytes that Java passes to none. */
+  /**
+   * Runs a command on a directory, whose name may contain bytes that Java cannot pass as a process
+   * argument.
+   */
   private static boolean run(Path directory, String... command) throws IOException {
     StringBuilder octal = new StringBuilder();
     for (byte b : RawText.bytes(directory)) {

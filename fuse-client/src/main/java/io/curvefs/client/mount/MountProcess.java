@@ -42,7 +42,7 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One mount, from its options to its end. */
+/** Runs one mount, from startup with its options to shutdown. */
 public final class MountProcess implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
 
@@ -51,15 +51,15 @@ public final class MountProcess implements AutoCloseable {
   /** How long files that are open at SIGTERM are still served. */
   private static final Duration GRACE = Duration.ofSeconds(10);
 
-  /** How long an unmounted file system goes on uploading its write-back journal. */
+  /** How long the process continues to upload the write-back journal after unmount. */
   private static final Duration UPLOAD_MAX = Duration.ofMinutes(4);
 
-  /** How long the end of a mount waits for a store or metaservers that do not respond. */
+  /** How long shutdown waits for an unresponsive object store or metaservers. */
   private static final Duration FLUSH_STALL_MAX = Duration.ofSeconds(60);
 
   private static final Duration UPLOAD_LOOK = Duration.ofSeconds(1);
 
-  /** More than anything takes to close whose disk answers. */
+  /** The timeout for closing one component, longer than any needs unless its disk hangs. */
   private static final Duration CLOSE_MAX = Duration.ofSeconds(60);
 
   private static final String OLDER_SERVERS =
@@ -77,14 +77,16 @@ public final class MountProcess implements AutoCloseable {
   private final MountWarmup warmup;
   private final CountDownLatch ended = new CountDownLatch(1);
 
-  /** What is in the write-back journal stays there at the end, for the next mount. */
+  /**
+   * Whether the backlog stays in the write-back journal at shutdown, for the next mount to upload.
+   */
   private volatile boolean leaveStaged;
 
   /**
-   * Mounts. When this returns the mount serves.
+   * Mounts the file system, which is serving requests when this returns.
    *
-   * @param watcher of whoever mounts
-   * @throws IOException one line that names what is wrong and the remedy
+   * @param watcher receives progress and warnings during startup
+   * @throws IOException with a one-line message that names the problem and the fix
    */
   public MountProcess(
       MountSpec spec,
@@ -206,12 +208,12 @@ public final class MountProcess implements AutoCloseable {
     log.info("{} is mounted on {}", spec.display(), this.mountPoint);
   }
 
-  /** Hears of a mount before it serves. */
+  /** Receives progress and warnings while a mount starts. */
   public interface Watcher {
-    /** It takes long, but goes on; told now and then. */
+    /** Called periodically while a slow startup is making progress. */
     void goesOn();
 
-    /** One line: an option is taken, and does not do what it says. */
+    /** Reports, in one line, an option that was accepted but does not have its stated effect. */
     void warning(String line);
   }
 
@@ -229,7 +231,7 @@ public final class MountProcess implements AutoCloseable {
     }
   }
 
-  /** Of the host, or of the control group that this process is in. */
+  /** Returns the memory of the host, or the limit of this process's cgroup. */
   private static long memoryBytes() {
     return ManagementFactory.getOperatingSystemMXBean() instanceof OperatingSystemMXBean system
         ? system.getTotalMemorySize()
@@ -237,8 +239,8 @@ public final class MountProcess implements AutoCloseable {
   }
 
   /**
-   * A put over a slow line may take that long, and many may end at the same time; so may a commit,
-   * which is repeated once in a new session.
+   * Returns how long a write waits for buffer space. That must cover a PUT over a slow link, where
+   * many PUTs may finish at the same time, and a commit that is retried once in a new session.
    */
   private static Duration patience(MountOptions options) {
     Duration put = S3Limits.DEFAULTS.withTotalBound(options.objectStoreMax()).movingPutBound();
@@ -334,22 +336,22 @@ public final class MountProcess implements AutoCloseable {
   }
 
   /**
-   * Lets go of the directory that the process was started in, as daemons do: what that lies on can
-   * be unmounted. Relative paths mean nothing from now on.
+   * Leaves the initial working directory, as daemons do, so that its file system can be unmounted.
+   * Relative paths must not be used afterwards.
    */
   public void leaveWorkingDirectory() {
     fuse.leaveWorkingDirectory();
   }
 
-  /** Waits for the unmount, then brings everything in order. */
+  /** Waits for the unmount, then shuts down cleanly. */
   public void serve() throws InterruptedException {
     fuse.awaitUnmounted();
     close();
   }
 
   /**
-   * Ends the mount as SIGTERM asks: no new opens, what is dirty is flushed, files that stay open
-   * are served for a while yet. What is in the write-back journal stays there.
+   * Stops the mount on SIGTERM: prevents new opens, flushes dirty data, and serves open files for a
+   * grace period. The backlog stays in the write-back journal.
    */
   public void stop() throws IOException, InterruptedException {
     if (ended.getCount() == 0) {
@@ -369,7 +371,10 @@ public final class MountProcess implements AutoCloseable {
     }
   }
 
-  /** Whoever has unmounted it may have mounted something else there. */
+  /**
+   * Whether this mount is still at the mount point, where another file system may have been mounted
+   * since.
+   */
   private boolean isMountedStill() throws IOException {
     return MountTable.at(mountPoint).filter(there -> there.isSame(entry)).isPresent();
   }
@@ -380,7 +385,8 @@ public final class MountProcess implements AutoCloseable {
       return;
     }
     finalFlush.run();
-    // First, so that it takes nothing from the uploads, and the next mount can go on with the jobs.
+    // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
+    // its jobs.
     open.remove(warmup);
     close(warmup);
     uploadStaged();
@@ -389,7 +395,10 @@ public final class MountProcess implements AutoCloseable {
     ended.countDown();
   }
 
-  /** Uploads what is in the journal, unless it is to stay; says what stays. */
+  /**
+   * Uploads the journal's backlog unless it is to be left for the next mount, and logs what
+   * remains.
+   */
   private void uploadStaged() {
     long bound = System.nanoTime() + UPLOAD_MAX.toNanos();
     try {
@@ -418,7 +427,10 @@ public final class MountProcess implements AutoCloseable {
     }
   }
 
-  /** Whatever fails, or waits for a disk that hangs: the others are to be closed all the same. */
+  /**
+   * Closes a component. A failure or a hung disk must not prevent the other components from being
+   * closed.
+   */
   private static void close(AutoCloseable part) {
     String name = part.getClass().getSimpleName();
     try {

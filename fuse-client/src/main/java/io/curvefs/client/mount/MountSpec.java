@@ -5,10 +5,10 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * What to mount: {@code HOST:PORT[,HOST:PORT...]/FSNAME}.
+ * The source of a mount: {@code HOST:PORT[,HOST:PORT...]/FSNAME}.
  *
  * @param servers addresses of metaservers, at least one
- * @param fileSystem name
+ * @param fileSystem the name of the file system
  */
 public record MountSpec(List<HostPort> servers, String fileSystem) {
   public MountSpec {
@@ -16,7 +16,9 @@ public record MountSpec(List<HostPort> servers, String fileSystem) {
   }
 
   /**
-   * @throws IllegalArgumentException saying how it is written
+   * Parses a mount source.
+   *
+   * @throws IllegalArgumentException if it is invalid; the message shows the expected syntax
    */
   public static MountSpec parse(String text) {
     int slash = text.indexOf('/');
@@ -36,7 +38,10 @@ public record MountSpec(List<HostPort> servers, String fileSystem) {
     return new MountSpec(servers, text.substring(slash + 1));
   }
 
-  /** As it was written, so that mount(8) knows in the mount table what it finds in fstab. */
+  /**
+   * Returns the source as originally written, so that mount(8) can match the mount table entry to
+   * fstab.
+   */
   public String display() {
     return String.join(",", servers.stream().map(HostPort::toString).toList()) + "/" + fileSystem;
   }

@@ -27,12 +27,12 @@ import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Everything a mount counts, by name; docs/reference/metrics.md explains each. What its parts count
- * for themselves is registered here; requests of the kernel and to the metaservers are metered
- * where they pass. Thread-safe.
+ * Registers the metrics of a mount, which are documented in docs/reference/metrics.md. This class
+ * exports the counters that components keep themselves; FUSE and metaserver requests are metered
+ * where they are handled. Thread-safe.
  */
 final class MountStatistics {
-  /** Also what an unmount waits for. */
+  /** The number of dirty files. An unmount also waits for this to reach 0. */
   static final String DIRTY_FILES = "curvefs.write.files.dirty";
 
   private final MeterRegistry registry;
@@ -41,7 +41,7 @@ final class MountStatistics {
     this.registry = registry;
   }
 
-  /** What every mount counts. */
+  /** Registers the metrics that every mount has. */
   void register(WriteBuffer writeBuffer, Vfs vfs, @Nullable AccessLog accessLog) {
     PagePool pool = writeBuffer.pool();
     gauge("curvefs.buffer.bytes.used", () -> (long) pool.inUse() * PagePool.PAGE_BYTES);
@@ -55,7 +55,7 @@ final class MountStatistics {
     ProcessMeters.register(registry);
   }
 
-  /** Of the write-back journal; all are 0 without one. */
+  /** Registers the write-back metrics, which are all 0 without a journal. */
   void register(Backlog backlog, WritebackOptions options) {
     Function<ToDoubleFunction<StagedUsage>, DoubleSupplier> staged =
         value -> () -> backlog.staged().map(value::applyAsDouble).orElse(0.0);
@@ -73,7 +73,7 @@ final class MountStatistics {
     gauge("curvefs.writeback.damaged", staged.apply(usage -> usage.damaged().size()));
   }
 
-  /** Requests to the bucket. */
+  /** Registers the object store metrics. */
   void register(ObjectStoreMetrics objects) {
     requests(objects, Verb.PUT, Snapshot::puts);
     requests(objects, Verb.GET, Snapshot::gets);
@@ -102,7 +102,7 @@ final class MountStatistics {
         .register(registry);
   }
 
-  /** The tiers of the cache. */
+  /** Registers the metrics of the cache tiers. */
   void register(BlockCache cache) {
     tier("memory", () -> cache.statistics().memory());
     tier("disk", () -> cache.statistics().disk());
@@ -138,14 +138,17 @@ final class MountStatistics {
     gauge("curvefs.cache.bytes", () -> tier.get().bytes(), "tier", name);
   }
 
-  /** What only grows. A meter holds its function firmly, and its object weakly. */
+  /**
+   * Registers a monotonic counter. A meter references its object weakly and its function strongly,
+   * so the function captures the value.
+   */
   private void counter(String name, DoubleSupplier value, String... tags) {
     FunctionCounter.builder(name, registry, same -> value.getAsDouble())
         .tags(tags)
         .register(registry);
   }
 
-  /** A value of the moment. */
+  /** Registers a gauge. */
   private void gauge(String name, DoubleSupplier value, String... tags) {
     Gauge.builder(name, value::getAsDouble).tags(tags).register(registry);
   }

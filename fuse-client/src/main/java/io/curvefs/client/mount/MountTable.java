@@ -13,31 +13,35 @@ import java.util.Optional;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
-/** What is mounted where, as /proc/self/mountinfo tells; see proc(5). */
+/** Reads the mount table from /proc/self/mountinfo; see proc(5). */
 public final class MountTable {
   private static final Path MOUNT_INFO = Path.of("/proc/self/mountinfo");
   private static final String TYPE = "fuse.curvefs";
 
-  /** As Linux itself; see path_resolution(7). */
+  /** The same symbolic link limit as Linux; see path_resolution(7). */
   private static final int LINKS_MAX = 40;
 
   private MountTable() {}
 
   /**
-   * One mount.
+   * One entry of the mount table.
    *
-   * @param point where
-   * @param type of the file system
-   * @param source what its process called itself
-   * @param device of the file system: the same at all places where it is mounted
-   * @param root the directory of it that is seen there; another than / by a bind mount only
+   * @param point the mount point
+   * @param type the file system type
+   * @param source the source name set by the mount process
+   * @param device the file system's device number, which is the same wherever it is mounted
+   * @param root the directory of the file system that is visible at the mount point; differs from /
+   *     only for a bind mount
    */
   public record Entry(Path point, String type, String source, String device, String root) {
     public boolean isCurveFs() {
       return type.equals(TYPE);
     }
 
-    /** Whether it is the same mount; the number of a device may soon be that of another one. */
+    /**
+     * Whether both entries are the same mount. The device number alone is not enough, because it is
+     * soon reused.
+     */
     boolean isSame(Entry other) {
       return device.equals(other.device) && type.equals(other.type) && source.equals(other.source);
     }
@@ -51,7 +55,7 @@ public final class MountTable {
     }
   }
 
-  /** The topmost mount exactly at a directory, to which links may lead. */
+  /** Returns the topmost mount exactly at a directory, following symbolic links. */
   public static Optional<Entry> at(Path directory) throws IOException {
     List<Entry> entries = entries();
     return find(
@@ -62,7 +66,7 @@ public final class MountTable {
                 .reduce((below, above) -> above));
   }
 
-  /** The CurveFS mount that a path lies in, or leads into by links. */
+  /** Returns the CurveFS mount that contains a path, following symbolic links. */
   public static Optional<Entry> containing(Path path) throws IOException {
     List<Entry> entries = entries();
     return find(
@@ -75,8 +79,8 @@ public final class MountTable {
   }
 
   /**
-   * Links are followed one by one, and only where a path is not found as it is: the root of a mount
-   * whose process is dead cannot be looked at.
+   * Finds the entry for a path. Follows links one at a time, and only if the path does not match as
+   * it is, because stat fails on the root of a dead mount.
    */
   private static Optional<Entry> find(Path path, Function<Path, Optional<Entry>> look) {
     Path at = path.toAbsolutePath().normalize();
@@ -95,12 +99,12 @@ public final class MountTable {
         at = real.resolveSibling(Files.readSymbolicLink(real));
       }
     } catch (IOException e) {
-      return Optional.empty(); // there is no such directory, or it does not answer
+      return Optional.empty(); // the directory does not exist or is inaccessible
     }
     return found;
   }
 
-  /** Every CurveFS mount once, wherever else it is bound to. */
+  /** Returns each CurveFS mount once, ignoring its additional bind mounts. */
   public static List<Entry> all() throws IOException {
     Map<Path, Entry> topmost = new LinkedHashMap<>();
     entries().forEach(entry -> topmost.put(entry.point, entry));
@@ -112,10 +116,10 @@ public final class MountTable {
   }
 
   /**
-   * Where questions to a mount's process are asked: it answers at its root only, which a bind mount
-   * of another directory does not show.
+   * Returns the entry if it exposes the mount's root. The mount process serves control requests
+   * only at its root, which a bind mount of a subdirectory hides.
    *
-   * @throws IOException when the root is not to be seen from here: one line that says so
+   * @throws IOException if the root is not visible at this entry, with a one-line message
    */
   static Entry whole(Entry entry) throws IOException {
     if (entry.isWhole()) {
@@ -133,13 +137,15 @@ public final class MountTable {
   }
 
   /**
-   * Where a file system is still mounted that was just unmounted.
+   * Another place where a file system that was just unmounted is still mounted.
    *
-   * @param process that sees it there, perhaps in a container
+   * @param process a process that sees the mount there, possibly in a container
    */
   public record Other(Path point, ProcessHandle process) {}
 
-  /** Empty: nowhere, as far as other processes may be looked at. */
+  /**
+   * Finds another mount of the same file system. Empty if no process that can be inspected has one.
+   */
   public static Optional<Other> elsewhere(Entry gone) {
     return Stream.concat(Stream.of(ProcessHandle.current()), ProcessHandle.allProcesses())
         .flatMap(
@@ -154,7 +160,7 @@ public final class MountTable {
     try {
       return entries(Path.of("/proc", "" + process.pid(), "mountinfo"));
     } catch (IOException e) {
-      return List.of(); // it has ended, or is another user's
+      return List.of(); // the process has exited or belongs to another user
     }
   }
 
@@ -178,9 +184,9 @@ public final class MountTable {
   }
 
   /**
-   * Blanks, tabs, newlines and backslashes are written as three octal digits.
+   * Decodes the three-digit octal escapes for spaces, tabs, newlines and backslashes.
    *
-   * @param text whose characters stand for bytes: names may be of any
+   * @param text a string with one character per byte, since names may contain arbitrary bytes
    */
   private static String unescape(String text) {
     StringBuilder plain = new StringBuilder();

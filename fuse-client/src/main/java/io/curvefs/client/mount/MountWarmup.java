@@ -30,8 +30,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The warmups of a mount. A mount whose jobs cannot be kept works all the same; whoever asks for
- * warmups then is refused, until they can. Thread-safe.
+ * Manages the warmup jobs of a mount. If the job store cannot be opened the mount still works, but
+ * warmup requests fail until it can be. Thread-safe.
  */
 final class MountWarmup implements OpenListener, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountWarmup.class);
@@ -54,7 +54,10 @@ final class MountWarmup implements OpenListener, AutoCloseable {
 
   private volatile @Nullable Open open;
 
-  /** The last attempt to open; null: there was none. The disk may never answer it. */
+  /**
+   * The last attempt to open the job store, or null if there was none. It may never complete if the
+   * disk hangs.
+   */
   @GuardedBy("this")
   private @Nullable CompletableFuture<Open> opening;
 
@@ -88,13 +91,13 @@ final class MountWarmup implements OpenListener, AutoCloseable {
     this.registry = registry;
   }
 
-  /** Where the jobs of a mount point are kept. */
+  /** Returns the directory that stores the jobs of a mount point. */
   static Path directory(Path cacheDirectory, String fileSystemUuid, Path mountPoint) {
     UUID name = UUID.nameUUIDFromBytes(mountPoint.toString().getBytes(StandardCharsets.UTF_8));
     return cacheDirectory.resolve("warmup").resolve(fileSystemUuid).resolve(name.toString());
   }
 
-  /** Goes on with jobs of earlier mounts: now, or once that can be done. */
+  /** Resumes the jobs of earlier mounts, now or as soon as the job store can be opened. */
   void start() {
     String problem = problem();
     if (!problem.isEmpty() && tiers != null) {
@@ -111,7 +114,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
     }
   }
 
-  /** Waits a while for the mount's end; true: it has come. */
+  /** Waits one retry interval for the mount to close, and returns whether it has. */
   private synchronized boolean awaitClosed() throws InterruptedException {
     if (!closed) {
       TimeUnit.NANOSECONDS.timedWait(this, OPEN_AGAIN_NANOS);
@@ -119,7 +122,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
     return closed;
   }
 
-  /** Why there can be no warmups now, in one line; empty: there can. */
+  /** Returns a one-line reason why warmup is unavailable, or an empty string if it is available. */
   String problem() {
     try {
       open();
@@ -140,7 +143,10 @@ final class MountWarmup implements OpenListener, AutoCloseable {
         : opened;
   }
 
-  /** An attempt that has not failed. */
+  /**
+   * Returns the pending or successful attempt to open the job store, and starts a new one if
+   * necessary.
+   */
   private synchronized CompletableFuture<Open> opening() throws IOException {
     if (closed) {
       throw new IOException("the mount is shutting down");

@@ -44,11 +44,17 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Bytes in the objects of a bucket, read through the tiers of the cache. Thread-safe. */
+/**
+ * The data path for files stored as objects in a bucket and read through the cache tiers.
+ * Thread-safe.
+ */
 final class ObjectDataPath implements DataPath {
   private static final Logger log = LoggerFactory.getLogger(ObjectDataPath.class);
 
-  /** Others keep their pages as long as the object store may take. */
+  /**
+   * Added to the object store timeout when waiting for pages, because other requests may hold their
+   * pages for that long.
+   */
   private static final Duration PAGE_WAIT_MARGIN = Duration.ofSeconds(10);
 
   /** In the order in which they were opened. */
@@ -62,10 +68,10 @@ final class ObjectDataPath implements DataPath {
   private final DataClient data;
 
   /**
-   * Opens the way to the file system's bucket.
+   * Opens the data path to the file system's bucket.
    *
-   * @param progress told now and then that reading a large write-back journal goes on
-   * @throws IOException one line that names what is wrong and the remedy
+   * @param progress called periodically while a large write-back journal is being read
+   * @throws IOException with a one-line message that names the problem and the fix
    */
   ObjectDataPath(
       NamespaceClient namespace,
@@ -107,7 +113,7 @@ final class ObjectDataPath implements DataPath {
               options.diskCache().duplicates() || options.passthrough());
       this.cache = opened(new TieredBlockCache(pool, memory, disk, memcached, source, tiers));
       if (journal != null) {
-        opened(journal); // closed before the cache, whose threads read it, and after what writes it
+        opened(journal); // closed after its writers, and before the cache, whose threads read it
       }
       if (options.memcached()) {
         namespace.meta().onCacheKey(key -> memcached.signWith(key, OpenSslGcmTag.fastest()));
@@ -193,13 +199,16 @@ final class ObjectDataPath implements DataPath {
       AutoCloseable next = open.pop();
       try {
         next.close();
-      } catch (Exception e) { // the others are to be closed all the same
+      } catch (Exception e) { // still close the remaining resources
         log.warn("closing {} failed", next, e);
       }
     }
   }
 
-  /** The file system's bucket, once its marker is found there: the right one, and readable. */
+  /**
+   * Opens the file system's bucket after finding its marker object, which proves that the bucket is
+   * the right one and is readable.
+   */
   private static ObjectStore bucket(
       FileSystem fileSystem, Supplier<S3Location> location, MountOptions options)
       throws IOException {

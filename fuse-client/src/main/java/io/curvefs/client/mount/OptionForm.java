@@ -11,11 +11,11 @@ import java.util.List;
 import java.util.function.BiFunction;
 
 /**
- * How the value of a mount option is written.
+ * The syntax of a mount option's value.
  *
- * @param sign stands for a value in lists of options; empty: the option takes none
- * @param meaning of the sign, with the unit; empty where the sign says it all
- * @param parser from an option's name and the text of its value to the value; refuses with a
+ * @param sign the placeholder for the value in option lists; empty if the option takes no value
+ * @param meaning explains the placeholder and its unit; empty if it is self-explanatory
+ * @param parser converts the option's name and value text to the value; rejects invalid text with a
  *     message that names the option
  */
 record OptionForm<T>(String sign, String meaning, BiFunction<String, String, T> parser) {
@@ -33,7 +33,7 @@ record OptionForm<T>(String sign, String meaning, BiFunction<String, String, T> 
   static final OptionForm<Duration> SECONDS =
       new OptionForm<>("SECONDS", "such as 30 or 0.5", Seconds::parse);
 
-  /** Whether a cache gets what is written too. */
+  /** Whether a cache also stores written blocks. */
   static final OptionForm<Boolean> POPULATE = new OptionForm<>("read|all", "", OptionForm::all);
 
   static final OptionForm<String> TREE = new OptionForm<>("/PATH", "", OptionForm::present);

@@ -5,7 +5,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 
-/** The mount options as a terminal shows them. */
+/** Formats the help text of the mount options for a terminal. */
 public final class OptionHelp {
   private static final int WIDTH = 108;
   private static final String USAGE = "  %-28s";
@@ -13,7 +13,7 @@ public final class OptionHelp {
 
   private OptionHelp() {}
 
-  /** Lines of at most 108 characters. */
+  /** Returns the help as lines of at most 108 characters. */
   public static List<String> lines() {
     List<String> lines = new ArrayList<>();
     Set<String> forms = new LinkedHashSet<>();
@@ -41,7 +41,7 @@ public final class OptionHelp {
     return "(" + option.standard() + least + ")";
   }
 
-  /** Adds a text behind its beginning, and what does not fit there below. */
+  /** Appends text after a prefix, wrapping it onto indented lines. */
   private static void add(List<String> lines, String beginning, String text) {
     StringBuilder line = new StringBuilder(beginning);
     for (String word : text.split(" ")) {

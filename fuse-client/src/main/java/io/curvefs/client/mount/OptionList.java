@@ -8,8 +8,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * The mount options there are. Parser, {@code --help}, {@code bin/mount-options.sh} and
- * docs/reference/mount-options.md come from here.
+ * Defines all mount options. The parser, {@code --help}, {@code bin/mount-options.sh} and
+ * docs/reference/mount-options.md are derived from these definitions.
  */
 final class OptionList {
 
@@ -204,7 +204,7 @@ final class OptionList {
           "30",
           "writers are throttled once the oldest data in the journal reaches this age");
 
-  /** A job waits through an outage of this length, as on a hard NFS mount. */
+  /** Applications wait through an outage of this length, as on a hard NFS mount. */
   private static final String OUTAGE_SECONDS = "1800";
 
   private static final Section RUNNING = new Section("Running");
@@ -232,7 +232,7 @@ final class OptionList {
               + " 2048",
           "1");
 
-  /** {@code mount.curvefs} sees to it. */
+  /** Handled by {@code mount.curvefs}. */
   static final MountOption<Path> LOG_FILE =
       RUNNING.add(
           "log_file",
@@ -255,7 +255,7 @@ final class OptionList {
 
   static final List<Section> SECTIONS = List.of(MOUNTED, CACHES, NAMES, WRITING, RUNNING);
 
-  /** Options that people look for together, in the order in which they are declared above. */
+  /** A group of related options, in the order in which they are declared above. */
   record Section(String title, List<MountOption<?>> options) {
     private Section(String title) {
       this(title, new ArrayList<>());

@@ -6,14 +6,14 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Finds options that are taken, but do nothing, or much less than they say. They are not refused: a
- * host whose fstab has them goes on mounting.
+ * Finds options that are accepted but have no effect, or much less than they suggest. They are not
+ * rejected, so that a host that has them in fstab can still mount.
  */
 final class OptionWarnings {
-  /** What is smaller was not meant in bytes. */
+  /** A smaller size was probably given without its intended unit. */
   private static final long BYTES_MIN = 1L << 20;
 
-  /** Of the disk cache: the most that one of its blocks has. */
+  /** The maximum size of a block in the disk cache. */
   private static final long BLOCK_BYTES_MAX = 4L << 20;
 
   private static final List<MountOption<?>> SIZES =
@@ -42,10 +42,10 @@ final class OptionWarnings {
   private OptionWarnings() {}
 
   /**
-   * One line for each.
+   * Returns one line per warning.
    *
-   * @param heapBytes the most that the process takes beside its buffers
-   * @param memoryBytes of the host, or of the control group that the process is in
+   * @param heapBytes the maximum memory that the process uses in addition to its buffers
+   * @param memoryBytes the memory of the host, or the limit of the process's cgroup
    */
   static List<String> of(MountOptions options, long heapBytes, long memoryBytes) {
     Map<String, String> given = options.given();
@@ -90,7 +90,7 @@ final class OptionWarnings {
     return warnings;
   }
 
-  /** Options that do nothing for a file system on volumes. */
+  /** Returns warnings for options that have no effect on a file system that uses volumes. */
   static List<String> onVolumes(MountOptions options) {
     List<String> warnings = new ArrayList<>();
     addUseless(warnings, options.given(), BUCKETS_ONLY, "here: volumes are read directly");

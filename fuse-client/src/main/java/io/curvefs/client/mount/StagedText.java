@@ -6,13 +6,13 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * How a mount tells commands what waits in its write-back journal: four lines, and one for each
- * range that was damaged there.
+ * The text format in which a mount reports its write-back backlog to commands: four lines, plus one
+ * per damaged range.
  */
 final class StagedText {
   private static final int LINES = 4;
 
-  /** What people read, and an attribute holds. */
+  /** Limits the list to what is readable and fits in an extended attribute. */
   private static final int DAMAGED_MAX = 20;
 
   private StagedText() {}

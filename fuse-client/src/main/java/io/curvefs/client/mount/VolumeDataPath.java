@@ -17,7 +17,7 @@ import java.io.InterruptedIOException;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** Bytes on volumes, read and written in place. Thread-safe. */
+/** The data path for files stored on volumes, which are read and written in place. Thread-safe. */
 final class VolumeDataPath implements DataPath {
   private static final long RETRY_MILLIS = 500;
 
@@ -26,9 +26,9 @@ final class VolumeDataPath implements DataPath {
   private final VolumeContents contents;
 
   /**
-   * Opens the way to the file system's volumes.
+   * Opens the data path to the file system's volumes.
    *
-   * @throws IOException one line that names the volume that cannot be used, and the remedy
+   * @throws IOException with a one-line message that names the unusable volume and the fix
    */
   VolumeDataPath(
       NamespaceClient namespace,
@@ -74,8 +74,8 @@ final class VolumeDataPath implements DataPath {
   }
 
   /**
-   * Opens a volume. Who reads can do without, and finds it in the log; who writes would lose what
-   * he writes to files that lie there.
+   * Opens a volume. A read-only mount continues without an unavailable volume, and the failure is
+   * logged. A writable mount fails, because it would lose writes to files on that volume.
    */
   private void openVolume(int number, Deadline deadline, boolean readOnly) throws IOException {
     try {
@@ -88,7 +88,10 @@ final class VolumeDataPath implements DataPath {
     }
   }
 
-  /** Whoever boots together with this host may be there a little later. */
+  /**
+   * Retries until the deadline, because a storage server that boots together with this host may
+   * become available a little later.
+   */
   private void openWithin(int number, Deadline deadline) throws IOException {
     while (true) {
       try {
@@ -125,7 +128,7 @@ final class VolumeDataPath implements DataPath {
     return null;
   }
 
-  /** Nothing is cached here but where blocks are. */
+  /** Drops the block mappings, the only data cached for volumes. */
   @Override
   public void drop(boolean memoryOnly) {
     contents.forgetCached();

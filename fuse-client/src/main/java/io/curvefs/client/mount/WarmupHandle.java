@@ -16,7 +16,9 @@ import java.util.Optional;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
-/** The warmups of a mount on this host as commands see them. For one thread. */
+/**
+ * A handle through which commands manage the warmup jobs of a mount on this host. Not thread-safe.
+ */
 public final class WarmupHandle {
 
   /** EIO. */
@@ -33,7 +35,7 @@ public final class WarmupHandle {
     return mount;
   }
 
-  /** A request whose paths are being handed over. */
+  /** A job request whose paths are being sent to the mount. */
   public final class Request {
     private final String token = UUID.randomUUID().toString().replace("-", "");
     private final ByteArrayOutputStream waiting = new ByteArrayOutputStream();
@@ -43,7 +45,9 @@ public final class WarmupHandle {
     }
 
     /**
-     * @param path as {@link io.curvefs.client.warmup.PathList} has it, without the NUL
+     * Adds a path to the request.
+     *
+     * @param path in the format of {@link io.curvefs.client.warmup.PathList}, without the NUL
      */
     public void add(byte[] path) throws IOException {
       waiting.write(path);
@@ -53,7 +57,10 @@ public final class WarmupHandle {
       }
     }
 
-    /** What the mount has said against it, where an errno says nothing. */
+    /**
+     * Replaces an uninformative errno with the mount's reason for rejecting the request, if it
+     * gives one.
+     */
     private IOException explained(AttributeException failure) {
       try {
         WarmupMessages.Answer answer = answer();
@@ -86,10 +93,10 @@ public final class WarmupHandle {
     }
 
     /**
-     * Begins the job.
+     * Starts the job.
      *
-     * @return its number
-     * @throws IOException one line that says why there is none
+     * @return the job id
+     * @throws IOException with a one-line reason if the job was not started
      */
     public int begin() throws IOException {
       flush();
@@ -123,7 +130,10 @@ public final class WarmupHandle {
     }
   }
 
-  /** EIO is what all requests end with while the mount can do no warmups; it says why. */
+  /**
+   * Adds the mount's explanation to an EIO, with which all requests fail while warmup is
+   * unavailable.
+   */
   private IOException withProblem(AttributeException failure) {
     if (failure.errno != FAILED) {
       return failure;
@@ -138,7 +148,10 @@ public final class WarmupHandle {
     }
   }
 
-  /** False: the mount is read-only, which was not known; say it again. */
+  /**
+   * Sends a command. Returns false if the mount has just turned out to be read-only, in which case
+   * the caller must resend it.
+   */
   private boolean tell(String verb, byte[] value) throws IOException {
     if (readOnly) {
       get(WarmupMessages.said(verb, value));
@@ -156,7 +169,7 @@ public final class WarmupHandle {
     }
   }
 
-  /** The jobs that the mount knows of, the oldest first. */
+  /** Returns the mount's jobs, oldest first. */
   public List<JobStatus> jobs() throws IOException {
     return WarmupMessages.jobs(this::find);
   }
@@ -179,7 +192,7 @@ public final class WarmupHandle {
     }
   }
 
-  /** False: there is no such job. */
+  /** Cancels a job. Returns false if it does not exist. */
   public boolean cancel(int id) throws IOException {
     byte[] value = Integer.toString(id).getBytes(StandardCharsets.US_ASCII);
     try {
@@ -193,12 +206,12 @@ public final class WarmupHandle {
     }
   }
 
-  /** Files that have failed, some at a time. */
+  /** Returns a page of the files that failed. */
   public WarmupJobs.Records failed(int id, long offset) throws IOException {
     return records(WarmupMessages.FAILED, id, offset);
   }
 
-  /** Files that were skipped, some at a time. */
+  /** Returns a page of the files that were skipped. */
   public WarmupJobs.Records skipped(int id, long offset) throws IOException {
     return records(WarmupMessages.SKIPPED, id, offset);
   }

@@ -9,8 +9,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 
 /**
- * Who may command a mount, and read the names that its warmups have met: root, who has mounted, and
- * who may write to the directory that the mount shows as its root.
+ * Authorizes control commands to a mount and access to the file names in its warmup jobs. Allows
+ * root, the user who mounted, and users with write access to the mount's root directory.
  */
 final class WarmupRights {
   private static final int OWNER_WRITES = 0200;
@@ -20,14 +20,16 @@ final class WarmupRights {
   private final int mounter;
   private final Root root;
 
-  /** The directory that the mount shows as its root, as it is now. */
+  /** Supplies the current attributes of the mount's root directory. */
   @FunctionalInterface
   interface Root {
     Attributes attributes() throws RefusedException;
   }
 
   /**
-   * @param mounter user of the mount's process
+   * Creates the authorizer.
+   *
+   * @param mounter the uid of the mount process
    */
   WarmupRights(int mounter, Root root) {
     this.mounter = mounter;
@@ -39,7 +41,9 @@ final class WarmupRights {
   }
 
   /**
-   * @throws RefusedException EACCES when the asker may not
+   * Checks that the caller is authorized.
+   *
+   * @throws RefusedException EACCES if it is not
    */
   void require(Asker asker) throws RefusedException {
     if (asker.uid() != 0 && asker.uid() != mounter && !mayWrite(asker, root.attributes())) {
@@ -51,8 +55,9 @@ final class WarmupRights {
   }
 
   /**
-   * As the kernel checks it: the first class that fits decides. Who may only add entries of his own
-   * to a sticky directory does not decide for others.
+   * Checks write permission as the kernel does: the first matching class (owner, group, others)
+   * decides. On a sticky directory only the owner qualifies, because other users may manage only
+   * their own entries.
    */
   private static boolean mayWrite(Asker asker, Attributes directory) {
     if (asker.uid() == directory.uid()) {

@@ -19,13 +19,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides whether a mount has a write-back journal, and opens it. What an earlier mount has left is
- * uploaded first: it is told of nowhere else, and written later it would overwrite what came after.
+ * Decides whether a mount needs a write-back journal, and opens it. Data left by an earlier mount
+ * is uploaded first: it is recorded nowhere else, and uploading it later would overwrite newer
+ * writes.
  */
 final class WritebackJournal {
   private static final Logger log = LoggerFactory.getLogger(WritebackJournal.class);
 
-  /** Enough for a disk that is busy, or has to spin up. */
+  /** Long enough for a disk that is busy or has to spin up. */
   private static final Duration ANSWER_MAX = Duration.ofSeconds(15);
 
   private final MountOptions options;
@@ -35,7 +36,9 @@ final class WritebackJournal {
   private final Runnable progress;
 
   /**
-   * @param progress told now and then that reading a large journal goes on
+   * Creates the opener.
+   *
+   * @param progress called periodically while a large journal is being read
    */
   WritebackJournal(
       MountOptions options, FileSystem fileSystem, Path mountPoint, Runnable progress) {
@@ -47,9 +50,9 @@ final class WritebackJournal {
   }
 
   /**
-   * The journal of the mount; null: it needs none.
+   * Opens the mount's journal, or returns null if it needs none.
    *
-   * @throws IOException one line for the user
+   * @throws IOException with a one-line message for the user
    */
   @Nullable Journal open() throws IOException {
     Path own = writeback.of(fileSystem.getUuid());
@@ -80,7 +83,10 @@ final class WritebackJournal {
     }
   }
 
-  /** Mostly there is no journal, and a cache disk that hangs must not prevent the mount. */
+  /**
+   * Opens a leftover journal in the configured directory. Usually there is none, so a hung cache
+   * disk must not prevent the mount.
+   */
   private @Nullable Journal leftHere(Path own) throws IOException {
     try {
       return isToUpload(own) ? openUnlessInUse(own) : null;
@@ -94,7 +100,10 @@ final class WritebackJournal {
     }
   }
 
-  /** What earlier mounts here have left where the options of this one do not say; null: nothing. */
+  /**
+   * Opens a journal that an earlier mount at this mount point left in a different directory.
+   * Returns null if there is none.
+   */
   private @Nullable Journal leftElsewhere(Path own) {
     List<Path> noted = noted();
     for (Path elsewhere : noted) {
@@ -129,7 +138,7 @@ final class WritebackJournal {
         return null;
       }
       if (options.readOnly()) {
-        isToUpload(elsewhere); // says so
+        isToUpload(elsewhere); // only to log the warning
         return null;
       }
       Journal journal = openUnlessInUse(elsewhere);
@@ -138,7 +147,7 @@ final class WritebackJournal {
       }
       journal.close();
       if (ask(elsewhere, () -> SegmentDirectory.bytesIn(elsewhere)) == 0) {
-        register.forget(elsewhere); // all was uploaded, and nobody can add to it
+        register.forget(elsewhere); // everything was uploaded, and no process can add more
       }
     } catch (IOException e) {
       log.error("data left by an earlier mount may not be uploaded: {}", e.getMessage());
@@ -173,7 +182,7 @@ final class WritebackJournal {
     return left > 0;
   }
 
-  /** What takes no longer than a look at some files. */
+  /** Runs a short file system check with a timeout. */
   private <T> T ask(Path directory, Callable<T> question) throws IOException {
     return await(directory, OwnThread.begin("writeback-open", question));
   }
@@ -182,7 +191,8 @@ final class WritebackJournal {
     try {
       return OwnThread.await("the disk of write-back journal " + directory, answer, ANSWER_MAX);
     } catch (OwnThread.NoAnswerException e) {
-      progress.run(); // several such waits are longer than a mount may be silent
+      // several such timeouts would exceed the time allowed between progress reports
+      progress.run();
       throw e;
     }
   }
@@ -202,7 +212,8 @@ final class WritebackJournal {
     try {
       return await(directory, opening);
     } catch (OwnThread.NoAnswerException e) {
-      opening.thenAccept(WritebackJournal::close); // or it would be locked as long as we live
+      // otherwise it would stay locked until this process exits
+      opening.thenAccept(WritebackJournal::close);
       throw e;
     }
   }

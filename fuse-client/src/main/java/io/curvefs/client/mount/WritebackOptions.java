@@ -6,14 +6,15 @@ import java.time.Duration;
 import java.util.Map;
 
 /**
- * Where written bytes may rest on this host before they are in the object store.
+ * The options for write-back, which keeps written data on this host until it is uploaded.
  *
- * @param enabled close and fsync return when the bytes are in the journal; if not, only what an
- *     earlier mount has left there is uploaded
- * @param directory of the journals, one for each file system
- * @param bytesMax most bytes of the journal on the disk
- * @param deadline age of the oldest bytes from which on writers are held up
- * @param register where this host notes its journals, see {@link JournalRegister}
+ * @param enabled whether close and fsync return once the data is in the journal; if false, only
+ *     data left by an earlier mount is uploaded
+ * @param directory the parent directory of the journals, one per file system
+ * @param bytesMax the journal's size limit on disk
+ * @param deadline the age of the oldest data at which writers are throttled
+ * @param register the directory in which this host registers its journals; see {@link
+ *     JournalRegister}
  */
 public record WritebackOptions(
     boolean enabled, Path directory, long bytesMax, Duration deadline, Path register) {
@@ -25,11 +26,11 @@ public record WritebackOptions(
   }
 
   /**
-   * The options of write-back among those that were given.
+   * Extracts the write-back options from the given mount options.
    *
-   * @param cacheDirectory what the journals lie below by default
-   * @param state of the host, or of the mounting user, whatever the options are
-   * @throws IllegalArgumentException naming the option that is wrong
+   * @param cacheDirectory the directory that contains the journals by default
+   * @param state the state directory of the host or mounting user, which no option changes
+   * @throws IllegalArgumentException if an option is invalid; the message names it
    */
   static WritebackOptions from(Map<String, String> given, Path cacheDirectory, Path state) {
     return new WritebackOptions(
@@ -40,7 +41,7 @@ public record WritebackOptions(
         state.resolve("journals"));
   }
 
-  /** The journal of one file system. */
+  /** Returns the journal directory of one file system. */
   Path of(String fileSystemUuid) {
     return directory.resolve(fileSystemUuid);
   }

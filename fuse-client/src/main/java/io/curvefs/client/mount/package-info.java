@@ -1,4 +1,4 @@
-/** One mount process: options, wiring, life from mount to unmount. */
+/** The mount process: its options, wiring, and life cycle from mount to unmount. */
 @NullMarked
 package io.curvefs.client.mount;
 

@@ -5,8 +5,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * Bytes per second that somebody may move: who has moved some waits until they are paid for. After
- * a pause at most a tenth of a second's worth is free. Thread-safe.
+ * Limits throughput in bytes per second: after a transfer, the caller sleeps until the rate is met.
+ * Idle time accrues a burst of at most a tenth of a second's worth. Thread-safe.
  */
 public final class Bandwidth {
   private static final long NANOS_PER_SECOND = TimeUnit.SECONDS.toNanos(1);
@@ -16,23 +16,25 @@ public final class Bandwidth {
   private final LongSupplier nanoTime;
   private final Pause pause;
 
-  /** When everything that was moved so far is paid for. */
+  /** The time at which all transfers so far conform to the rate. */
   @GuardedBy("this")
   private long paidAt;
 
-  /** How time is passed. */
+  /** Sleeps for a given time. */
   @FunctionalInterface
   public interface Pause {
     void nanos(long nanos) throws InterruptedException;
   }
 
-  /** Of this machine's time. */
+  /** Creates a limiter that uses the system clock. */
   public static Bandwidth of(long bytesPerSecond) {
     return new Bandwidth(bytesPerSecond, System::nanoTime, TimeUnit.NANOSECONDS::sleep);
   }
 
   /**
-   * @param bytesPerSecond 0: no limit
+   * Creates a limiter with a custom clock.
+   *
+   * @param bytesPerSecond the rate; 0 for no limit
    * @param nanoTime the monotonic clock
    */
   public Bandwidth(long bytesPerSecond, LongSupplier nanoTime, Pause pause) {
@@ -42,7 +44,7 @@ public final class Bandwidth {
     this.paidAt = nanoTime.getAsLong();
   }
 
-  /** Waits for what was just moved. */
+  /** Accounts for bytes just transferred, and sleeps as long as the rate requires. */
   public void spent(long bytes) throws InterruptedException {
     if (bytesPerSecond == 0 || bytes == 0) {
       return;

@@ -1,4 +1,4 @@
-/** How fast background work may be. Knows nobody. */
+/** Rate limiting for background work. Depends on no other package. */
 @NullMarked
 package io.curvefs.client.pace;
 

@@ -2,28 +2,33 @@ package io.curvefs.client.siblings;
 
 import java.util.Arrays;
 
-/** The order of a directory's files, as it was listed. Not thread-safe. */
+/** The inodes of a directory in listing order, indexed by inode. Not thread-safe. */
 final class ListedDirectory {
   private static final int SIZE_MIN = 64;
 
-  /** Inodes by their place; 0: not a file. */
+  /** Inodes by position; 0 for an entry that is not a regular file. */
   private long[] inodes = new long[SIZE_MIN];
 
   private int size;
 
-  /** Places by hash of the inode, plus one; 0: free. Twice as many as {@link #inodes}. */
+  /**
+   * A hash table from inode to position plus one; 0 marks a free slot. Twice the size of {@link
+   * #inodes}.
+   */
   private int[] table = new int[2 * SIZE_MIN];
 
   int size() {
     return size;
   }
 
-  /** The inode at a place below {@link #size}; 0: not a file. */
+  /**
+   * Returns the inode at a position below {@link #size}, or 0 if that entry is not a regular file.
+   */
   long at(int place) {
     return inodes[place];
   }
 
-  /** Where the inode was listed, or -1. */
+  /** Returns the position of the inode, or -1. */
   int placeOf(long inode) {
     for (int slot = slotOf(inode); table[slot] != 0; slot = next(slot)) {
       if (inodes[table[slot] - 1] == inode) {
@@ -53,7 +58,7 @@ final class ListedDirectory {
     }
   }
 
-  /** Forgets everything from a place on. */
+  /** Removes all entries from a position onward. */
   void truncate(int place) {
     size = place;
     Arrays.fill(table, 0);
@@ -75,7 +80,7 @@ final class ListedDirectory {
   }
 
   private int slotOf(long inode) {
-    long mixed = inode * 0x9E3779B97F4A7C15L; // neighbours apart
+    long mixed = inode * 0x9E3779B97F4A7C15L; // spreads adjacent inode numbers
     return (int) (mixed >>> 32) & (table.length - 1);
   }
 

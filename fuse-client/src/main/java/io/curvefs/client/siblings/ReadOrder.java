@@ -11,36 +11,36 @@ import java.util.function.LongUnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * From the order in which files are read to those worth fetching next. Whoever reads a few files of
- * a directory in the order of its listing is run ahead of, by a window that grows while the order
- * holds; several readers may each have a run of their own. A file elsewhere begins a new run, so
- * that shuffled readers are fetched nothing. Pure; not thread-safe.
+ * Predicts which files to prefetch from the order in which files are read. Once a few files of a
+ * directory are read in listing order, the following ones are prefetched, in a window that grows
+ * while the order holds. Concurrent readers each have their own run. An out-of-order read starts a
+ * new run, so shuffled reads trigger no prefetch. Performs no I/O. Not thread-safe.
  */
 final class ReadOrder {
   /** A file up to this length is small: 1 MiB. */
   static final long SMALL_BYTES_MAX = 1 << 20;
 
-  /** Steps in order before anything is fetched. */
+  /** The number of in-order steps before prefetching starts. */
   static final int STEPS_MIN = 3;
 
-  /** A step may leave out one name: pictures beside their labels. */
+  /** A step may skip one entry, as when images alternate with their label files. */
   static final int STEP_MAX = 2;
 
-  /** Places that a late one among several threads may be behind. */
+  /** The number of positions by which one of several reader threads may lag. */
   static final int LATE_MAX = 4;
 
   static final int FILES_MIN = 8;
 
-  /** Most files fetched ahead of a run. */
+  /** The maximum number of files prefetched ahead of a run. */
   static final int FILES_MAX = 64;
 
-  /** Most bytes fetched at once. */
+  /** The maximum number of bytes prefetched at once. */
   static final long BYTES_MAX = 8 << 20;
 
   private static final int RUNS_MAX = 8;
   private static final int DIRECTORIES_MAX = 16;
 
-  /** Of all directories together; 16 to 32 bytes each. */
+  /** The maximum number of entries across all directories, at 16 to 32 bytes each. */
   private static final int NAMES_MAX = 1 << 19;
 
   private static final class Directory {
@@ -51,12 +51,12 @@ final class ReadOrder {
   }
 
   private static final class Run {
-    /** Place of the furthest file that was begun. */
+    /** The position of the furthest file that has been read. */
     int at;
 
     int steps;
 
-    /** Everything before this place was looked at. */
+    /** All entries before this position have been considered for prefetching. */
     int fetchedTo;
 
     int window = FILES_MIN;
@@ -70,10 +70,10 @@ final class ReadOrder {
   private final LinkedHashMap<Long, Directory> directories = new LinkedHashMap<>(16, 0.75f, true);
 
   /**
-   * Notes a part of a listing.
+   * Records part of a listing.
    *
-   * @param first place of its first name in the directory, 0 or more
-   * @param inodes by place; 0 for what is not a file
+   * @param first the position of its first entry in the directory, 0 or more
+   * @param inodes the inodes by position; 0 for an entry that is not a regular file
    */
   void listed(long directory, int first, long[] inodes) {
     if (inodes.length == 0 || first + inodes.length > NAMES_MAX) {
@@ -82,7 +82,7 @@ final class ReadOrder {
     Directory known = directories.getOrDefault(directory, new Directory());
     ListedDirectory order = known.order;
     if (first > order.size() || order.hasAt(first, inodes)) {
-      return; // what lies between was forgotten; or nothing is new
+      return; // the preceding entries were evicted, or these are already recorded
     }
     directories.putIfAbsent(directory, known);
     if (first < order.size()) {
@@ -103,17 +103,17 @@ final class ReadOrder {
   }
 
   /**
-   * Notes that somebody began to read a file.
+   * Records the start of a read of a file.
    *
-   * @param lengths of files by inode, negative where not known
-   * @return inodes to fetch, in the order in which they will be read
+   * @param lengths returns a file's length by inode, negative if unknown
+   * @return the inodes to prefetch, in the order in which they will be read
    */
   List<Long> begun(long inode, LongUnaryOperator lengths) {
     for (Map.Entry<Long, Directory> entry : directories.entrySet()) {
       Directory directory = entry.getValue();
       int place = directory.order.placeOf(inode);
       if (place >= 0) {
-        directories.get(entry.getKey()); // used just now
+        directories.get(entry.getKey()); // marks it as most recently used
         return begun(directory, place, lengths);
       }
     }

@@ -17,9 +17,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /**
- * Fetches the next small files while a directory is read file by file in the order of its listing:
- * their extents in one request, then their blocks. A hint through and through: what cannot be had,
- * or comes too often, is left to the reader. Thread-safe, never blocks its callers.
+ * Prefetches the next small files while a directory is read file by file in listing order: first
+ * their extents in one request, then their blocks. Best effort: prefetches that fail or overflow
+ * the queue are dropped. Thread-safe, and never blocks its callers.
  */
 public final class SiblingReadAhead implements AutoCloseable {
   private static final int THREADS = 2;
@@ -33,7 +33,9 @@ public final class SiblingReadAhead implements AutoCloseable {
   private final ReadOrder order = new ReadOrder();
 
   /**
-   * @param fetch brings a file's blocks nearer, in the background
+   * Creates the prefetcher.
+   *
+   * @param fetch loads a file's blocks into the cache in the background
    */
   public SiblingReadAhead(NamespaceClient namespace, Consumer<FileChunks> fetch) {
     this.namespace = namespace;
@@ -50,9 +52,9 @@ public final class SiblingReadAhead implements AutoCloseable {
   }
 
   /**
-   * A part of a directory was listed.
+   * Records that part of a directory was listed.
    *
-   * @param first number of its first name in the walk, 0 or more
+   * @param first the position of its first entry in the listing, 0 or more
    */
   public void listed(InodeId directory, long first, List<DirectoryEntry> entries) {
     if (first > Integer.MAX_VALUE) {
@@ -69,8 +71,8 @@ public final class SiblingReadAhead implements AutoCloseable {
   }
 
   /**
-   * Somebody began to read a file. Not told of an open alone: the pages of a file that is opened
-   * again may all be in the kernel.
+   * Records the start of a read of a file. Not called for an open alone, because a reopened file
+   * may be entirely in the kernel's page cache.
    */
   public void begun(InodeId inode) {
     List<Long> next;
@@ -100,7 +102,7 @@ public final class SiblingReadAhead implements AutoCloseable {
         }
       }
     } catch (RefusedException e) {
-      // Whoever opens them will be told.
+      // An open of these files reports the error.
     }
   }
 

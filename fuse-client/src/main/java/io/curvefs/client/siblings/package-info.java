@@ -1,6 +1,6 @@
 /**
- * Prefetch of small files whose neighbours in a directory are being read in the order of its
- * listing. Knows numbers of inodes and their order, no names, blocks or handles.
+ * Prefetches small files when their siblings in a directory are read in listing order. Works only
+ * with inode numbers and their order, not with names, blocks or handles.
  */
 @NullMarked
 package io.curvefs.client.siblings;

@@ -17,22 +17,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What the journal's disk does not give back as it was written. Its segment is kept aside as it is,
- * with a note for people, until they delete that: it may be the only copy. Thread-safe.
+ * Tracks journal ranges that are corrupt or unreadable. The affected segment may hold the only
+ * copy, so it is preserved unchanged, with a note for the operator, until the operator deletes it.
+ * Thread-safe.
  */
 final class DamagedRanges {
   private static final Logger log = LoggerFactory.getLogger(DamagedRanges.class);
 
-  /** So often is looked whether people have deleted notes. */
+  /** How often to check whether the operator has deleted notes. */
   private static final Duration LOOK_EVERY = Duration.ofMinutes(1);
 
   private final SegmentStore store;
   private final LongSupplier nanoTime;
 
-  /** Segments that are to be kept aside, but could not be: they stay in the journal. */
+  /** Segments that could not be set aside and therefore stay in the journal. */
   private final Set<Long> held = ConcurrentHashMap.newKeySet();
 
-  /** What people are told, by the names of the notes. */
+  /** The text of each note, by its name. */
   private final NavigableMap<String, String> notes = new ConcurrentSkipListMap<>();
 
   private long lookedAt;
@@ -43,12 +44,12 @@ final class DamagedRanges {
     look();
   }
 
-  /** What people are told of each range, until they delete it. */
+  /** Returns the note for each damaged range that the operator has not deleted yet. */
   List<String> notes() {
     return List.copyOf(notes.values());
   }
 
-  /** Finds out now and then which notes people have deleted. On the journal's thread. */
+  /** Periodically checks which notes have been deleted. Runs on the journal's thread. */
   void lookAgain() {
     if (!notes.isEmpty() && nanoTime.getAsLong() - lookedAt > LOOK_EVERY.toNanos()) {
       look();
@@ -73,9 +74,9 @@ final class DamagedRanges {
   }
 
   /**
-   * Keeps a block that cannot be read.
+   * Sets aside the segment of an unreadable block.
    *
-   * @throws IOException when that cannot be done now; nothing else has it then
+   * @throws IOException if that fails, in which case the journal still holds the only copy
    */
   void keep(JournalState.Stored stored) throws IOException {
     StagedBlock block = stored.block();
@@ -110,9 +111,9 @@ final class DamagedRanges {
   }
 
   /**
-   * Keeps records that cannot be read, of files that nobody can name.
+   * Sets aside a segment with unreadable records, whose files cannot be identified.
    *
-   * @param written when what stands before them was; 0: nobody knows
+   * @param written when the preceding record was written; 0 if unknown
    */
   void keep(long segment, long from, long to, Timestamp written) {
     try {

@@ -10,8 +10,8 @@ import java.nio.channels.FileChannel;
 import java.util.List;
 
 /**
- * A segment in a file. A thread that is interrupted while it reads closes the channel, for all who
- * use it: so readers have one of their own, and the next of them opens another.
+ * A journal segment stored in a file. Interrupting a reading thread closes its channel for all
+ * users, so reads use a separate channel, which the next reader reopens.
  */
 final class FileSegment implements SegmentStore.Segment {
   private final FileChannel channel;
@@ -23,15 +23,18 @@ final class FileSegment implements SegmentStore.Segment {
   @GuardedBy("this")
   private boolean closed;
 
-  /** Opens the file to read it, if it can still be found. */
+  /** Opens the file for reading, if it still exists. */
   @FunctionalInterface
   interface Opener {
     FileChannel open() throws IOException;
   }
 
   /**
-   * @param channel to write; closed with this
-   * @param reading another one if more is to be written; closed with this
+   * Creates a segment that owns both channels.
+   *
+   * @param channel the channel for writing
+   * @param reading the channel for reading; must be a separate one if the segment will still be
+   *     written
    */
   FileSegment(FileChannel channel, FileChannel reading, Opener opener) {
     this.channel = channel;

@@ -26,10 +26,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Written bytes on a local disk until they are committed, in segments. What comes is appended by
- * {@link JournalAppender}, what an earlier mount has left is read by {@link JournalRecovery}, and
- * {@link SegmentLog} removes segments, the oldest first, so that no block outlives the record that
- * says it is done. Bounded in bytes and blocks; what does not fit is not taken. Thread-safe.
+ * The write-back journal: stores written data in segments on a local disk until it is committed.
+ * {@link JournalAppender} appends new records, {@link JournalRecovery} reads what an earlier mount
+ * left, and {@link SegmentLog} removes segments oldest first, so that no block outlives the record
+ * that marks it done. Limited in bytes and blocks; a block that does not fit is rejected.
+ * Thread-safe.
  */
 public final class Journal implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(Journal.class);
@@ -45,13 +46,13 @@ public final class Journal implements AutoCloseable {
   private final SegmentLog segments;
   private final JournalAppender appender;
 
-  /** No blocks are taken: the mount does not want it. */
+  /** Whether new blocks are accepted. False if the mount does not use write-back. */
   private final boolean taking;
 
   /** Its monitor is the journal's lock. */
   private final JournalState state = new JournalState();
 
-  /** Of an earlier mount, until they are taken over. */
+  /** Blocks left by an earlier mount, until the uploader takes them over. */
   @GuardedBy("state")
   private List<StagedBlock> recovered;
 
@@ -64,13 +65,15 @@ public final class Journal implements AutoCloseable {
   @GuardedBy("state")
   private boolean closed;
 
-  /** Hears that a block is safe, or why not. Must not block; on the journal's thread. */
+  /**
+   * Called when a record is durable or has failed. Runs on the journal's thread and must not block.
+   */
   @FunctionalInterface
   public interface Completion {
     void done(@Nullable IOException failure);
   }
 
-  /** The disk does not give the bytes of a block back as they were written. */
+  /** Thrown when a block is corrupt or cannot be read from the disk. */
   public static final class UnreadableException extends IOException {
     private static final long serialVersionUID = 1;
 
@@ -90,16 +93,16 @@ public final class Journal implements AutoCloseable {
           failure);
     }
 
-    /** The disk answers, and with other bytes: it will not do better later. */
+    /** Whether the failure is permanent: the read succeeded but returned different data. */
     public boolean isFinal() {
       return getCause() == null;
     }
   }
 
   /**
-   * A block to be put here; its bytes come beside it.
+   * Describes a block to append; its data is passed separately.
    *
-   * @param born {@code Inode.born} of the file; negative: not known
+   * @param born the file's {@code Inode.born}; negative if unknown
    */
   public record NewBlock(
       InodeId inode,
@@ -110,7 +113,7 @@ public final class Journal implements AutoCloseable {
       Timestamp mtime,
       int born) {}
 
-  /** As {@link #open}, by a monotonic clock of the caller's. */
+  /** Like {@link #open}, with the caller's monotonic clock. */
   Journal(
       SegmentStore store,
       UUID fileSystem,
@@ -138,15 +141,16 @@ public final class Journal implements AutoCloseable {
   }
 
   /**
-   * Reads what is there and begins to take more.
+   * Recovers the existing segments and starts accepting records.
    *
-   * @param store becomes the journal's, unless this throws
-   * @param bytesMax most bytes of all segments
-   * @param taking whether new blocks are wanted; if not, what is there is only worked off
-   * @param random names this opening among all of all journals
-   * @param progress told now and then that reading goes on
-   * @throws IOException one line for the user: the journal is not of this file system, or of
-   *     another version, or its disk fails altogether. Damage alone does not prevent it
+   * @param store owned by the journal, unless this method throws
+   * @param bytesMax the size limit of all segments together
+   * @param taking whether new blocks are accepted; if false, the existing ones are only drained
+   * @param random generates the globally unique id of this journal instance
+   * @param progress called periodically during recovery
+   * @throws IOException with a one-line message for the user if the journal belongs to another file
+   *     system, has an unknown version, or its disk has failed completely; damaged ranges alone do
+   *     not prevent opening
    */
   public static Journal open(
       SegmentStore store,
@@ -161,7 +165,10 @@ public final class Journal implements AutoCloseable {
         store, fileSystem, bytesMax, taking, clock, System::nanoTime, random, progress);
   }
 
-  /** Blocks of an earlier mount that were not done, oldest first; told once. */
+  /**
+   * Returns the unfinished blocks of an earlier mount, oldest first. Later calls return an empty
+   * list.
+   */
   public List<StagedBlock> recovered() {
     synchronized (state) {
       List<StagedBlock> blocks = recovered;
@@ -171,28 +178,33 @@ public final class Journal implements AutoCloseable {
   }
 
   /**
-   * Names this opening of the journal. Its blocks are told by this and their sequence number:
-   * another opening may number others alike, when the disk has lost some.
+   * Returns the id of this opening of the journal. A block is identified by this id and its
+   * sequence number, because another opening may reuse sequence numbers after the disk has lost
+   * records.
    */
   public long writer() {
     return writer;
   }
 
-  /** Sequence number of the last block that this opening has taken, safe or not; 0: none. */
+  /**
+   * Returns the sequence number of the last block accepted since opening, durable or not, or 0 if
+   * none.
+   */
   public long lastTaken() {
     synchronized (state) {
       return lastTaken;
     }
   }
 
-  // ---- taking ----
+  // ---- appending ----
 
   /**
-   * Takes a block, to be safe once the completion says so.
+   * Appends a block, which is durable once the completion reports success.
    *
-   * @param content its bytes; must not change, nor be given back, before the completion
-   * @return the block's sequence number; empty when it is not taken and the completion is not
+   * @param content the block's data; must not be modified or released before the completion is
    *     called
+   * @return the block's sequence number; empty if the block is rejected, in which case the
+   *     completion is not called
    */
   public OptionalLong append(NewBlock block, List<ByteBuffer> content, Completion completion) {
     synchronized (state) {
@@ -227,7 +239,8 @@ public final class Journal implements AutoCloseable {
 
   /**
    * Whether the next mount would find the inode's blocks after a crash. If their segments were
-   * deleted, the journal takes no more blocks; those that it has can still be read and uploaded.
+   * deleted, the journal accepts no more blocks, but the existing ones can still be read and
+   * uploaded.
    */
   public boolean protects(InodeId inode) {
     List<Long> holding;
@@ -252,9 +265,9 @@ public final class Journal implements AutoCloseable {
     try {
       exists = store.exists(segment);
     } catch (IOException e) {
-      exists = false; // its directory is gone, or is another one
+      exists = false; // the directory was deleted or replaced
     }
-    return !exists && isNeeded(segment); // else the journal has removed it itself
+    return !exists && isNeeded(segment); // otherwise the journal removed the segment itself
   }
 
   /** Whether {@link #protects} has found segments deleted. */
@@ -262,15 +275,15 @@ public final class Journal implements AutoCloseable {
     return segments.isDeleted();
   }
 
-  /** Whether half of any of its bounds is used up. */
+  /** Whether any of the journal's limits is more than half used. */
   public boolean isHalfFull() {
     return appender.isHalfFull();
   }
 
   /**
-   * The inode's blocks so far give the file this modification time.
+   * Records the modification time that the inode's blocks so far give the file.
    *
-   * @return fails when that could not be made safe, or there is no room for it
+   * @return a future that fails if the record cannot be made durable or the journal is full
    */
   public CompletableFuture<Void> times(InodeId inode, long upTo, Timestamp mtime) {
     JournalTimes times =
@@ -295,9 +308,9 @@ public final class Journal implements AutoCloseable {
   }
 
   /**
-   * The inode's blocks up to this one are committed, or not wanted any more.
+   * Records that the inode's blocks up to this sequence number are committed or discarded.
    *
-   * @param completion when that is safe
+   * @param completion called when the record is durable
    */
   public void done(InodeId inode, long upTo, Completion completion) {
     JournalDone done = JournalDone.newBuilder().setInode(inode.value()).setUpTo(upTo).build();
@@ -313,7 +326,7 @@ public final class Journal implements AutoCloseable {
         new JournalAppender.Entry(nextSequence++, record.build(), null, List.of(), completion));
   }
 
-  /** The block is uploaded under another name; this is not noted on disk. */
+  /** Records, in memory only, that the block is uploaded under a different id. */
   public void rename(long sequence, BlockId id, List<Extent> extents) {
     synchronized (state) {
       state.rename(sequence, id, extents);
@@ -321,21 +334,22 @@ public final class Journal implements AutoCloseable {
   }
 
   /**
-   * Notices a disk that does not answer. The thread that waits for it cannot be called back, but
-   * what waits behind is told that it is not safe, and nothing more is taken until the disk answers
-   * again. Call it every second or so, on one thread that must not block.
+   * Detects a hung disk. The blocked write cannot be cancelled, but queued records fail and no more
+   * are accepted until the disk responds again. Call about once a second, from a single thread that
+   * must not block.
    */
   public void watchDisk() {
     appender.watchDisk();
   }
 
-  // ---- giving ----
+  // ---- reading ----
 
   /**
-   * Bytes of a block, checked. Each buffer is filled, and its position advances to its limit.
+   * Reads a block's data and verifies its checksum. Fills each buffer and advances its position to
+   * its limit.
    *
-   * @return false when the block is not here (any more)
-   * @throws UnreadableException when the disk fails, or has changed them
+   * @return false if the block is not, or no longer, in the journal
+   * @throws UnreadableException if the read fails or the data is corrupt
    */
   public boolean read(BlockId id, int offset, int length, List<ByteBuffer> into)
       throws UnreadableException {
@@ -353,7 +367,7 @@ public final class Journal implements AutoCloseable {
       failure = e;
     }
     if (find(id) == null) {
-      return false; // done meanwhile, and gone
+      return false; // the block was finished and removed in the meantime
     }
     throw new UnreadableException(store.name(), stored, failure);
   }
@@ -364,7 +378,7 @@ public final class Journal implements AutoCloseable {
     }
   }
 
-  /** False when the bytes are not those that were written. */
+  /** Reads a stored block. Returns false on a checksum mismatch. */
   private static boolean read(
       SegmentStore.Segment segment,
       JournalState.Stored stored,
@@ -405,10 +419,10 @@ public final class Journal implements AutoCloseable {
   }
 
   /**
-   * Keeps a block that cannot be read beside the journal, as the disk has it, with a note for
-   * people. It need not stay in the journal for that. Repeatable.
+   * Preserves an unreadable block next to the journal, exactly as it is on disk, with a note for
+   * the operator. The block can then be removed from the journal. Idempotent.
    *
-   * @throws IOException when that cannot be done now
+   * @throws IOException if the block cannot be set aside now
    */
   public void setAside(BlockId id) throws IOException {
     JournalState.Stored stored = find(id);
@@ -418,11 +432,11 @@ public final class Journal implements AutoCloseable {
   }
 
   /**
-   * How much is here.
+   * The current content of the journal.
    *
-   * @param storedBytes of all segments
-   * @param oldest when the oldest block was staged; null: there is none
-   * @param damaged what people are told of each range that was set aside
+   * @param storedBytes the size of all segments
+   * @param oldest when the oldest block was appended; null if there is none
+   * @param damaged the note for each range that was set aside
    */
   public record Usage(
       int files,
@@ -445,14 +459,14 @@ public final class Journal implements AutoCloseable {
     }
   }
 
-  /** Where the journal is, for people. */
+  /** Returns the journal's location, for messages. */
   public String name() {
     return store.name();
   }
 
-  // ---- the end of what is done ----
+  // ---- cleanup ----
 
-  /** On the thread that writes. */
+  /** Removes finished segments. Runs on the writer thread. */
   private void tidy() {
     segments.dropFinished(this::isNeeded);
     damaged.lookAgain();
@@ -464,7 +478,10 @@ public final class Journal implements AutoCloseable {
     }
   }
 
-  /** Writes what has been taken. What is not done by now is there for the next mount. */
+  /**
+   * Writes the accepted records and closes the journal. Unfinished blocks remain for the next
+   * mount.
+   */
   @Override
   public void close() throws IOException {
     synchronized (state) {

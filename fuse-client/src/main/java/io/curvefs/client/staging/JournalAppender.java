@@ -19,31 +19,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Appends records to the journal: a single thread writes and forces as many at once as have come
- * meanwhile. Knows when the disk is to be given nothing: it is full, fails or hangs. Thread-safe.
+ * Appends records to the journal with group commit: a single thread writes and fsyncs all records
+ * that have queued up. Rejects new records while the journal is full or its disk is failing or
+ * hung. Thread-safe.
  */
 final class JournalAppender {
   private static final Logger log = LoggerFactory.getLogger(JournalAppender.class);
 
-  /** Blocks cost memory too, about 2 KiB each with their file. */
+  /** Limits memory use: each block takes about 2 KiB, including its file's state. */
   private static final int BLOCKS_MAX = 32_768;
 
-  /** Of all blocks, about 100 bytes each; of written files most blocks have one. */
+  /** The limit across all blocks, at about 100 bytes per extent. Most blocks have one extent. */
   private static final int EXTENTS_MAX = 262_144;
 
-  /** Most content that is written before one force. */
+  /** The maximum amount of data written per fsync. */
   private static final long BATCH_BYTES = 32 << 20;
 
-  /** What is reckoned for a block's record; few are longer. */
+  /** The space assumed for a block's record; few are larger. */
   private static final int RECORD_BYTES = 4 << 10;
 
-  /** After a failure of the disk nothing is taken for so long. */
+  /** How long records are rejected after a disk failure. */
   private static final Duration PAUSE = Duration.ofSeconds(10);
 
-  /** A disk that takes longer for what is written at once does not answer. */
+  /** A disk that takes longer for one batch is considered hung. */
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
-  /** Pause before records of blocks that are done are tried again. */
+  /** The pause before retrying the records that mark blocks as done. */
   private static final Duration RETRY = Duration.ofSeconds(1);
 
   private static final Duration CLOSE_MAX = Duration.ofSeconds(30);
@@ -70,42 +71,48 @@ final class JournalAppender {
   @GuardedBy("state")
   private long queuedBytes;
 
-  /** The disk has failed, and what was lost is being told of: nothing is taken. */
+  /**
+   * The disk has failed and the lost records' callbacks are being called. No records are accepted
+   * meanwhile.
+   */
   @GuardedBy("state")
   private boolean failed;
 
-  /** Nothing is taken until then; it begins when all that was lost is told of. */
+  /**
+   * No records are accepted until {@code pausedUntil}. The pause starts once all lost records have
+   * been reported.
+   */
   @GuardedBy("state")
   private boolean paused;
 
   @GuardedBy("state")
   private long pausedUntil;
 
-  /** The thread is busy with a batch, since then. */
+  /** Whether the thread is writing a batch, which it started at {@code writingSince}. */
   @GuardedBy("state")
   private boolean writing;
 
   @GuardedBy("state")
   private long writingSince;
 
-  /** The disk does not answer: nothing is taken. Only {@link #watchDisk} changes it. */
+  /** The disk is hung, so no records are accepted. Only {@link #watchDisk} changes this. */
   @GuardedBy("state")
   private boolean hanging;
 
-  /** Nothing is taken any more: the disk fails for good. */
+  /** The disk has failed permanently, so no more records are accepted. */
   @GuardedBy("state")
   private boolean refusing;
 
   @GuardedBy("state")
   private boolean closed;
 
-  /** Of the thread. */
+  /** Accessed only by the writer thread. */
   private boolean failing;
 
   /**
-   * A record, and who hears that it is safe.
+   * A queued record and its completion callback.
    *
-   * @param block null: a record about others
+   * @param block null for a record that only refers to other blocks
    */
   record Entry(
       long sequence,
@@ -113,7 +120,7 @@ final class JournalAppender {
       @Nullable StagedBlock block,
       List<ByteBuffer> content,
       Journal.Completion completion) {
-    /** A block's record is written twice. */
+    /** Returns the space needed on disk. A block's record is written twice. */
     long bytes() {
       long recordBytes = (long) JournalFormat.FRAME_BYTES + record.getSerializedSize();
       return block == null ? recordBytes : 2 * recordBytes + block.id().length();
@@ -121,10 +128,12 @@ final class JournalAppender {
   }
 
   /**
-   * @param name of the journal, for people
-   * @param segments this thread's from now on
-   * @param bytesMax most bytes of all segments
-   * @param afterBatch runs on the thread when records were written, or could not be
+   * Creates the appender.
+   *
+   * @param name the journal's name, for messages
+   * @param segments owned by the writer thread from now on
+   * @param bytesMax the size limit of all segments together
+   * @param afterBatch runs on the writer thread after each batch, whether it succeeded or failed
    */
   JournalAppender(
       String name,
@@ -146,7 +155,10 @@ final class JournalAppender {
     thread.start();
   }
 
-  /** Whether a block may be added. Who holds the state's monitor can rely on it. */
+  /**
+   * Whether a block may be added. The result stays valid while the caller holds the state's
+   * monitor.
+   */
   boolean admits(Journal.NewBlock block) {
     synchronized (state) {
       return state.count() + queuedBlocks < BLOCKS_MAX
@@ -155,7 +167,7 @@ final class JournalAppender {
     }
   }
 
-  /** Whether a record may be added, with content of so many bytes. */
+  /** Whether a record with this much content may be added. */
   boolean admits(int contentBytes) {
     synchronized (state) {
       if (paused && nanoTime.getAsLong() - pausedUntil >= 0) {
@@ -171,14 +183,14 @@ final class JournalAppender {
     }
   }
 
-  /** Whether the disk does not answer. */
+  /** Whether the disk is hung. */
   boolean isHanging() {
     synchronized (state) {
       return hanging;
     }
   }
 
-  /** Whether half of any of its bounds is used up. */
+  /** Whether any of the journal's limits is more than half used. */
   boolean isHalfFull() {
     synchronized (state) {
       return state.count() > BLOCKS_MAX / 2
@@ -195,7 +207,7 @@ final class JournalAppender {
     }
   }
 
-  /** An entry begins (1) or ceases (-1) to wait for the disk. */
+  /** Updates the queue counters when an entry is added (1) or removed (-1). */
   @GuardedBy("state")
   private void count(Entry entry, int sign) {
     queuedBytes += sign * entry.bytes();
@@ -205,7 +217,7 @@ final class JournalAppender {
     }
   }
 
-  // ---- the thread ----
+  // ---- writer thread ----
 
   private void run() {
     try {
@@ -221,7 +233,7 @@ final class JournalAppender {
     }
   }
 
-  /** Empty: closed, and nothing is left. */
+  /** Waits for the next batch. Returns an empty list once the appender is closed and drained. */
   private List<Entry> take() throws InterruptedException {
     synchronized (state) {
       writing = false;
@@ -242,9 +254,10 @@ final class JournalAppender {
   }
 
   /**
-   * Appends and forces.
+   * Appends and fsyncs a batch.
    *
-   * @return why that failed; the batch is then what is not safe
+   * @return the failure, or null on success; after a failure the batch contains only the entries
+   *     that are not durable
    */
   private @Nullable IOException write(List<Entry> batch) {
     List<JournalState.@Nullable Stored> stored = new ArrayList<>();
@@ -277,7 +290,7 @@ final class JournalAppender {
         : new JournalState.Stored(block, segments.number(), contentAt, checksum);
   }
 
-  /** Makes safe what was appended, and says so. */
+  /** Fsyncs the appended entries and calls their callbacks. */
   private void settle(List<Entry> written, List<JournalState.@Nullable Stored> stored)
       throws IOException {
     if (written.isEmpty()) {
@@ -300,7 +313,7 @@ final class JournalAppender {
     written.forEach(entry -> tell(entry, null));
   }
 
-  /** The record that follows what was forced at once. */
+  /** Builds the summary record that follows each fsynced batch and repeats its block records. */
   private static JournalRecord again(
       long from, List<Entry> written, List<JournalState.@Nullable Stored> stored) {
     JournalBatch.Builder batch = JournalBatch.newBuilder().setFrom(from);
@@ -320,11 +333,14 @@ final class JournalAppender {
     return record.getSerializedSize() <= JournalFormat.RECORD_BYTES_MAX
         ? record
         : JournalRecord.newBuilder()
-            .setBatch(JournalBatch.newBuilder().setFrom(Long.MAX_VALUE)) // tells of nothing
+            .setBatch(JournalBatch.newBuilder().setFrom(Long.MAX_VALUE)) // covers no range
             .build();
   }
 
-  /** Whatever is wrong with who listens: the journal goes on. */
+  /**
+   * Calls an entry's callback. An exception from the callback is logged and does not stop the
+   * journal.
+   */
   private static void tell(Entry entry, @Nullable IOException failure) {
     try {
       entry.completion.done(failure);
@@ -334,8 +350,8 @@ final class JournalAppender {
   }
 
   /**
-   * The disk fails, or is full: nothing that waits here is safe, and nothing more is taken for a
-   * while. What says that blocks are done is tried again.
+   * Handles a failed or full disk: fails all pending records and rejects new ones for a while.
+   * Records that mark blocks as done are retried.
    */
   private void failed(List<Entry> batch, IOException failure) {
     if (!failing) {
@@ -361,7 +377,8 @@ final class JournalAppender {
       }
     }
     boolean repaired = segments.repair();
-    // Nothing is taken before: who has not heard yet would put a block behind one that is lost.
+    // Accept nothing until all callbacks have run, or a writer unaware of the failure could append
+    // a block after a lost one.
     lost.forEach(entry -> tell(entry, failure));
     boolean again;
     synchronized (state) {
@@ -405,7 +422,10 @@ final class JournalAppender {
     waiting.forEach(entry -> tell(entry, failure));
   }
 
-  /** Empties the queue but for records of blocks that are done: nobody waits for those. */
+  /**
+   * Removes and returns the queued entries, except the records that mark blocks as done, which no
+   * caller waits for.
+   */
   @GuardedBy("state")
   private List<Entry> takeBack() {
     List<Entry> waiting = queue.stream().filter(entry -> !entry.record.hasDone()).toList();
@@ -414,7 +434,7 @@ final class JournalAppender {
     return waiting;
   }
 
-  /** Does not spin on a disk that fails all the time. */
+  /** Sleeps before a retry, to avoid spinning on a disk that keeps failing. */
   @GuardedBy("state")
   private void pauseOfThread() {
     long until = System.nanoTime() + RETRY.toNanos();
@@ -430,9 +450,9 @@ final class JournalAppender {
   }
 
   /**
-   * Writes what has been taken, and takes nothing more.
+   * Writes the accepted records and stops accepting new ones.
    *
-   * @return whether the thread has ended, so that the segments are the caller's
+   * @return whether the thread has exited, so that the caller now owns the segments
    */
   boolean end() throws InterruptedException {
     synchronized (state) {

@@ -10,25 +10,29 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The bytes of one segment, all numbers big-endian.
+ * Encodes and decodes one journal segment. All numbers are big-endian.
  *
  * <pre>
  * segment: magic u64, version u32, file system (UUID) 16 bytes, number u64, CRC32C of these u32;
- *          then frames, one behind the other
- * frame:   magic u32, sequence u64, durable u64, record length u32, content length u32, CRC32C of
- *          the content u32, CRC32C u32 of the segment's header without its own, the frame's place
- *          u64, these fields and the record; the record ({@code JournalRecord}); the content
+ *          then consecutive frames
+ * frame:   magic u32, sequence u64, durable u64, record length u32, content length u32,
+ *          CRC32C of the content u32, CRC32C u32 of the segment header (without its checksum),
+ *          the frame's offset u64, the preceding fields and the record;
+ *          the record ({@code JournalRecord}); the content
  * </pre>
  *
- * A frame is one only in its segment and at its place: what a user has written is none, even if it
- * is a copy of a journal. Frames of version 1 are not bound so. {@code durable} tells how much of
- * the segment was forced before the frame was written. Pure.
+ * <p>The checksum binds a frame to its segment and offset, so user data is never mistaken for a
+ * frame, even if it is a copy of a journal. Version 1 frames lack this binding. {@code durable} is
+ * the number of bytes of the segment that had been fsynced when the frame was written. Has no side
+ * effects.
  */
 final class JournalFormat {
   static final int HEADER_BYTES = 40;
   static final int FRAME_BYTES = 36;
 
-  /** Longest record: a block whose every other byte was written has a great many extents. */
+  /**
+   * The maximum record size. A block in which every other byte was written has very many extents.
+   */
   static final int RECORD_BYTES_MAX = 8 << 20;
 
   private static final long MAGIC = 0x4355_5256_4653_4A4EL; // CURVFSJN
@@ -59,23 +63,23 @@ final class JournalFormat {
             .flip();
   }
 
-  /** That of a new segment. */
+  /** Creates the format of a new segment. */
   JournalFormat(UUID fileSystem, long number) {
     this(fileSystem, number, VERSION);
   }
 
-  /** Where bytes are read from. */
+  /** Reads bytes of a segment. */
   @FunctionalInterface
   interface Bytes {
     void read(long offset, ByteBuffer dst) throws IOException;
   }
 
   /**
-   * One frame, whose record is whole.
+   * A frame whose record is intact.
    *
-   * @param at where in the segment it begins
-   * @param contentAt where in the segment its content begins
-   * @param end where in the segment the next one begins
+   * @param at the frame's offset in the segment
+   * @param contentAt the offset of its content
+   * @param end the offset of the next frame
    */
   record Frame(
       long at,
@@ -94,15 +98,15 @@ final class JournalFormat {
         .flip();
   }
 
-  /** What the beginning of a segment tells. */
+  /** The result of checking a segment's header. */
   enum Header {
     GOOD,
-    /** Good, but for {@link #unbound}. */
+    /** Valid, but in the version 1 format; see {@link #unbound}. */
     UNBOUND,
     BROKEN,
-    /** Whole, but of another file system. */
+    /** Intact, but belongs to another file system. */
     OF_ANOTHER,
-    /** Whole, but of a version that is not known here. */
+    /** Intact, but has an unknown format version. */
     OF_ANOTHER_VERSION
   }
 
@@ -128,16 +132,16 @@ final class JournalFormat {
     return itsVersion == VERSION ? Header.GOOD : Header.UNBOUND;
   }
 
-  /** The same segment as earlier builds have written it. */
+  /** Returns the version 1 format of the same segment, as written by older builds. */
   JournalFormat unbound() {
     return new JournalFormat(fileSystem, number, VERSION_UNBOUND);
   }
 
   /**
-   * What stands before the content: the fields and the record.
+   * Encodes the part of a frame that precedes the content: the fields and the record.
    *
-   * @param at where in the segment it will begin
-   * @param contentChecksum {@link #checksum} of the content
+   * @param at the frame's offset in the segment
+   * @param contentChecksum the {@link #checksum} of the content
    */
   ByteBuffer frame(
       long at,
@@ -169,9 +173,9 @@ final class JournalFormat {
   }
 
   /**
-   * The frame that begins at an offset; its content is not looked at. Null when there is none.
+   * Reads the frame at an offset without verifying its content. Returns null if there is none.
    *
-   * @param size of the segment, as far as it counts
+   * @param size the number of bytes of the segment to consider
    */
   private @Nullable Frame at(Bytes segment, long at, long size) throws IOException {
     if (size - at < FRAME_BYTES) {
@@ -217,7 +221,8 @@ final class JournalFormat {
   }
 
   /**
-   * The frame that begins at an offset, with all of its content; null when there is no whole one.
+   * Reads the frame at an offset and verifies its content. Returns null if there is no intact
+   * frame.
    */
   @Nullable Frame whole(Bytes segment, long at, long size) throws IOException {
     Frame frame = at(segment, at, size);
@@ -228,10 +233,10 @@ final class JournalFormat {
   }
 
   /**
-   * The first frame that begins at an offset or behind it; its content is not looked at. Null:
+   * Finds the first frame at or after an offset without verifying its content. Returns null if
    * there is none.
    *
-   * @param size of the segment, as far as it counts
+   * @param size the number of bytes of the segment to consider
    */
   @Nullable Frame next(Bytes segment, long from, long size) throws IOException {
     Frame here = at(segment, from, size);
@@ -259,8 +264,8 @@ final class JournalFormat {
   }
 
   /**
-   * How much of a segment was forced, as far as its frames tell. What lies behind may have been cut
-   * by a crash.
+   * Returns how many bytes of a segment were fsynced according to its frames. A crash may have torn
+   * anything beyond that.
    */
   long forcedBytes(Bytes segment, long size) throws IOException {
     long forced = HEADER_BYTES;

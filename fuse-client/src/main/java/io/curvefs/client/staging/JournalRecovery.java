@@ -15,17 +15,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What an earlier mount has left in its journal, read from the oldest segment to the newest. Of
- * what was forced only the records are read: the bytes of blocks are checked when they are needed.
- * What is damaged is kept aside, what was never acknowledged is cut. One thread.
+ * Replays the journal left by an earlier mount, from the oldest segment to the newest. In the
+ * fsynced part it reads only the records; block data is verified when it is needed. Damaged ranges
+ * are set aside, and an unacknowledged tail is truncated. Not thread-safe.
  */
 final class JournalRecovery {
   private static final Logger log = LoggerFactory.getLogger(JournalRecovery.class);
 
-  /** What cannot be read is looked at in pieces of this size. */
+  /** After a read error, the range is reread in pieces of this size. */
   private static final int SECTOR_BYTES = 4 << 10;
 
-  /** For a disk that fails for a moment it is waited so often: 2.5 s for each place, 10 in all. */
+  /** Retry limits for transient disk errors: 2.5 s per location and 10 s in total. */
   private static final int PAUSES_EACH = 25;
 
   private static final int PAUSES_MAX = 100;
@@ -36,21 +36,21 @@ final class JournalRecovery {
   private final SegmentLog segments;
   private final JournalState state;
 
-  /** Of the segment that is being read. */
+  /** The gaps in the segment that is being read. */
   private final List<Gap> gaps = new ArrayList<>();
 
   private int pausesLeft = PAUSES_MAX;
 
-  /** The disk has not given all of the segment that is being read. */
+  /** Whether part of the current segment could not be read. */
   private boolean isUnread;
 
   private Timestamp lastStaged = Timestamp.getDefaultInstance();
   private long nextSequence = 1;
 
   /**
-   * Where records were that cannot be read.
+   * A range whose records are unreadable.
    *
-   * @param written when what stands before was
+   * @param written when the preceding record was written
    */
   private record Gap(long from, long to, Timestamp written) {
     boolean contains(JournalCopy block) {
@@ -59,8 +59,10 @@ final class JournalRecovery {
   }
 
   /**
-   * @param segments is given those that are found
-   * @param state is told their records
+   * Creates the recovery.
+   *
+   * @param segments receives the segments that are found
+   * @param state receives their records
    */
   JournalRecovery(
       SegmentStore store,
@@ -76,10 +78,12 @@ final class JournalRecovery {
   }
 
   /**
-   * @param progress told now and then that it goes on
-   * @return a sequence number greater than all there are
-   * @throws IOException one line for the user: the journal is not of this file system or version,
-   *     or its disk fails altogether; no segment is left open
+   * Replays all segments.
+   *
+   * @param progress called periodically during the replay
+   * @return a sequence number greater than all existing ones
+   * @throws IOException with a one-line message for the user if the journal belongs to another file
+   *     system, has an unknown version, or its disk has failed completely; no segment is left open
    */
   long read(Runnable progress) throws IOException {
     try {
@@ -99,7 +103,7 @@ final class JournalRecovery {
       SegmentStore.Segment segment = segments.open(number);
       long size = segment.size();
       if (last && size <= JournalFormat.HEADER_BYTES) {
-        segments.drop(number); // cut off while it was made: nothing was acknowledged in it
+        segments.drop(number); // torn during creation, so it holds nothing acknowledged
         break;
       }
       long end = recover(number, (at, dst) -> readOrZeros(segment, at, dst), size, last);
@@ -119,7 +123,10 @@ final class JournalRecovery {
     }
   }
 
-  /** A process that was killed may not have; from now on others rely on it. */
+  /**
+   * Fsyncs the segment, which a killed process may not have done. Later operations rely on it being
+   * durable.
+   */
   private void force(SegmentStore.Segment segment) {
     try {
       segment.force();
@@ -133,10 +140,11 @@ final class JournalRecovery {
   }
 
   /**
-   * Reads one segment.
+   * Replays one segment.
    *
-   * @param last only this one can have been cut off by a crash: the others were forced as a whole
-   * @return where it ends
+   * @param last whether this is the newest segment, the only one that a crash can have torn because
+   *     the others were fully fsynced
+   * @return the offset at which its valid content ends
    */
   private long recover(long number, JournalFormat.Bytes segment, long size, boolean last)
       throws IOException {
@@ -149,7 +157,7 @@ final class JournalRecovery {
             || (header == JournalFormat.Header.BROKEN
                 && current.next(segment, JournalFormat.HEADER_BYTES, size) == null);
     JournalFormat format = unbound ? current.unbound() : current;
-    // A header is forced before all else: a crash has not cut it off.
+    // The header is fsynced before anything else, so a crash cannot have torn it.
     boolean mayBeCut = last && header != JournalFormat.Header.BROKEN;
     long forced = mayBeCut ? format.forcedBytes(segment, size) : size;
     long at = JournalFormat.HEADER_BYTES;
@@ -168,7 +176,7 @@ final class JournalRecovery {
       at = frame.end();
       frame = format.whole(segment, at, size);
     }
-    if (isUnread && at < size) { // nobody knows that it was cut off there
+    if (isUnread && at < size) { // after a read error, the rest cannot be assumed to be a torn tail
       recoverWhole(number, format, segment, at, size);
       at = size;
     }
@@ -177,7 +185,7 @@ final class JournalRecovery {
     return at;
   }
 
-  /** Takes what is whole, wherever it is; the rest is damage. */
+  /** Applies every intact frame in the range, and treats the rest as damaged. */
   private void recoverWhole(
       long number, JournalFormat format, JournalFormat.Bytes segment, long from, long size)
       throws IOException {
@@ -194,7 +202,10 @@ final class JournalRecovery {
     addGap(at, size);
   }
 
-  /** The numbers of records that were there are not given again: they may be read another time. */
+  /**
+   * Records a gap and skips the sequence numbers that it may contain, because its records may
+   * become readable later.
+   */
   private void addGap(long from, long to) {
     if (from < to) {
       gaps.add(new Gap(from, to, lastStaged));
@@ -202,7 +213,10 @@ final class JournalRecovery {
     }
   }
 
-  /** What the disk does not give in time is no record, nor has it the right checksum. */
+  /**
+   * Reads a range, substituting zeros for sectors that stay unreadable after retries. Zeros never
+   * pass as a record or match a checksum.
+   */
   private void readOrZeros(SegmentStore.Segment segment, long offset, ByteBuffer dst)
       throws IOException {
     int begin = dst.position();
@@ -225,7 +239,7 @@ final class JournalRecovery {
         throw e;
       } catch (IOException e) {
         if (pauses < PAUSES_EACH && pausesLeft > 0) {
-          pauses++; // it may be another path's turn, or a server's
+          pauses++; // a path or server failover may be in progress
           pausesLeft--;
           store.pause();
           continue;

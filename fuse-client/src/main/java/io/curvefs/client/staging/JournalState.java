@@ -12,11 +12,11 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What records come to, one after the other: the blocks that are still to be committed. Pure; one
- * thread at a time.
+ * The state built by applying journal records in order: the blocks that are not yet committed.
+ * Performs no I/O. Not thread-safe.
  */
 final class JournalState {
-  /** A block, and where its bytes are. */
+  /** A block and the location of its data in the journal. */
   record Stored(StagedBlock block, long segment, long contentAt, int contentChecksum) {
     Stored with(StagedBlock changed) {
       return new Stored(changed, segment, contentAt, contentChecksum);
@@ -44,7 +44,7 @@ final class JournalState {
     byId.put(block.id(), block.sequence());
   }
 
-  /** The inode's blocks up to this one are not needed any more. */
+  /** Removes the inode's blocks up to this sequence number, which are no longer needed. */
   void done(InodeId inode, long upTo) {
     NavigableMap<Long, Stored> blocks = byInode.get(inode);
     if (blocks == null) {
@@ -65,7 +65,7 @@ final class JournalState {
     }
   }
 
-  /** The inode's blocks up to this one give the file this modification time. */
+  /** Sets the modification time of the inode's blocks up to the given sequence number. */
   void times(JournalTimes times) {
     NavigableMap<Long, Stored> blocks = byInode.get(new InodeId(times.getInode()));
     if (blocks != null) {
@@ -75,7 +75,7 @@ final class JournalState {
     }
   }
 
-  /** Gives a block another name; there are as many extents as before. */
+  /** Changes a block's id. The number of extents must stay the same. */
   void rename(long sequence, BlockId id, List<Extent> extents) {
     Stored stored = live.get(sequence);
     if (stored != null) {
@@ -114,7 +114,7 @@ final class JournalState {
     return live.size();
   }
 
-  /** Of all blocks. */
+  /** Returns the number of extents in all blocks. */
   long extents() {
     return extents;
   }
@@ -123,7 +123,7 @@ final class JournalState {
     return byInode.size();
   }
 
-  /** Content of all blocks. */
+  /** Returns the data size of all blocks. */
   long bytes() {
     return bytes;
   }

@@ -38,8 +38,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Segments as files of one directory, which one process at a time may use: {@code <number, 16
- * hex>.segment}, and {@code lock}. What is kept lies in {@code damaged}.
+ * Stores segments as files in a directory that one process at a time may use. It contains {@code
+ * <number, 16 hex>.segment} files and {@code lock}; segments that were set aside are in {@code
+ * damaged}.
  */
 public final class SegmentDirectory implements SegmentStore {
   private static final Logger log = LoggerFactory.getLogger(SegmentDirectory.class);
@@ -53,15 +54,18 @@ public final class SegmentDirectory implements SegmentStore {
 
   private final Path directory;
 
-  /** Segments that are kept, as hard links, and notes about them. */
+  /** The directory of segments that were set aside, as hard links, and of their notes. */
   private final Path damaged;
 
   private final FileChannel lock;
 
-  /** Device and inode number of the directory: another disk may be mounted over it later. */
+  /** The directory's device and inode number, to detect another disk being mounted over it. */
   private final @Nullable Object identity;
 
-  /** The same of the lock file: once it is deleted, another mount can take the directory. */
+  /**
+   * The lock file's device and inode number. If the file is deleted, another mount can take over
+   * the directory.
+   */
   private final @Nullable Object lockIdentity;
 
   private SegmentDirectory(Path directory, FileChannel lock) throws IOException {
@@ -92,10 +96,10 @@ public final class SegmentDirectory implements SegmentStore {
   }
 
   /**
-   * Takes the directory for this process, and makes it when it is missing.
+   * Locks the directory for this process, creating it if necessary.
    *
-   * @throws InUseException when another process has it
-   * @throws IOException one line for the user: what is wrong with the directory, and the remedy
+   * @throws InUseException if another process holds the lock
+   * @throws IOException with a one-line message for the user that names the problem and the fix
    */
   public static SegmentDirectory open(Path directory) throws IOException {
     FileChannel channel;
@@ -127,7 +131,10 @@ public final class SegmentDirectory implements SegmentStore {
     }
   }
 
-  /** Says who has it, for messages. On a full disk, where it has to work too, nobody knows. */
+  /**
+   * Writes the process id to the lock file, for error messages. Best effort, because opening must
+   * also work on a full disk.
+   */
   private static void announce(FileChannel lock) {
     String pid = Long.toString(ProcessHandle.current().pid());
     try {
@@ -138,7 +145,9 @@ public final class SegmentDirectory implements SegmentStore {
   }
 
   /**
-   * @param why ends with the verb of the remedy that there always is: another directory
+   * Builds the error for an unusable directory.
+   *
+   * @param why the reason, ending with the verb that introduces the advice to use another directory
    */
   private static IOException unusable(Path directory, String why, @Nullable IOException cause) {
     return new IOException(
@@ -146,10 +155,7 @@ public final class SegmentDirectory implements SegmentStore {
         cause);
   }
 
-  /**
-   * Makes a directory, for its owner only, and what is missing above it, so that a power cut takes
-   * none of it away.
-   */
+  /** Durably creates a directory, accessible only to its owner, and any missing parents. */
   public static void make(Path directory) throws IOException {
     List<Path> changed = new ArrayList<>();
     Path at = directory.toAbsolutePath();
@@ -195,9 +201,10 @@ public final class SegmentDirectory implements SegmentStore {
   }
 
   /**
-   * Bytes of the segments that a directory holds, whoever uses it; 0 when it is not there or empty.
+   * Returns the total size of the segments in a directory, even if it is in use; 0 if it is missing
+   * or empty.
    *
-   * @throws IOException one line for the user
+   * @throws IOException with a one-line message for the user
    */
   public static long bytesIn(Path directory) throws IOException {
     try {
@@ -215,7 +222,7 @@ public final class SegmentDirectory implements SegmentStore {
     try {
       return Files.size(segment);
     } catch (NoSuchFileException e) {
-      return 0; // whoever uses it was done with it
+      return 0; // the owning process has just deleted it
     }
   }
 
@@ -233,7 +240,7 @@ public final class SegmentDirectory implements SegmentStore {
     return found;
   }
 
-  /** In the order of their names. */
+  /** Lists the files, sorted by name. */
   private static List<Path> files(Path directory) throws IOException {
     try (Stream<Path> files = Files.list(directory)) {
       return files.sorted().toList();
@@ -285,7 +292,10 @@ public final class SegmentDirectory implements SegmentStore {
     force(directory);
   }
 
-  /** Nothing of another directory is ever touched: what is there may be the only copy. */
+  /**
+   * Returns a segment's path after verifying the directory's identity. Files in a different
+   * directory must never be touched, because they may hold the only copy of some data.
+   */
   private Path file(long number) throws IOException {
     if (!Objects.equals(identity, identity(directory))) {
       throw new IOException(
@@ -309,10 +319,11 @@ public final class SegmentDirectory implements SegmentStore {
   public String keep(long number) throws IOException {
     Path segment = file(number);
     make(damaged);
-    for (int life = 1; ; life++) { // an emptied journal numbers from 1 on again
+    for (int life = 1; ; life++) { // an emptied journal restarts its numbering at 1
       Path kept = damaged.resolve(life + "-" + fileName(number));
       if (!Files.exists(kept)) {
-        Files.createLink(kept, segment); // takes no room, and what cannot be read as well
+        // a hard link needs no space and also preserves unreadable ranges
+        Files.createLink(kept, segment);
         force(damaged);
       }
       if (Files.isSameFile(kept, segment)) {
@@ -360,7 +371,7 @@ public final class SegmentDirectory implements SegmentStore {
     lock.close();
   }
 
-  /** fsync(2) of a directory: names that came and went in it. */
+  /** Fsyncs a directory, which makes the creation and deletion of its entries durable. */
   public static void force(Path directory) throws IOException {
     try (FileChannel channel = FileChannel.open(directory, READ)) {
       channel.force(true);

@@ -19,14 +19,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The segments of a journal, the newest of which is appended to. What is appended is there once it
- * is forced. The journal's thread alone uses it, but for {@link #find}, {@link #storedBytes} and
- * the mark of deletion; after that thread's end who closes the journal does.
+ * Manages the segments of a journal and appends to the newest one. Appended data is durable once it
+ * is fsynced. Only the journal's thread may use it, except for {@link #find}, {@link #storedBytes}
+ * and the deleted flag; after that thread exits, the thread that closes the journal takes over.
  */
 final class SegmentLog {
   private static final Logger log = LoggerFactory.getLogger(SegmentLog.class);
 
-  /** A segment with nothing left in it stays as long as it is no larger. */
+  /** An active segment without live blocks is kept as long as it does not exceed this size. */
   private static final long IDLE_BYTES = 1 << 20;
 
   private final SegmentStore store;
@@ -38,28 +38,30 @@ final class SegmentLog {
 
   private final Map<Long, Long> sizes = new ConcurrentHashMap<>();
 
-  /** Of all segments, as far as they are forced. */
+  /** The fsynced size of all segments. */
   private final AtomicLong storedBytes = new AtomicLong();
 
-  /** What is appended to; null: the next append needs a new one. */
+  /** The segment being appended to, or null if the next append needs a new one. */
   private SegmentStore.@Nullable Segment active;
 
-  /** Of the newest segment, active or not. */
+  /** The number of the newest segment, active or not. */
   private long number;
 
-  /** How much of the active segment is forced. */
+  /** The number of fsynced bytes in the active segment. */
   private long forcedBytes;
 
-  /** Where the next append to the active segment goes. */
+  /** The offset of the next append in the active segment. */
   private long end;
 
   private boolean dead;
 
-  /** Somebody else has deleted segments. The open ones can still be read. */
+  /** Whether segments were deleted externally. Open segments can still be read. */
   private final AtomicBoolean deleted = new AtomicBoolean();
 
   /**
-   * @param segmentBytes most bytes of one segment
+   * Creates an empty log.
+   *
+   * @param segmentBytes the maximum size of one segment
    */
   SegmentLog(SegmentStore store, UUID fileSystem, long segmentBytes) {
     this.store = store;
@@ -67,41 +69,41 @@ final class SegmentLog {
     this.segmentBytes = segmentBytes;
   }
 
-  /** Opens a segment that an earlier mount has left; it is this one's to close. */
+  /** Opens a segment left by an earlier mount. This log owns it and will close it. */
   SegmentStore.Segment open(long left) throws IOException {
     SegmentStore.Segment segment = store.open(left);
     segments.put(left, segment);
     return segment;
   }
 
-  /** Such a segment ends there, and is the newest so far. */
+  /** Records the size of a recovered segment, which is the newest so far. */
   void found(long left, long bytes) {
     number = left;
     sizes.put(left, bytes);
     storedBytes.addAndGet(bytes);
   }
 
-  /** A segment to read from; null: it is gone. */
+  /** Returns a segment for reading, or null if it has been removed. */
   SegmentStore.@Nullable Segment find(long segment) {
     return segments.get(segment);
   }
 
-  /** Bytes of all segments. */
+  /** Returns the size of all segments. */
   long storedBytes() {
     return storedBytes.get();
   }
 
-  /** The segment that is appended to. */
+  /** Returns the number of the segment being appended to. */
   long number() {
     return number;
   }
 
-  /** Nothing can be written any more. */
+  /** Whether the log can no longer be written. */
   boolean isDead() {
     return dead || isDeleted();
   }
 
-  /** Returns whether that was not known yet. */
+  /** Marks the segments as externally deleted. Returns true on the first call only. */
   boolean markDeleted() {
     return !deleted.getAndSet(true);
   }
@@ -110,16 +112,16 @@ final class SegmentLog {
     return deleted.get();
   }
 
-  /** Whether so many bytes may be appended without a new segment. */
+  /** Whether this many bytes fit in the active segment. */
   boolean hasRoom(long bytes) {
     return active != null && end + bytes <= segmentBytes;
   }
 
   /**
-   * Appends; in vain, unless {@link #force} follows.
+   * Appends a record, which is not durable until {@link #force}.
    *
    * @param contentChecksum {@link JournalFormat#checksum} of the content
-   * @return where in the segment the content begins
+   * @return the offset of the content in the segment
    */
   long append(long sequence, JournalRecord record, List<ByteBuffer> content, int contentChecksum)
       throws IOException {
@@ -146,9 +148,9 @@ final class SegmentLog {
   }
 
   /**
-   * Makes safe what was appended.
+   * Fsyncs the appended data.
    *
-   * @return where in the segment that begins
+   * @return the offset at which the newly durable data starts
    */
   @CanIgnoreReturnValue
   long force() throws IOException {
@@ -158,7 +160,10 @@ final class SegmentLog {
     return from;
   }
 
-  /** Appends what can be done without: it is forced with what comes next, or cut. */
+  /**
+   * Appends an optional record without fsync. It is either fsynced with the next batch or
+   * truncated.
+   */
   void appendUnforced(JournalRecord record) {
     try {
       append(0, record, List.of(), JournalFormat.checksum(List.of()));
@@ -175,8 +180,8 @@ final class SegmentLog {
   }
 
   /**
-   * A new segment; all before it is forced by then. Its header is forced first, so that a broken
-   * one was never whole.
+   * Fsyncs the active segment and starts a new one. The new header is fsynced before any frame, so
+   * a torn header means that the segment never held records.
    */
   void rotate() throws IOException {
     if (isDead()) {
@@ -201,9 +206,10 @@ final class SegmentLog {
   }
 
   /**
-   * Cuts what was written in vain, so that only the last segment can ever end in a broken frame.
+   * Truncates data that was not fsynced, so that only the last segment can ever end in a torn
+   * frame.
    *
-   * @return false when that fails: nothing can be written any more
+   * @return false if that fails, in which case the log can no longer be written
    */
   @CanIgnoreReturnValue
   boolean repair() {
@@ -235,9 +241,9 @@ final class SegmentLog {
   }
 
   /**
-   * Removes segments that are not needed any more, the oldest first.
+   * Removes segments that are no longer needed, oldest first.
    *
-   * @param needed whether something in a segment is
+   * @param needed whether a segment still contains needed data
    */
   void dropFinished(LongPredicate needed) {
     try {
@@ -254,18 +260,22 @@ final class SegmentLog {
     }
   }
 
-  /** Nothing more will be appended: the last segment goes like the others. */
+  /** Ends appending, so that the last segment can be removed like the others. */
   void end() {
     active = null;
   }
 
-  /** First the file goes, then nobody finds it, then it is closed: a reader may have it. */
+  /**
+   * Removes a segment: deletes the file, unregisters the segment, and closes it last because a
+   * reader may still be using it.
+   */
   void drop(long which) throws IOException {
     SegmentStore.Segment segment = segments.get(which);
     try {
       store.delete(which);
     } catch (IOException e) {
-      if (!isDeleted()) { // else its directory is gone, and closing it frees the space
+      // otherwise its directory is gone, and closing the segment frees the space
+      if (!isDeleted()) {
         throw e;
       }
     }

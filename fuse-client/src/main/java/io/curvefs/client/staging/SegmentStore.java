@@ -9,85 +9,79 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * Numbered files that only grow. Concurrent: reads and {@link #list} yes, all else by one thread at
- * a time.
+ * Stores numbered, append-only files. Reads and {@link #list} are thread-safe; other methods must
+ * be called by one thread at a time.
  */
 public interface SegmentStore extends Closeable {
   long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-  /** Numbers of the segments there are, ascending. */
+  /** Returns the numbers of the existing segments, in ascending order. */
   List<Long> list() throws IOException;
 
   /**
-   * A new, empty segment. When this returns its name survives a power cut; its content only as far
-   * as it is forced.
+   * Creates an empty segment. Its directory entry is durable on return; its content is durable only
+   * once fsynced.
    */
   Segment create(long number) throws IOException;
 
-  /** A segment that is there, to read and to cut. */
+  /** Opens an existing segment for reading and truncation. */
   Segment open(long number) throws IOException;
 
-  /**
-   * Removes a segment. When this returns it is gone for good, power cut or not: what a later
-   * segment says about it may then go too.
-   */
+  /** Deletes a segment durably, so that later segments with records about it may be deleted too. */
   void delete(long number) throws IOException;
 
   /**
-   * Keeps a segment aside as it is, whatever becomes of it here, until people delete it.
-   * Repeatable; concurrent with everything, as what follows is. Survives a power cut when this
-   * returns.
+   * Durably sets a segment aside, unchanged, until the operator deletes it, even if it is deleted
+   * from the journal. Idempotent. Thread-safe, as are the following methods.
    *
-   * @return the file, for people
+   * @return the path of the preserved file, for messages
    */
   String keep(long number) throws IOException;
 
   /**
-   * Tells people about what is kept, until they delete it; in the stead of what was said under this
-   * name before. Survives a power cut when this returns.
+   * Durably writes a note for the operator about a segment that was set aside, replacing any note
+   * with the same name. The note stays until the operator deletes it.
    *
-   * @param name begins as {@link #keep} said
+   * @param name must start with the result of {@link #keep}
    */
   void note(String name, String text) throws IOException;
 
-  /** What people were told and have not deleted, by name. */
+  /** Returns the notes that the operator has not deleted, by name. */
   Map<String, String> notes() throws IOException;
 
-  /**
-   * Waits a moment before what could not be read is read again; returns at once if that is vain.
-   */
+  /** Pauses before a failed read is retried. Returns immediately if waiting cannot help. */
   default void pause() {
     LockSupport.parkNanos(PAUSE_NANOS);
   }
 
   /**
-   * Whether the next mount would find a segment: an open one can still be written and forced after
-   * somebody has deleted it. Concurrent with everything.
+   * Whether the next mount would find a segment. An open segment can still be written and fsynced
+   * after its file is deleted. Thread-safe.
    */
   default boolean exists(long number) throws IOException {
     return list().contains(number);
   }
 
-  /** Where the segments are, for people. */
+  /** Returns the location of the segments, for messages. */
   String name();
 
-  /** One file. Reads are concurrent with everything but {@link #close}. */
+  /** One segment file. Reads may run concurrently with any method except {@link #close}. */
   interface Segment extends Closeable {
     long size() throws IOException;
 
     /** Writes all of the buffers at the end, in order; their positions advance. */
     void append(List<ByteBuffer> buffers) throws IOException;
 
-    /** Returns once everything appended survives a power cut. */
+    /** Returns once all appended data is durable. */
     void force() throws IOException;
 
-    /** Cuts what lies behind; survives a power cut when this returns. */
+    /** Durably truncates the segment to the given size. */
     void truncate(long size) throws IOException;
 
     /**
-     * Fills dst.
+     * Fills {@code dst} from the given offset.
      *
-     * @throws IOException also when the segment ends before
+     * @throws IOException if the read fails or the segment ends too early
      */
     void read(long offset, ByteBuffer dst) throws IOException;
   }

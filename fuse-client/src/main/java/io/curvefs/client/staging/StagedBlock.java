@@ -8,16 +8,17 @@ import io.curvefs.proto.Timestamp;
 import java.util.List;
 
 /**
- * A block whose bytes are in the journal.
+ * A block whose data is in the journal.
  *
- * @param writer drawn when the journal was opened that took it; 0: by a build that drew none
- * @param sequence its place in the order of all that was put there; 1 or more
- * @param chunk of the file
- * @param extents that will refer to it, all of its slice
- * @param fileEnd where in the file its last byte ends
- * @param mtime what the file's modification time is to become
- * @param staged when it was put there
- * @param born {@code Inode.born} of the file; negative: not known
+ * @param writer the random id of the journal opening that accepted the block; 0 if written by a
+ *     build without such ids
+ * @param sequence its position among all journal records; 1 or more
+ * @param chunk the index of its chunk in the file
+ * @param extents the extents that will refer to it, all in its slice
+ * @param fileEnd the file offset just after its last byte
+ * @param mtime the modification time to set on the file
+ * @param staged when it was appended to the journal
+ * @param born the file's {@code Inode.born}; negative if unknown
  */
 public record StagedBlock(
     long writer,
@@ -34,7 +35,7 @@ public record StagedBlock(
     extents = List.copyOf(extents);
   }
 
-  /** The block that a record tells of. */
+  /** Creates the block described by a journal record. */
   static StagedBlock of(JournalBlock told, long sequence, int bytes) {
     return new StagedBlock(
         told.getWriter(),
@@ -54,7 +55,7 @@ public record StagedBlock(
         writer, sequence, inode, id, chunk, extents, fileEnd, changed, staged, born);
   }
 
-  /** The same bytes under another name. */
+  /** Returns the same data under a different block id. */
   StagedBlock named(BlockId newId, List<Extent> newExtents) {
     return new StagedBlock(
         writer, sequence, inode, newId, chunk, newExtents, fileEnd, mtime, staged, born);

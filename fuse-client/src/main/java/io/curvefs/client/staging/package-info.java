@@ -1,7 +1,7 @@
 /**
- * The write-back journal: written bytes on a local disk, from their fsync until they are in the
- * object store and committed. Knows blocks and inodes; must know neither the object store, nor the
- * metaservers, nor open files.
+ * The write-back journal, which keeps written data on a local disk from its fsync until it is
+ * uploaded and committed. Works with blocks and inodes; must not depend on the object store, the
+ * metaservers or open files.
  */
 @NullMarked
 package io.curvefs.client.staging;

@@ -2,7 +2,7 @@ package io.curvefs.client.text;
 
 import java.util.Locale;
 
-/** Sizes as people write and read them, in powers of 1024. */
+/** Parses and formats human-readable sizes, in powers of 1024. */
 public final class ByteSize {
   private static final String UNITS = "KMGT";
   private static final int DIGITS_MAX = 15;
@@ -11,9 +11,10 @@ public final class ByteSize {
   private ByteSize() {}
 
   /**
-   * Bytes of {@code 512}, {@code 64K}, {@code 128MiB}, {@code 20G} or {@code 1T}.
+   * Parses a size such as {@code 512}, {@code 64K}, {@code 128MiB}, {@code 20G} or {@code 1T} into
+   * bytes.
    *
-   * @throws IllegalArgumentException naming the option
+   * @throws IllegalArgumentException if it is invalid; the message names the option
    */
   public static long parse(String option, String text) {
     int digits = 0;
@@ -40,7 +41,7 @@ public final class ByteSize {
         "option " + option + "=" + text + " is not a size such as 128M or 20G");
   }
 
-  /** For example {@code 312.4 MiB}. */
+  /** Formats a size, for example as {@code 312.4 MiB}. */
   public static String text(double bytes) {
     if (bytes < STEP) {
       return "%.0f B".formatted(bytes);

@@ -1,13 +1,16 @@
 package io.curvefs.client.text;
 
 /**
- * Names as a terminal may show them: whoever makes a file chooses its name, and with it what
- * somebody else's terminal does.
+ * Escapes file names for terminal output, so that a name chosen by one user cannot inject control
+ * sequences into another user's terminal.
  */
 public final class Printable {
   private Printable() {}
 
-  /** The text on one line, control characters as {@code \n}, {@code \t} or {@code \x1b}. */
+  /**
+   * Returns the text on one line, with control characters escaped as {@code \n}, {@code \t} or
+   * {@code \x1b}.
+   */
   public static String of(String text) {
     if (text.chars().noneMatch(Printable::isHidden)) {
       return text;
@@ -28,7 +31,9 @@ public final class Printable {
     return shown.toString();
   }
 
-  /** Controls, line separators, and what turns the direction of the text behind it. */
+  /**
+   * Whether a character is a control character, a line separator or a bidirectional text control.
+   */
   private static boolean isHidden(int c) {
     return Character.isISOControl(c)
         || c == 0x2028

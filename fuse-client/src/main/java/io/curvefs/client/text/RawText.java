@@ -17,15 +17,18 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Names of files as text, whatever bytes they are and whatever the locale: UTF-8, where a byte that
- * is none stands as one of the surrogates U+DC80 to U+DCFF, as Python has it (PEP 383). So each
- * text leads back to its bytes.
+ * Converts losslessly between file names of arbitrary bytes and strings, independently of the
+ * locale. Uses UTF-8, and maps each invalid byte to a surrogate from U+DC80 to U+DCFF, as Python
+ * does (PEP 383).
  */
 public final class RawText {
-  /** Writes such text as the bytes it stands for. */
+  /** Encodes such strings back to their original bytes. */
   public static final Charset CHARSET = new Bytes();
 
-  /** Nothing is below it, so that nobody is asked when a path is made a URI. */
+  /**
+   * A path without children, so that converting a path below it to a URI never accesses a real
+   * file.
+   */
   private static final Path NOWHERE = Path.of("/dev/null");
 
   private RawText() {}
@@ -69,7 +72,7 @@ public final class RawText {
     return bytes(of(path));
   }
 
-  /** The path with just these bytes; Java's own way depends on the locale. */
+  /** Returns the path with exactly these bytes. Java's own conversion depends on the locale. */
   public static Path path(String text) {
     if (isAscii(text)) {
       return Path.of(text);
@@ -82,7 +85,10 @@ public final class RawText {
     return text.startsWith("/") ? absolute : withoutRoot(absolute);
   }
 
-  /** The same names; {@link Path#relativize} would take {@code ..} for what it stands for. */
+  /**
+   * Strips the root and keeps all name elements. {@link Path#relativize} would resolve {@code ..}
+   * elements.
+   */
   private static Path withoutRoot(Path absolute) {
     return absolute.subpath(0, absolute.getNameCount());
   }

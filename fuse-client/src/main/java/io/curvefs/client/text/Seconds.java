@@ -2,14 +2,14 @@ package io.curvefs.client.text;
 
 import java.time.Duration;
 
-/** Durations as people write them in mount options. */
+/** Parses durations in mount options. */
 public final class Seconds {
   private Seconds() {}
 
   /**
-   * Seconds, with a fraction if need be.
+   * Parses a number of seconds, which may have a fraction.
    *
-   * @throws IllegalArgumentException naming the option
+   * @throws IllegalArgumentException if it is invalid; the message names the option
    */
   public static Duration parse(String option, String text) {
     try {
@@ -18,7 +18,7 @@ public final class Seconds {
         return Duration.ofNanos((long) (seconds * 1e9));
       }
     } catch (NumberFormatException e) {
-      // said below
+      // reported below
     }
     throw new IllegalArgumentException(
         "option " + option + "=" + text + " is not a number of seconds such as 1 or 0.5");

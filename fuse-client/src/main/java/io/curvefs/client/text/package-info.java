@@ -1,7 +1,7 @@
 /**
- * Sizes, times and names of any bytes as people write and read them.
+ * Parses and formats sizes, durations and file names of arbitrary bytes.
  *
- * <p>Must not know: anything else of ours.
+ * <p>Must not depend on any other CurveFS package.
  */
 @NullMarked
 package io.curvefs.client.text;

@@ -1,11 +1,11 @@
 package io.curvefs.client.vfs;
 
 /**
- * Who asks, as far as a new inode needs to know.
+ * The identity of the calling process, as needed to create an inode.
  *
- * @param uid effective user
- * @param gid effective group
- * @param umask bits that the mode of a new inode does not get, unless a default ACL says otherwise
+ * @param uid the effective user id
+ * @param gid the effective group id
+ * @param umask the bits cleared from a new inode's mode, unless a default ACL applies
  */
 public record Caller(int uid, int gid, int umask) {
   public Caller(int uid, int gid) {

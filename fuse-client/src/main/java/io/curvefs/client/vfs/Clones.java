@@ -20,13 +20,13 @@ import java.io.IOException;
 import java.util.List;
 
 /**
- * copy_file_range(2) in a bucket: the copy refers to the objects of the original, and no byte
- * moves. The original's chunks are marked as shared, the copy takes their extents, and the original
- * is looked at again: only if it still has the objects, none can have been deleted in between.
- * Thread-safe.
+ * Implements copy_file_range(2) on object storage as a clone: the copy references the source's
+ * objects and no data is copied. It marks the source's chunks as shared, commits their extents to
+ * the copy, and then rereads the source. The objects are known not to have been deleted in between
+ * only if the source still references them. Thread-safe.
  */
 public final class Clones {
-  /** Of one call: 1 GiB. */
+  /** The limit for one call: 1 GiB. */
   private static final int CHUNKS_MAX = 16;
 
   private final NamespaceClient namespace;
@@ -42,10 +42,10 @@ public final class Clones {
   }
 
   /**
-   * Gives a file that ends at an offset, or before it, what another has from there on.
+   * Clones the source's data from an offset onward into a file that ends at or before that offset.
    *
-   * @return how many bytes; 0 at the end of the original
-   * @throws RefusedException EOPNOTSUPP where they have to be read and written instead
+   * @return the number of bytes cloned; 0 at the end of the source
+   * @throws RefusedException EOPNOTSUPP if the data must be copied by reading and writing instead
    */
   public long copy(
       long originalHandle, long offset, long copyHandle, long copyOffset, long bytesMax)

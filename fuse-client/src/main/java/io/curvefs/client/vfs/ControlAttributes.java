@@ -6,35 +6,35 @@ import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Extended attributes of the mount's root, and a few of every inode, through which commands talk to
- * the mount process, wherever they run. Their names begin with {@code curvefs.}; they are not
- * stored and not listed.
+ * Virtual extended attributes through which commands communicate with the mount process, wherever
+ * they run. Most exist only on the mount's root, a few on every inode. Their names start with
+ * {@code curvefs.}; they are neither stored nor listed.
  */
 public interface ControlAttributes {
   String PREFIX = "curvefs.";
 
-  /** What begins so is of every inode, the others of the root alone. */
+  /** Attributes with this prefix exist on every inode; all others only on the root. */
   String ANYWHERE = PREFIX + "warmup.op";
 
-  /** Who asks. Only to be used until the call ends. */
+  /** The credentials of the calling process. Valid only until the call returns. */
   interface Asker {
     int uid();
 
-    /** Whether it is a member of the group, be it a supplementary one. */
+    /** Whether the caller is a member of the group, as its primary or a supplementary group. */
     boolean isIn(int gid);
   }
 
   /**
-   * The attribute's value now; null: there is no such attribute. The kernel has seen that the asker
-   * may read the inode.
+   * Returns the attribute's current value, or null if there is no such attribute. The kernel has
+   * already checked that the caller may read the inode.
    */
   @Nullable ByteString get(Asker asker, InodeId inode, String name) throws IOException;
 
   /**
-   * Carries out what setting the attribute stands for. The kernel has seen that the asker may write
-   * to the inode.
+   * Executes the command that setting the attribute represents. The kernel has already checked that
+   * the caller may write to the inode.
    *
-   * @return false: there is no such attribute
+   * @return false if there is no such attribute
    */
   boolean set(Asker asker, InodeId inode, String name, ByteString value) throws IOException;
 }

@@ -17,20 +17,21 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An open directory. Names come page by page in a fixed order; the offset of a name is its number
- * in the walk, "." and ".." first. A name keeps its number until the walk begins anew, so that
- * seekdir(3) leads back to the same place whatever was removed meanwhile. Names that are added or
- * removed meanwhile may or may not show, no other name is left out or shown twice. Thread-safe.
+ * An open directory. Entries are fetched page by page in a fixed order, and an entry's offset is
+ * its position in the listing, with "." and ".." first. An entry keeps its offset until the
+ * directory is rewound, so seekdir(3) returns to the same place even after removals. Entries added
+ * or removed during the listing may or may not appear; all others appear exactly once. Thread-safe.
  *
- * <p>Anybody may keep thousands of directories open: what can be asked for again is held softly.
+ * <p>Any process may keep thousands of directories open, so pages that can be refetched are softly
+ * referenced.
  */
 final class DirectoryStream {
   private static final int DOTS = 2;
 
-  /** Pages that are kept for who seeks back: some 130,000 names. */
+  /** The maximum number of pages cached for backward seeks: about 130,000 entries. */
   private static final int SOUGHT_MAX = 64;
 
-  /** How old the first page may be when it is read first. */
+  /** The maximum age of the prefetched first page at the first read. */
   private static final long BEGUN_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
@@ -46,36 +47,38 @@ final class DirectoryStream {
   private final VisitedPages visited = new VisitedPages();
 
   /**
-   * When the first page was asked for.
+   * The state when the first page was requested.
    *
-   * @param changes that this mount had made until then
+   * @param changes the directory's change counter at that time
    */
   private record Begun(long nanos, long changes) {}
 
-  /** Null: it has been read. */
+  /** Null once the first page has been read. */
   @GuardedBy("this")
   private @Nullable Begun begun;
 
   @GuardedBy("this")
   private SoftReference<Names> current = new SoftReference<>(null);
 
-  /** Pages that somebody has sought back to; as long as this mount changes no name here. */
+  /**
+   * Pages reloaded for backward seeks. Valid until this mount changes an entry in this directory.
+   */
   @GuardedBy("this")
   private final Map<VisitedPages.Page, SoftReference<Names>> sought = new HashMap<>();
 
   @GuardedBy("this")
   private long changesWhenSought;
 
-  /** Where the last answer has ended. */
+  /** The offset at which the last read ended. */
   @GuardedBy("this")
   private long readTo;
 
-  /** Names that were asked for. */
+  /** The fetched entries of one page. */
   private static final class Names {
-    /** Where they have their numbers. */
+    /** The page that defines their offsets. */
     final VisitedPages.Page page;
 
-    /** By number, counted from the first of the page; null is a name that is no more. */
+    /** The entries by position within the page; null for an entry that has been removed. */
     final @Nullable DirectoryEntry[] entries;
 
     Names(VisitedPages.Page page, @Nullable DirectoryEntry[] entries) {
@@ -94,9 +97,9 @@ final class DirectoryStream {
   }
 
   /**
-   * Asks for the first names, which the first {@link #read} finds then.
+   * Prefetches the first page for the first {@link #read}.
    *
-   * @throws RefusedException ESTALE when the directory was removed elsewhere
+   * @throws RefusedException ESTALE if another mount has removed the directory
    */
   synchronized void begin() throws RefusedException {
     Begun now = new Begun(System.nanoTime(), namespace.changesOf(directory));
@@ -105,7 +108,10 @@ final class DirectoryStream {
   }
 
   /**
-   * @param soughtMax names at most, unless it goes on where the last read has ended
+   * Passes the entries from an offset onward to the visitor.
+   *
+   * @param soughtMax the maximum number of entries after a seek; does not apply to a read that
+   *     starts at 0 or continues the last one
    */
   synchronized void read(long offset, int soughtMax, OpenDirectories.NameVisitor visitor)
       throws RefusedException {
@@ -117,7 +123,7 @@ final class DirectoryStream {
               && System.nanoTime() - begun.nanos < BEGUN_NANOS_MAX
               && begun.changes == namespace.changesOf(directory);
       if (!isNew) {
-        visited.clear(); // rewinddir(3) wants to see what is new
+        visited.clear(); // rewinddir(3) must show new entries
         current.clear();
         sought.clear();
       }
@@ -146,8 +152,8 @@ final class DirectoryStream {
   }
 
   /**
-   * What the walk has brought of an inode beside its name; null: it is old, or has changed here, or
-   * is not of this directory.
+   * Returns the attributes that the listing supplied for an entry, or null if they have expired,
+   * this mount has changed them, or the entry is "." or "..".
    */
   @Nullable Attributes attributes(ByteString name, InodeId inode) {
     return name.equals(DOT) || name.equals(DOT_DOT)
@@ -155,7 +161,10 @@ final class DirectoryStream {
         : namespace.listed(directory, name, inode, listing);
   }
 
-  /** Names of the page with this number, which becomes the current one; null: there are none. */
+  /**
+   * Makes the page that contains this entry number the current one and returns its entries, or null
+   * past the end.
+   */
   @GuardedBy("this")
   private @Nullable Names turnTo(long number) throws RefusedException {
     Names names = current.get();
@@ -188,7 +197,7 @@ final class DirectoryStream {
     return names;
   }
 
-  /** Asks for the names of a page again; together with new ones they may come in several parts. */
+  /** Refetches the entries of a page. This may take several requests if entries have been added. */
   private @Nullable DirectoryEntry[] reload(VisitedPages.Page page) throws RefusedException {
     VisitedPages.Places places = page.places();
     @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];

@@ -23,24 +23,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Locks of flock(2) and fcntl(2) that count on all hosts. A file that nobody locks costs nothing;
- * taking a lock, and letting go of it, are one request each. Thread-safe.
+ * Implements flock(2) and fcntl(2) locks that apply across all hosts. Files that are never locked
+ * incur no cost; acquiring and releasing a lock take one request each. Thread-safe.
  */
 public final class FileLocks implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(FileLocks.class);
 
   /**
-   * The kernel tells of a last close when close(2) has returned, and another thread hears of it: a
-   * lock that is in the way here may be gone in a moment. Looks are counted, rather than time,
-   * since what holds that thread up (a busy machine, a collection) holds them up too.
+   * How often to poll before failing on a local conflict. The kernel sends the release of a last
+   * close to another thread after close(2) has returned, so a conflicting lock may be about to
+   * disappear. The limit counts polls rather than time, because load or a GC pause that delays that
+   * thread delays the polls too.
    */
   private static final int RELEASE_LOOKS = 20;
 
   private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
   /**
-   * The same for a lock of flock(2) on another host, which programs mostly end by closing the file:
-   * pauses before it is asked for again.
+   * The pauses before retrying a flock(2) lock held on another host. Applications usually release
+   * such a lock by closing the file, which takes effect with the same delay.
    */
   private static final List<Integer> RELEASE_ELSEWHERE_MILLIS = List.of(10, 40);
 
@@ -53,8 +54,8 @@ public final class FileLocks implements AutoCloseable {
   private final LockWaits waits = new LockWaits(this);
 
   /**
-   * Dropping a page waits for the read or write that it is part of, and that for a request thread:
-   * so none of those drops any. Has no thread until pages are stale.
+   * Invalidates pages. An invalidation waits for reads and writes of the page, which in turn need a
+   * request thread, so request threads must not invalidate. Starts no thread until pages are stale.
    */
   private final ExecutorService dropping =
       Executors.newFixedThreadPool(DROPPING_THREADS, new DefaultThreadFactory("lock-pages", true));
@@ -67,7 +68,7 @@ public final class FileLocks implements AutoCloseable {
     this.seen = seen;
   }
 
-  /** A program that has asked for a lock; it is answered once, on any thread. */
+  /** A pending lock request. It is completed exactly once, on any thread. */
   public interface Waiter {
     boolean isInterrupted();
 
@@ -77,16 +78,18 @@ public final class FileLocks implements AutoCloseable {
   }
 
   /**
-   * @param dropped drops what the asking side has of a file, and returns when it has
+   * Sets the page invalidator.
+   *
+   * @param dropped drops the kernel's cached pages of a file and returns when that is done
    */
   public void tellStalePages(StalePages dropped) {
     pages = dropped;
   }
 
   /**
-   * Answers a program that has got its way, once nothing older than its lock is cached.
+   * Completes a successful lock request, after invalidating any cached data older than the lock.
    *
-   * @param now the file when the lock was taken; null: none was
+   * @param now the file's attributes when the lock was acquired; null if no lock was acquired
    */
   void grant(Waiter waiter, @Nullable Attributes now) {
     if (now == null || seen.isCurrent(now)) {
@@ -116,17 +119,17 @@ public final class FileLocks implements AutoCloseable {
     }
   }
 
-  /** Whether a program here has a lock of the file. */
+  /** Whether a process on this mount holds a lock on the file. */
   public boolean areHeldOn(InodeId inode) {
     return locked.containsKey(inode);
   }
 
   /**
-   * Takes a lock, changes one or lets go of one, without waiting for others. The waiter is answered
-   * unless this throws.
+   * Acquires, changes or releases a lock without waiting for other holders. The waiter is completed
+   * unless this method throws.
    *
-   * @param change without a session
-   * @throws RefusedException EAGAIN when another's is in the way
+   * @param change the lock change, without a session
+   * @throws RefusedException EAGAIN if another owner holds a conflicting lock
    */
   public void set(long handle, FileLock change, Waiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
@@ -154,9 +157,9 @@ public final class FileLocks implements AutoCloseable {
   }
 
   /**
-   * The same for a program that waits for others, which keeps no thread.
+   * Like {@link #set}, but waits for conflicting locks, without occupying a thread.
    *
-   * @throws RefusedException EDEADLK when owners here would wait for each other
+   * @throws RefusedException EDEADLK if owners on this mount would deadlock
    */
   public void await(long handle, FileLock change, Waiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
@@ -174,7 +177,8 @@ public final class FileLocks implements AutoCloseable {
   }
 
   /**
-   * {@link LockedFile#set} for a waiter, which does not queue behind the commit of a holder here.
+   * Calls {@link LockedFile#set} for a waiter. Fails fast on a local conflict instead of queuing
+   * behind the holder's commit.
    */
   @Nullable Attributes attempt(InodeId inode, long handle, FileLock change) throws IOException {
     if (!conflictsHere(inode, change).isEmpty() && !hasAny(inode, LockOwner.of(change))) {
@@ -183,7 +187,10 @@ public final class FileLocks implements AutoCloseable {
     return with(inode, file -> file.set(handle, change));
   }
 
-  /** F_GETLK: a lock that is in the way, without a pid if it is another host's; null: none is. */
+  /**
+   * Implements F_GETLK. Returns a conflicting lock, without a pid if another host holds it, or null
+   * if there is none.
+   */
   public @Nullable FileLock test(long handle, FileLock wanted) throws IOException {
     InodeId inode = files.use(handle).data.inode();
     tellOfLeaving(inode);
@@ -210,7 +217,7 @@ public final class FileLocks implements AutoCloseable {
     return file != null && file.held().stream().anyMatch(owner::has);
   }
 
-  /** A process closes a descriptor of the file, and with that lets go of its locks of fcntl(2). */
+  /** Releases a process's fcntl(2) locks when it closes any descriptor of the file. */
   public void closed(InodeId inode, long process) {
     LockedFile file = locked.get(inode);
     if (file != null && file.closedBy(new LockOwner(process, false))) {
@@ -218,7 +225,7 @@ public final class FileLocks implements AutoCloseable {
     }
   }
 
-  /** The last descriptor of a handle is closed. */
+  /** Releases a handle's locks when its last descriptor is closed. */
   void released(InodeId inode, long handle) {
     LockedFile file = locked.get(inode);
     if (file != null && file.released(handle)) {
@@ -273,7 +280,7 @@ public final class FileLocks implements AutoCloseable {
     }
   }
 
-  /** Locks themselves go with the session. */
+  /** Stops the threads. The locks themselves are released when the session ends. */
   @Override
   public void close() {
     waits.close();

@@ -15,11 +15,11 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /**
- * Which parts of files take space: fallocate(2), and holes for lseek(2). In a bucket space is only
- * counted; on volumes it is set aside by writing zeros into holes. Thread-safe.
+ * Implements fallocate(2) and the hole search of lseek(2). On object storage, preallocated space is
+ * only accounted for; on volumes it is allocated by writing zeros into holes. Thread-safe.
  */
 public final class FileSpace {
-  /** Tries to make a file longer that other mounts change all the time. */
+  /** The maximum number of retries to extend a file that other mounts keep changing. */
   private static final int ALLOCATIONS_MAX = 100;
 
   private static final ByteBuffer ZEROS = ByteBuffer.allocate(128 << 10).asReadOnlyBuffer();
@@ -44,9 +44,9 @@ public final class FileSpace {
   }
 
   /**
-   * posix_fallocate(3), and fallocate(2) without a mode or with FALLOC_FL_KEEP_SIZE.
+   * Implements posix_fallocate(3), and fallocate(2) with mode 0 or FALLOC_FL_KEEP_SIZE.
    *
-   * @throws RefusedException EOPNOTSUPP for blocks on volumes that would lie behind the end
+   * @throws RefusedException EOPNOTSUPP on volumes, if the blocks would be past the end of the file
    */
   public void allocate(long handle, long offset, long length, boolean keepLength)
       throws IOException {
@@ -134,7 +134,10 @@ public final class FileSpace {
     }
   }
 
-  /** Writes zeros where there are no blocks. When there is no room, the file keeps its length. */
+  /**
+   * Writes zeros into the holes of a range. If space runs out, the file's previous length is
+   * restored.
+   */
   private void fill(OpenFiles.FileHandle open, long begin, long end) throws IOException {
     FileContent file = open.data;
     open.flush();
@@ -166,7 +169,7 @@ public final class FileSpace {
     return SetAttributes.newBuilder().setInode(file.inode().value()).setLength(length);
   }
 
-  /** All that metaservers of earlier versions can do. */
+  /** Only extends the file, which is all that older metaservers support. */
   private void lengthen(FileContent file, long end) throws IOException {
     SetAttributes.Builder set = length(file, end);
     for (int tries = 0; ; tries++) {
@@ -185,7 +188,10 @@ public final class FileSpace {
     }
   }
 
-  /** Changes one version only: another mount may make the file longer meanwhile. */
+  /**
+   * Extends the file conditionally on its current version, because another mount may extend it
+   * concurrently.
+   */
   private Attributes lengthened(SetAttributes.Builder set) throws RefusedException {
     Attributes now = namespace.freshAttributes(new InodeId(set.getInode()));
     if (now.length() >= set.getLength()) {
@@ -196,9 +202,10 @@ public final class FileSpace {
   }
 
   /**
-   * lseek(2) with SEEK_HOLE or SEEK_DATA. What is written here is committed first.
+   * Implements lseek(2) with SEEK_HOLE or SEEK_DATA. Commits this mount's dirty data first.
    *
-   * @throws RefusedException ENXIO at or behind the end, and where no data follows
+   * @throws RefusedException ENXIO at or past the end of the file, or if SEEK_DATA finds no more
+   *     data
    */
   public long seek(InodeId inode, long offset, boolean toHole) throws IOException {
     if (offset < 0 || offset >= Layout.FILE_BYTES_MAX) {

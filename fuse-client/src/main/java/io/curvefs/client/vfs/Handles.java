@@ -7,9 +7,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Numbers for open things, as a front end hands them out. Thread-safe.
+ * Maps numeric handles to open files or directories. Thread-safe.
  *
- * @param <T> the open things
+ * @param <T> the type of the open objects
  */
 final class Handles<T> {
   private final Map<Long, T> open = new ConcurrentHashMap<>();

@@ -14,23 +14,24 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 
-/** Where a file has bytes and where it has holes, as far as they are committed. For one thread. */
+/** Finds the data ranges and holes in the committed content of a file. Not thread-safe. */
 final class Holes {
   /**
-   * Holes are whole blocks, as on local file systems, though a bucket knows them to the byte. GNU
-   * tar relies on it: other readers get wrong bytes from an archive of pieces that are not.
+   * Holes are reported in whole blocks, as on local file systems, although object storage tracks
+   * them to the byte. GNU tar relies on this: other programs extract wrong data from an archive
+   * with unaligned sparse regions.
    */
   private static final long BLOCK_BYTES = VolumeLayout.BLOCK_BYTES;
 
   private static final int CHUNKS_MIN = 16;
 
-  /** Metaservers answer for no more. */
+  /** The most chunks that a metaserver returns per request. */
   private static final int CHUNKS_MAX = 1024;
 
   private final NamespaceClient namespace;
   private final InodeId inode;
 
-  /** Where bytes begin, to where they end, of the chunks that were asked for last. */
+  /** The data ranges of the most recently fetched chunks, from start offset to end offset. */
   private final NavigableMap<Long, Long> data = new TreeMap<>();
 
   private long knownEnd;
@@ -38,7 +39,9 @@ final class Holes {
   private long length;
 
   /**
-   * @param from where is looked first; later only further on
+   * Fetches the first chunks.
+   *
+   * @param from the first offset to search; later searches may only move forward
    */
   Holes(NamespaceClient namespace, InodeId inode, long from) throws RefusedException {
     this.namespace = namespace;
@@ -50,7 +53,10 @@ final class Holes {
     return length;
   }
 
-  /** The first byte from an offset on that is no hole; {@code end}, if none is before that. */
+  /**
+   * Returns the first data offset at or after {@code offset}, or {@code end} if there is none
+   * before that.
+   */
   long nextData(long offset, long end) throws RefusedException {
     for (long at = offset; at < Math.min(end, length); at = knownEnd) {
       if (endOfData(at) > at) {
@@ -65,8 +71,8 @@ final class Holes {
   }
 
   /**
-   * The first byte from an offset on that is a hole, or behind the file; {@code end}, if none is
-   * before that.
+   * Returns the first offset at or after {@code offset} that is in a hole or past the end of the
+   * file, or {@code end} if there is none before that.
    */
   long nextHole(long offset, long end) throws RefusedException {
     long at = offset;
@@ -104,7 +110,10 @@ final class Holes {
     }
   }
 
-  /** Pieces come in order: of those that share a block, the last reaches furthest. */
+  /**
+   * Adds an extent. Extents arrive in order, so of those that share a block, the last extends
+   * furthest.
+   */
   private void add(long begin, long bytes) {
     data.put(begin & -BLOCK_BYTES, (begin + bytes + BLOCK_BYTES - 1) & -BLOCK_BYTES);
   }

@@ -17,9 +17,9 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The directory entries that the kernel may have used for a path walk that is still in progress.
- * The kernel opens a file by inode number, so only this record tells by which names it got there.
- * Thread-safe; {@link #leadingTo} takes no lock.
+ * Tracks the directory entries that the kernel may have used for a path walk that is still in
+ * progress. The kernel opens a file by inode number, so only this record shows which names it
+ * resolved. Thread-safe; {@link #leadingTo} takes no lock.
  */
 final class KernelDentries {
   /** How long after a path walk its open request may still arrive. */
@@ -38,7 +38,10 @@ final class KernelDentries {
   @GuardedBy("this")
   private final Deque<Dentry> byAge = new ArrayDeque<>();
 
-  /** A name in a directory. Hashed by hand: a record's generated methods are slow at first. */
+  /**
+   * A name in a directory. Implements equals and hashCode explicitly, because a record's generated
+   * methods are slow until warmed up.
+   */
   record Name(InodeId parent, ByteString name) {
     @Override
     public int hashCode() {
@@ -86,6 +89,8 @@ final class KernelDentries {
   }
 
   /**
+   * Creates an empty tracker.
+   *
    * @param timeout how long the kernel caches an entry
    * @param sizeMax beyond this many entries the oldest are no longer tracked
    */

@@ -4,10 +4,10 @@ import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 
 /**
- * Whose a lock is on this host.
+ * The owner of a lock on this host.
  *
- * @param number of a process or an open file, as the asking side names it
- * @param isFlock whether it locks by flock(2) rather than fcntl(2)
+ * @param number the kernel's id of the process or open file
+ * @param isFlock whether it locks with flock(2) rather than fcntl(2)
  */
 record LockOwner(long number, boolean isFlock) {
   static LockOwner of(FileLock lock) {
@@ -18,7 +18,7 @@ record LockOwner(long number, boolean isFlock) {
     return of(lock).equals(this);
   }
 
-  /** The change by which it lets go of all. */
+  /** Returns the lock change that releases all of this owner's locks. */
   FileLock unlock() {
     return FileLock.newBuilder().setOwner(number).setFlock(isFlock).setLast(LockList.END).build();
   }

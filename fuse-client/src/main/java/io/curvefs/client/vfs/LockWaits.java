@@ -23,9 +23,10 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Programs that wait for locks. Their requests are retried at once when a lock is released here,
- * and with a growing pause for those of other hosts, which costs a request and no raft entry. The
- * timer never waits for a metaserver, so it notices signals during an outage too. Thread-safe.
+ * Queues blocking lock requests. They are retried immediately when a lock is released on this
+ * mount, and with exponential backoff for locks held by other hosts; such a retry costs a request
+ * but no Raft log entry. The timer never waits for a metaserver, so it also detects signals during
+ * an outage. Thread-safe.
  */
 final class LockWaits implements AutoCloseable {
   /** The longest delay bounds how late a lock released by another host, or a signal, is noticed. */
@@ -39,7 +40,7 @@ final class LockWaits implements AutoCloseable {
 
   private final FileLocks locks;
 
-  /** Has no thread until somebody waits. */
+  /** Starts no thread until a request waits. */
   private final ScheduledExecutorService thread =
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("lock-waits", true));
 
@@ -51,11 +52,14 @@ final class LockWaits implements AutoCloseable {
   @GuardedBy("this")
   private final Map<InodeId, Boolean> retrying = new HashMap<>();
 
-  /** Waits whose request is in flight: only its reply may end them. */
+  /** Waits whose request is in flight. Only the reply may complete them. */
   @GuardedBy("this")
   private final Set<Wait> inFlight = new HashSet<>();
 
-  /** By file, in the order in which they came. A round is to come for each file that is here. */
+  /**
+   * The waits of each file, in arrival order. A retry round is scheduled for every file in this
+   * map.
+   */
   @GuardedBy("this")
   private final Map<InodeId, List<Wait>> waits = new HashMap<>();
 
@@ -81,7 +85,8 @@ final class LockWaits implements AutoCloseable {
   }
 
   /**
-   * Whether a wait is for an owner, or for one that waits for it. Other hosts are not looked at.
+   * Whether a wait is blocked by an owner, directly or transitively. Other hosts are not
+   * considered.
    */
   @GuardedBy("this")
   private boolean leadsTo(LockOwner owner, Wait wait, Set<LockOwner> passed) {
@@ -101,14 +106,14 @@ final class LockWaits implements AutoCloseable {
     return false;
   }
 
-  /** A lock of the file has gone here. */
+  /** Retries the file's waiters after a lock was released on this mount. */
   synchronized void wake(InodeId inode) {
     if (waits.containsKey(inode) && retrying.replace(inode, true) == null) {
       retry(inode);
     }
   }
 
-  /** Does again what has failed. */
+  /** Retries failed work after a delay. */
   void later(Runnable work) {
     run(() -> request(work), AGAIN_MILLIS);
   }
@@ -155,7 +160,7 @@ final class LockWaits implements AutoCloseable {
     try {
       requests.execute(work);
     } catch (RejectedExecutionException e) {
-      // The mount has ended, and nobody waits any more.
+      // The mount has shut down, so there are no more waiters.
     }
   }
 
@@ -163,7 +168,7 @@ final class LockWaits implements AutoCloseable {
     try {
       thread.schedule(work, pauseMillis, TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException e) {
-      // The mount has ended, and nobody waits any more.
+      // The mount has shut down, so there are no more waiters.
     }
   }
 
@@ -173,7 +178,8 @@ final class LockWaits implements AutoCloseable {
       if (!begin(wait)) {
         continue;
       }
-      // What one was refused, another that has nothing would be too.
+      // If one waiter was rejected, the same request from another owner that holds no locks would
+      // be rejected too.
       FileLock anybodys = wait.lock.toBuilder().clearOwner().clearPid().build();
       try {
         if (wait.waiter.isInterrupted()) {
@@ -199,7 +205,10 @@ final class LockWaits implements AutoCloseable {
     return List.copyOf(waits.getOrDefault(inode, List.of()));
   }
 
-  /** Gives the caller the sole right to end a wait; false: it has ended, or is in flight. */
+  /**
+   * Gives the caller the exclusive right to complete a wait. Returns false if it is already
+   * completed or in flight.
+   */
   private synchronized boolean begin(Wait wait) {
     return waits.getOrDefault(wait.inode, List.of()).contains(wait) && inFlight.add(wait);
   }

@@ -24,10 +24,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The locks that programs on this host have of one file, as the metaservers know them. A lock
- * orders what hosts see: what was written is committed before it is let go of, and who gets it has
- * nothing older in any cache. Thread-safe; its monitor is held over requests, so that they keep
- * their order.
+ * The locks that processes on this host hold on one file, as recorded by the metaservers. Locks
+ * also order visibility between hosts: written data is committed before a lock is released, and the
+ * next holder has no older data in any cache. Thread-safe; the monitor is held during requests to
+ * keep them in order.
  */
 final class LockedFile {
   private static final Logger log = LoggerFactory.getLogger(LockedFile.class);
@@ -46,13 +46,13 @@ final class LockedFile {
   @GuardedBy("this")
   private final List<LockClaim> claims = new ArrayList<>();
 
-  /** The handle through which each owner has locked last. */
+  /** The handle through which each owner last took a lock. */
   private final Map<LockOwner, Long> handles = new ConcurrentHashMap<>();
 
-  /** Owners that are gone, of whom the metaservers have not been told yet. */
+  /** Owners that have closed the file and whose locks are not yet released at the metaservers. */
   private final Set<LockOwner> leaving = ConcurrentHashMap.newKeySet();
 
-  /** Threads that work with this; guarded by the map that has it. */
+  /** Number of threads using this object; guarded by the map that contains it. */
   int users;
 
   LockedFile(InodeId inode, NamespaceClient namespace, OpenFiles files) {
@@ -65,7 +65,7 @@ final class LockedFile {
     return held;
   }
 
-  /** Locks of other owners here that are in the way. */
+  /** Returns the locks of other local owners that conflict with {@code wanted}. */
   List<FileLock> conflicts(FileLock wanted) {
     LockOwner owner = LockOwner.of(wanted);
     return held.stream()
@@ -74,15 +74,16 @@ final class LockedFile {
   }
 
   /**
-   * Takes a lock, changes one or lets go of one.
+   * Acquires, changes or releases a lock.
    *
-   * @return the file when the lock was taken; null: none was
-   * @throws RefusedException EAGAIN when another's is in the way; EIO when the owner's are lost
+   * @return the file's attributes when the lock was acquired, or null if none was acquired
+   * @throws RefusedException EAGAIN if another owner's lock conflicts; EIO if this owner's locks
+   *     are lost
    */
   synchronized @Nullable Attributes set(long handle, FileLock change) throws IOException {
     LockOwner owner = LockOwner.of(change);
-    // First: the owner's last handle may be released only now, and must not take this lock along.
-    // The kernel gives the number of a closed file to the next that is opened.
+    // Record the handle first: the owner's previous handle may be released only now, and must not
+    // release this lock with it. The kernel reuses the id of a closed file for the next one opened.
     handles.put(owner, handle);
     try {
       letGoOfLeaving();
@@ -109,7 +110,7 @@ final class LockedFile {
       return send(change, own);
     } catch (RefusedException e) {
       if (e.refusal() == Refusal.EAGAIN && owner.isFlock() && own != null) {
-        send(owner.unlock(), own); // flock(2) does so first: two who upgrade do not wait for ever
+        send(owner.unlock(), own); // as in flock(2): avoids deadlock between two upgraders
       }
       throw e;
     }
@@ -120,7 +121,9 @@ final class LockedFile {
   }
 
   /**
-   * @param own one that the owner has; null: it has none
+   * Sends a lock change, after committing written data where needed.
+   *
+   * @param own a lock that the owner holds, or null if it holds none
    */
   @GuardedBy("this")
   @CanIgnoreReturnValue
@@ -138,10 +141,10 @@ final class LockedFile {
       if (held.stream()
           .anyMatch(
               other -> other.getType() == FileLock.Type.EXCLUSIVE && isWeakened(other, change))) {
-        files.awaitSeen(); // a lock file stands for others
+        files.awaitSeen(); // a lock file protects other files too
       }
     } else if (change.getType() == FileLock.Type.EXCLUSIVE && fence() == null) {
-      files.drain(inode); // what was written before the lock is not to be lost with it
+      files.drain(inode); // data written before the lock must not be lost with the lock
     }
     Attributes now;
     try {
@@ -150,7 +153,7 @@ final class LockedFile {
       throw e.refusal() == Refusal.BAD_REQUEST ? new RefusedException(Refusal.ENOLCK) : e;
     }
     if (dropped != null) {
-      throw dropped; // only now: few programs try again to let go
+      throw dropped; // deferred until now: few programs retry an unlock
     }
     return change.getType() == FileLock.Type.NONE ? null : now;
   }
@@ -212,9 +215,9 @@ final class LockedFile {
   }
 
   /**
-   * Returns once nothing that was written can reach the file later.
+   * Waits until no data written so far can reach the file later.
    *
-   * @return why it is lost; null: it is committed
+   * @return the error that caused the data to be dropped, or null if it was committed
    */
   private @Nullable IOException commitOrDrop() throws IOException {
     try {
@@ -229,7 +232,10 @@ final class LockedFile {
     }
   }
 
-  /** Whether others may come to read, or to write, where they could not so far. */
+  /**
+   * Whether the change downgrades or releases part of a lock, allowing other owners to read or
+   * write.
+   */
   private static boolean isWeakened(FileLock other, FileLock change) {
     return LockOwner.of(change).has(other)
         && other.getTypeValue() > change.getTypeValue()
@@ -257,7 +263,7 @@ final class LockedFile {
     }
   }
 
-  /** The oldest claim with an exclusive lock; null: there is none. */
+  /** Returns the oldest claim with an exclusive lock, or null if there is none. */
   @GuardedBy("this")
   private @Nullable LockClaim fence() {
     for (FileLock lock : held) {
@@ -268,12 +274,15 @@ final class LockedFile {
     return null;
   }
 
-  /** A process has closed the file; says whether it had locks. */
+  /** Records that a process closed the file, and returns whether it held locks. */
   boolean closedBy(LockOwner owner) {
     return leaves(owner, any -> true);
   }
 
-  /** The last descriptor of a handle is closed; says whether locks were taken through it. */
+  /**
+   * Records that a handle's last descriptor was closed, and returns whether locks were taken
+   * through it.
+   */
   boolean released(long handle) {
     boolean any = false;
     for (LockOwner owner : List.copyOf(handles.keySet())) {
@@ -282,7 +291,10 @@ final class LockedFile {
     return any;
   }
 
-  /** In one step, so that {@link #set} comes before it or finds the owner leaving. */
+  /**
+   * Marks the owner as departed atomically, so that {@link #set} either runs first or sees the
+   * mark.
+   */
   private boolean leaves(LockOwner owner, LongPredicate isClosed) {
     boolean[] left = {false};
     handles.computeIfPresent(
@@ -299,8 +311,7 @@ final class LockedFile {
   }
 
   /**
-   * Lets go of the locks of owners that are gone. Those for which that fails stay for the next
-   * call.
+   * Releases the locks of departed owners. Owners whose release fails are retried by the next call.
    */
   synchronized void letGoOfLeaving() throws IOException {
     for (LockOwner owner : List.copyOf(leaving)) {

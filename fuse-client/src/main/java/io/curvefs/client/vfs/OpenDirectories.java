@@ -14,7 +14,8 @@ import org.jspecify.annotations.Nullable;
 /** Open directories and their handles. Thread-safe. */
 public final class OpenDirectories {
   /**
-   * Names with attributes behind a seek: mostly one is wanted, and each costs the kernel an inode.
+   * Number of entries returned with attributes after a seek. Usually only one is needed, and each
+   * costs the kernel an inode.
    */
   private static final int SOUGHT_NAMES = 4;
 
@@ -46,42 +47,46 @@ public final class OpenDirectories {
     boolean top = directory.equals(root) || attributes.parent() == 0;
     InodeId parent = top ? directory : new InodeId(attributes.parent());
     DirectoryStream stream = new DirectoryStream(namespace, siblings, directory, parent);
-    stream.begin(); // here the asking side can still look the name up again
+    stream.begin(); // at this point the kernel can still retry the lookup
     return streams.add(stream);
   }
 
-  /** Takes names until it is full. */
+  /** Receives directory entries until its buffer is full. */
   @FunctionalInterface
   public interface NameVisitor {
     /**
-     * @param next offset to go on from behind this name
-     * @return false when there was no room for this one
+     * Receives one entry.
+     *
+     * @param next the offset at which to resume after this entry
+     * @return false if the entry did not fit
      */
     boolean visit(ByteString name, InodeId inode, FileType type, long next);
   }
 
   /**
-   * Walks on through a directory.
+   * Reads the next entries of a directory.
    *
-   * @param offset 0 to begin (anew), else what a name brought as {@code next}
+   * @param offset 0 to start from the beginning, otherwise the {@code next} value of an earlier
+   *     entry
    */
   public void read(long handle, long offset, NameVisitor visitor) throws RefusedException {
     streams.get(handle).read(offset, Integer.MAX_VALUE, visitor);
   }
 
-  /** Takes names with their attributes until it is full. */
+  /** Receives directory entries with their attributes until its buffer is full. */
   @FunctionalInterface
   public interface EntryVisitor {
     /**
-     * As {@link NameVisitor#visit}.
+     * Like {@link NameVisitor#visit}, with attributes.
      *
-     * @param attributes as {@link Vfs#attributes} would answer; null: it is to be asked
+     * @param attributes what {@link Vfs#attributes} would return, or null if the caller must
+     *     request them separately
      */
     boolean visit(
         ByteString name, InodeId inode, FileType type, long next, @Nullable Attributes attributes);
   }
 
-  /** As {@link #read}, for who will want the attributes too. */
+  /** Like {@link #read}, but also returns attributes (readdirplus). */
   public void readWithAttributes(long handle, long offset, EntryVisitor visitor)
       throws RefusedException {
     DirectoryStream stream = streams.get(handle);
@@ -98,9 +103,10 @@ public final class OpenDirectories {
         });
   }
 
-  /** As {@link Vfs#attributes}, beside a name that a listing has brought. */
+  /** Like {@link Vfs#attributes}, for an entry returned by a listing. */
   private @Nullable Attributes attributes(DirectoryStream stream, ByteString name, InodeId inode) {
-    FileContent open = files.find(inode); // before: else it may be closed with another length since
+    // first, or the file could be closed with a new length in between
+    FileContent open = files.find(inode);
     Attributes listed = stream.attributes(name, inode);
     if (listed == null || open == null) {
       return listed;
@@ -108,7 +114,7 @@ public final class OpenDirectories {
     try {
       return open.withUncommitted(() -> namespace.attributes(inode));
     } catch (RefusedException e) {
-      return null; // whoever looks closer is told why
+      return null; // a later lookup reports the error
     }
   }
 

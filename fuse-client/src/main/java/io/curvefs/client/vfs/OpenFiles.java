@@ -22,7 +22,9 @@ import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
 
-/** Open files and their handles: all handles of a file share its bytes. Thread-safe. */
+/**
+ * Open files and their handles. All handles of a file share one {@link FileContent}. Thread-safe.
+ */
 final class OpenFiles {
   private final NamespaceClient namespace;
   private final Contents data;
@@ -38,13 +40,15 @@ final class OpenFiles {
     final FileContent data;
     int handles;
 
-    /** Those that have written. */
+    /** Handles that have written to the file. */
     final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
 
-    /** Of the last file that was opened with this id, see {@link Attributes#born}. */
+    /**
+     * Generation of the file most recently opened with this inode id; see {@link Attributes#born}.
+     */
     volatile int born;
 
-    /** Shared by writes; who fills holes with zeros has it alone. */
+    /** Held shared by writes, and exclusively while holes are filled with zeros. */
     final ReadWriteLock writing = new ReentrantReadWriteLock();
 
     Shared(FileContent data) {
@@ -57,12 +61,12 @@ final class OpenFiles {
     void run() throws IOException;
   }
 
-  /** One open(2). */
+  /** The state of one open(2) call. */
   static final class FileHandle {
     final FileContent data;
     final ReadStream stream;
 
-    /** Data version that it was opened at. */
+    /** The file's data version at open. */
     final long version;
 
     private final Shared file;
@@ -71,10 +75,16 @@ final class OpenFiles {
     private final AtomicBoolean used = new AtomicBoolean();
     private final AtomicBoolean read = new AtomicBoolean();
 
-    /** The content's turn when this began to write; negative: it has not. */
+    /**
+     * The file's {@link FileContent#turn} at this handle's first write; negative if it has not
+     * written.
+     */
     private final AtomicLong writesSince = new AtomicLong(-1);
 
-    /** Since it was last closed; processes may have copies. */
+    /**
+     * Whether the handle was written since its last close(2); other processes may hold duplicate
+     * descriptors.
+     */
     private final AtomicBoolean written = new AtomicBoolean();
 
     /** The file's {@link FileContent#failures} at the open. */
@@ -92,7 +102,7 @@ final class OpenFiles {
       this.failuresAtOpen = data.failures();
     }
 
-    /** True once: for the first read. */
+    /** Returns true exactly once, for the first read. */
     boolean beginsToRead() {
       return !read.get() && read.compareAndSet(false, true);
     }
@@ -107,7 +117,7 @@ final class OpenFiles {
       }
     }
 
-    /** Returns once everything is durable. */
+    /** Blocks until all written data is durable. */
     void flush() throws IOException {
       flush(data::flush);
     }
@@ -124,10 +134,10 @@ final class OpenFiles {
         file.writing.readLock().unlock();
       }
       closeFailed = false;
-      written.set(true); // now: a copy may have been closed meanwhile
+      written.set(true); // after the write: a duplicate descriptor may have been closed meanwhile
     }
 
-    /** Does something while nobody else here writes to the file. */
+    /** Runs an action while all other writes of this mount to the file are blocked. */
     void alone(Work work) throws IOException {
       file.writing.writeLock().lock();
       try {
@@ -137,7 +147,7 @@ final class OpenFiles {
       }
     }
 
-    /** The same for close(2), also of a copy that another process has. */
+    /** Flushes for close(2), including the close of a duplicate descriptor in another process. */
     void closing() throws IOException {
       boolean wrote = written.getAndSet(false);
       try {
@@ -168,7 +178,7 @@ final class OpenFiles {
     listener = newListener;
   }
 
-  /** A handle of a file that the metaserver knows to be open. */
+  /** Creates a handle for a file that is already registered as open at the metaserver. */
   long add(NamespaceClient.Opened opened) {
     Shared shared;
     synchronized (this) {
@@ -188,8 +198,10 @@ final class OpenFiles {
   }
 
   /**
-   * @throws RefusedException ESTALE when its inode is another file since the metadata was put back
-   *     from a copy
+   * Returns the open file for a handle.
+   *
+   * @throws RefusedException ESTALE if its inode id denotes a different file since the metadata was
+   *     restored from a backup
    */
   FileHandle get(long handle) throws RefusedException {
     FileHandle found = handles.get(handle);
@@ -203,7 +215,10 @@ final class OpenFiles {
     return found;
   }
 
-  /** As {@link #get}, for a request that shows that whoever opened the file has heard so. */
+  /**
+   * Like {@link #get}, for a request that proves that the kernel has received the response to the
+   * open.
+   */
   FileHandle use(long handle) throws RefusedException {
     FileHandle open = get(handle);
     if (!open.used.get() && open.used.compareAndSet(false, true)) {
@@ -212,12 +227,15 @@ final class OpenFiles {
     return open;
   }
 
-  /** The file's bytes, when it is open here, or has some that are not committed. */
+  /**
+   * Returns the file's I/O object if the file is open in this mount or has uncommitted data,
+   * otherwise null.
+   */
   @Nullable FileContent find(InodeId inode) {
     return data.find(inode);
   }
 
-  /** Returns once others can see what was written to a file here. */
+  /** Blocks until the data that this mount wrote to a file is visible to other mounts. */
   void drain(InodeId inode) throws IOException {
     FileContent file = find(inode);
     if (file != null) {
@@ -246,7 +264,7 @@ final class OpenFiles {
     data.awaitSeen();
   }
 
-  /** Does something to a file's bytes, be it open or not. */
+  /** Runs an action on a file's I/O object, whether or not the file is open. */
   <T> T withContent(InodeId inode, ContentWork<T> work) throws IOException {
     FileContent file = data.open(inode);
     try {
@@ -256,13 +274,13 @@ final class OpenFiles {
     }
   }
 
-  /** What is done to a file's bytes. */
+  /** An action on a file's I/O object. */
   @FunctionalInterface
   interface ContentWork<T> {
     T on(FileContent file) throws IOException;
   }
 
-  /** Whether files may have bytes that are not committed: open ones, or closed ones. */
+  /** Whether any file, open or closed, may have uncommitted data. */
   boolean mayHaveUncommitted() {
     synchronized (this) {
       if (!files.isEmpty()) {
@@ -272,7 +290,7 @@ final class OpenFiles {
     return data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
   }
 
-  /** Files with bytes that nobody else can see yet. */
+  /** Returns the number of open files with dirty data. */
   int dirty() {
     List<Shared> open;
     synchronized (this) {
@@ -282,8 +300,8 @@ final class OpenFiles {
   }
 
   /**
-   * Ends a handle, and flushes unless its close has just failed to. What is still dirty after the
-   * last handle is dropped.
+   * Releases a handle, flushing first unless its close has just failed to flush. Data that is still
+   * dirty after the last handle is released is dropped.
    */
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);

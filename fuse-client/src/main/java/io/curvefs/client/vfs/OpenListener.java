@@ -2,7 +2,10 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.id.InodeId;
 
-/** Hears of who reads what. Called within the open and the close: must not block. */
+/**
+ * Receives file open and close events. Called synchronously during open and close, so it must not
+ * block.
+ */
 public interface OpenListener {
   /** A handle of the file was opened. */
   void opened(InodeId inode);

@@ -35,7 +35,7 @@ public final class PathResolver {
   /** NAME_MAX of Linux. */
   private static final int NAME_BYTES_MAX = 255;
 
-  /** Attempts to find a file that other mounts replace all the time. */
+  /** Maximum lookup attempts for a file that other mounts keep replacing. */
   private static final int LOOKUPS_MAX = 100;
 
   private final NamespaceClient namespace;
@@ -44,7 +44,7 @@ public final class PathResolver {
   private volatile long retryPeriodEnd = System.nanoTime();
   private volatile @Nullable Kernel kernel;
 
-  /** Attributes as this mount shows them. */
+  /** Supplies attributes as this mount reports them. */
   @FunctionalInterface
   interface AttributeSource {
     Attributes attributes(InodeId inode) throws RefusedException;
@@ -80,7 +80,7 @@ public final class PathResolver {
     }
   }
 
-  /** The inode that a name leads to, possibly from the cache. */
+  /** Returns the inode that a name resolves to, possibly from the cache. */
   InodeId child(InodeId parent, ByteString name) throws RefusedException {
     if (name.size() > NAME_BYTES_MAX) {
       throw new RefusedException(Refusal.ENAMETOOLONG);
@@ -220,9 +220,10 @@ public final class PathResolver {
   }
 
   /**
-   * The retry can rightly reach the same inode: by its new name, from a working directory or
-   * through /proc/PID/fd. It must not fail again, while other callers that used the stale entry
-   * still have to. A caller without a thread id waits until the entry is no longer checked.
+   * Lets the kernel's retry pass validation. The retry can legitimately reach the same inode: by
+   * its new name, from a working directory or through /proc/PID/fd. It must not fail again, while
+   * other callers that used the stale entry must still fail. A caller without a thread id waits
+   * until the entry is no longer checked.
    */
   private static void letRetryPass(KernelDentries dentries, Dentry dentry, int thread) {
     if (thread != 0) {

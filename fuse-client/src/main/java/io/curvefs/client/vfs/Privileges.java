@@ -3,9 +3,9 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.meta.Attributes;
 
 /**
- * The bits setuid and setgid, which lend whoever runs a program the rights of its owner or group.
- * They go when somebody else changes the file, and with each new owner, as Linux has it for its own
- * file systems (setattr_should_drop_suidgid).
+ * Clears the setuid and setgid bits, which run a program with the rights of its owner or group.
+ * They are cleared when an unprivileged user modifies the file and on every change of owner, as
+ * Linux does for local file systems (setattr_should_drop_suidgid).
  */
 final class Privileges {
   private static final int SETUID = 04000;
@@ -15,8 +15,9 @@ final class Privileges {
   private Privileges() {}
 
   /**
-   * The mode of a file that somebody has changed who may not leave them as they are. Where the
-   * group cannot run the file setgid lends nothing, and stays for its members.
+   * Returns a file's mode after a modification by a caller that may not preserve these bits.
+   * Without group execute permission setgid grants nothing, and is kept if the caller is root or in
+   * the group.
    */
   static int without(Attributes file, ControlAttributes.Asker asker) {
     int mode = file.mode();

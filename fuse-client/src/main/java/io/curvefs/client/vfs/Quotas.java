@@ -26,17 +26,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps what this mount writes and creates within the quotas of its trees. It adds its own growth
- * to what the metaservers have counted, and asks them again each second while it grows, and before
- * it refuses. So it misses what other mounts have committed within a second, or not yet. Nothing is
- * asked outside of trees with a quota. Thread-safe.
+ * Enforces directory quotas on this mount's writes and creates. Adds local growth to the usage
+ * reported by the metaservers, and refreshes that usage every second while it grows and before
+ * rejecting an operation. It therefore misses data that other mounts committed within the last
+ * second or have not committed yet. Sends no requests outside trees with a quota. Thread-safe.
  */
 final class Quotas {
   private static final Logger log = LoggerFactory.getLogger(Quotas.class);
 
   private static final long FRESH_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-  /** Writes go on with the last figures while a raft group does not answer. */
+  /**
+   * Timeout of a usage query. Writes continue with the last known usage while a Raft group is
+   * unresponsive.
+   */
   private static final Duration ASK_MAX = Duration.ofSeconds(2);
 
   private static final int TREES_MAX = 10_000;
@@ -52,12 +55,12 @@ final class Quotas {
     this.nanoTime = nanoTime;
   }
 
-  /** An inode is about to be made in a directory. */
+  /** Charges an inode that is about to be created in a directory. */
   void create(InodeId parent) throws RefusedException {
     take(treesOf(parent), 0, 1, null);
   }
 
-  /** A file is about to reach to there, if it does not yet. */
+  /** Charges a file's growth, if any, before it is extended to {@code end}. */
   void lengthen(FileContent file, long end) throws RefusedException {
     List<Long> counting = treesOf(file.inode());
     if (!counting.isEmpty()) {
@@ -69,7 +72,8 @@ final class Quotas {
   }
 
   /**
-   * A name is about to go into another directory. What a moved directory has is counted afterwards.
+   * Charges an entry that is about to move to another directory. The contents of a moved directory
+   * are counted afterwards.
    */
   void move(InodeId parent, ByteString name, InodeId newParent) throws RefusedException {
     List<Long> entered = new ArrayList<>(treesOf(newParent));
@@ -80,7 +84,10 @@ final class Quotas {
     }
   }
 
-  /** The kernel may keep an inode, and a program a file, longer than this mount its attributes. */
+  /**
+   * Returns the quota directories that cover an inode. The inode may be gone: the kernel or a
+   * process can hold it longer than this mount caches its attributes.
+   */
   private List<Long> treesOf(InodeId inode) throws RefusedException {
     try {
       return namespace.lastKnown(inode).extras().getTreesList();
@@ -88,7 +95,7 @@ final class Quotas {
       if (e.refusal() != Refusal.ENOENT) {
         throw e;
       }
-      return List.of(); // what is done with it is refused for that
+      return List.of(); // the operation itself will fail with ENOENT
     }
   }
 
@@ -100,8 +107,8 @@ final class Quotas {
   }
 
   /**
-   * What {@code df} shows at an inode: of the quotas above it and the file system, where least is
-   * left.
+   * Returns the usage that {@code df} shows at an inode: that of the enclosing quota, or of the
+   * file system, with the least remaining.
    */
   MetaClient.Usage within(InodeId inode, MetaClient.Usage whole) throws RefusedException {
     List<Long> directories = namespace.attributes(inode).extras().getTreesList();
@@ -129,7 +136,7 @@ final class Quotas {
     return max == 0 ? Long.MAX_VALUE : max - used;
   }
 
-  /** One quota. Its monitor is held while it is asked for. */
+  /** The limit and usage of one quota. Its monitor is held during a refresh. */
   private final class Tree {
     private final long directory;
 
@@ -145,7 +152,7 @@ final class Quotas {
     @GuardedBy("this")
     private long freshUntil = nanoTime.getAsLong();
 
-    /** Files that have grown here by more than the metaservers may know. */
+    /** Files whose local growth may not be known to the metaservers yet. */
     @GuardedBy("this")
     private final Set<InodeId> grown = new HashSet<>();
 
@@ -177,7 +184,7 @@ final class Quotas {
     @GuardedBy("this")
     private void ask() {
       try {
-        long uncommitted = uncommitted(); // first: what is committed meanwhile must not be missed
+        long uncommitted = uncommitted(); // first, so that data committed meanwhile is not missed
         QuotaUse use =
             namespace
                 .meta()

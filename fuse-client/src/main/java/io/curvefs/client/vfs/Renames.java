@@ -7,9 +7,8 @@ import io.curvefs.id.InodeId;
 import java.io.IOException;
 
 /**
- * Gives inodes other names, or more. That publishes: what was written to a file is committed first,
- * for others to see. Many programs replace a file by one that they have not closed yet.
- * Thread-safe.
+ * Implements rename and link. Both first commit the file's written data so that other mounts see
+ * it, because many programs replace a file with one that they have not closed yet. Thread-safe.
  */
 public final class Renames {
   private final NamespaceClient namespace;
@@ -30,7 +29,7 @@ public final class Renames {
     namespace.names().rename(parent, name, newParent, newName);
   }
 
-  /** The same unless the new name is taken: renameat2(2) with RENAME_NOREPLACE. */
+  /** Renames unless the new name exists: renameat2(2) with RENAME_NOREPLACE. */
   public void renameToNew(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws IOException {
     prepare(parent, name, newParent);

@@ -14,8 +14,9 @@ import java.io.IOException;
 import java.util.List;
 
 /**
- * ACLs and capabilities as extended attributes. They come with an inode's other attributes, so that
- * the kernel, which enforces them and asks for them often, costs no request. Thread-safe.
+ * Exposes ACLs and capabilities as extended attributes. They are fetched with an inode's other
+ * attributes, so the frequent queries of the kernel, which enforces them, cost no request.
+ * Thread-safe.
  */
 final class Rights {
   private static final ByteString ACL = ByteString.copyFromUtf8("system.posix_acl_access");
@@ -29,7 +30,7 @@ final class Rights {
   private final OpenFiles files;
   private final Chmod chmod;
 
-  /** Sets a mode, in order with what was written. */
+  /** Sets a file's mode, ordered after earlier writes. */
   @FunctionalInterface
   interface Chmod {
     Attributes set(SetAttributes.Builder mode) throws IOException;
@@ -45,7 +46,10 @@ final class Rights {
     return NAMES.contains(name);
   }
 
-  /** As new as the mode is that the kernel has: it forgets ACLs whenever it asks for that. */
+  /**
+   * Returns cached attributes, which are as fresh as the kernel's mode: the kernel drops its cached
+   * ACLs whenever it refreshes the mode.
+   */
   private Attributes known(InodeId inode) throws RefusedException {
     FileContent open = files.find(inode);
     return open == null
@@ -89,7 +93,8 @@ final class Rights {
       Attributes file = known(inode);
       set.setDropsSetgid(
           (file.mode() & SETGID) != 0 && asker.uid() != 0 && !asker.isIn(file.gid()));
-      if (acl.isPlain() && stored(file, ACL).isEmpty()) { // so cp -p and others set a mode
+      // this is how cp -p and other tools set a mode
+      if (acl.isPlain() && stored(file, ACL).isEmpty()) {
         int special = file.mode() & SPECIAL_BITS & ~(set.getDropsSetgid() ? SETGID : 0);
         chmod.set(
             SetAttributes.newBuilder()
@@ -113,7 +118,8 @@ final class Rights {
     if (!namespace.meta().actsAsOneHost()) {
       throw new RefusedException(Refusal.EOPNOTSUPP);
     }
-    files.drain(new InodeId(set.getInode())); // earlier writes and modes would undo it
+    // pending writes and mode changes would undo this change
+    files.drain(new InodeId(set.getInode()));
     namespace.setRights(set);
   }
 }

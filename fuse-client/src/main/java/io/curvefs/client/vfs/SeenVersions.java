@@ -9,9 +9,9 @@ import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which version of each file the asking side (the kernel) may hold in its own caches: its length,
- * and its pages. What this mount writes passes through those caches, so it does not make them
- * stale; what another mount writes does. Thread-safe.
+ * Tracks which data version of each file the kernel may have cached, separately for its length and
+ * its pages. This mount's writes pass through the kernel's caches and do not make them stale;
+ * writes by other mounts do. Thread-safe.
  */
 final class SeenVersions implements ContentListener {
   private static final long NONE = -1;
@@ -22,7 +22,10 @@ final class SeenVersions implements ContentListener {
   private volatile @Nullable StalePages stalePages;
 
   /**
-   * @param filesMax how many are remembered: of others no page is kept
+   * Creates a tracker.
+   *
+   * @param filesMax the maximum number of files tracked; the kernel keeps no pages of untracked
+   *     files
    */
   SeenVersions(int filesMax) {
     this.seen =
@@ -34,8 +37,8 @@ final class SeenVersions implements ContentListener {
   }
 
   /**
-   * From now on the asking side keeps pages without opening files: it has to be told which are
-   * stale.
+   * Registers the listener for stale pages, for a kernel that from now on caches pages without
+   * opening files.
    */
   void tell(StalePages told) {
     stalePages = told;
@@ -54,12 +57,12 @@ final class SeenVersions implements ContentListener {
     }
   }
 
-  /** The data versions of the length and of the pages that the kernel has. */
+  /** The data versions of the length and the pages that the kernel has cached. */
   private record Seen(long length, long pages) {
     static final Seen NOTHING = new Seen(NONE, NONE);
   }
 
-  /** The attributes are about to be handed out. */
+  /** Records attributes that are about to be returned to the kernel. */
   void shown(Attributes attributes) {
     if (!attributes.isRegular()) {
       return;
@@ -69,11 +72,11 @@ final class SeenVersions implements ContentListener {
     if (known != null
         && known.length == version
         && (known.pages == NONE || known.pages == version)) {
-      return; // nothing is new, as with most names of a listing
+      return; // unchanged, as for most entries of a listing
     }
     if (known == null
         && seen.asMap().putIfAbsent(attributes.id(), new Seen(version, NONE)) == null) {
-      return; // as each name of a new listing: cheaper than what follows
+      return; // fast path, taken for each entry of a first listing
     }
     boolean[] stale = {false};
     seen.asMap()
@@ -89,7 +92,7 @@ final class SeenVersions implements ContentListener {
     }
   }
 
-  /** A file's pages are handed out to an asking side that has not opened it. */
+  /** Records that pages of a file are returned to the kernel without an open. */
   void read(Attributes attributes) {
     @Nullable Seen known = seen.getIfPresent(attributes.id());
     if (known != null && known.pages != NONE) {
@@ -126,17 +129,17 @@ final class SeenVersions implements ContentListener {
     seen.invalidate(inode);
   }
 
-  /** Whether the kernel has the length that these attributes show. */
+  /** Whether the kernel has cached the length in these attributes. */
   boolean hasLength(Attributes attributes) {
     return orNothing(seen.getIfPresent(attributes.id())).length == attributes.dataVersion();
   }
 
-  /** What an open finds of the caches. */
+  /** The validity of the kernel's cached length and pages at an open. */
   record Caches(boolean lengthIsCurrent, boolean pagesAreCurrent) {}
 
   /**
-   * The file is opened at this version. Older pages are dropped when the asking side has the
-   * answer, so that other opens keep none until {@link #used}.
+   * Records an open at this version. The kernel drops older pages only when it receives the
+   * response, so other opens must not keep pages until {@link #used} is called.
    */
   Caches opened(Attributes attributes) {
     long version = attributes.dataVersion();
@@ -152,7 +155,10 @@ final class SeenVersions implements ContentListener {
     return new Caches(found[0].length == version, found[0].pages >= version);
   }
 
-  /** Whoever opened the file at this version uses it: there are no pages of older ones any more. */
+  /**
+   * Records the first use of a handle opened at this version, which proves that the kernel has
+   * dropped older pages.
+   */
   void used(InodeId inode, long version) {
     seen.asMap()
         .computeIfPresent(
@@ -160,19 +166,22 @@ final class SeenVersions implements ContentListener {
             (id, before) -> before.pages == NONE ? new Seen(before.length, version) : before);
   }
 
-  /** Whether all that the asking side may have of a file is of this version, or a later one. */
+  /** Whether everything the kernel may have cached of a file is at this version or later. */
   boolean isCurrent(Attributes attributes) {
     Seen known = orNothing(seen.getIfPresent(attributes.id()));
     return known.length >= attributes.dataVersion() && known.pages >= attributes.dataVersion();
   }
 
-  /** The asking side has dropped the pages and attributes of a file when it had this version. */
+  /**
+   * Records that the kernel dropped a file's pages and attributes while the file was at this
+   * version.
+   */
   void dropped(Attributes attributes) {
     long version = attributes.dataVersion();
     seen.asMap().compute(attributes.id(), (id, before) -> new Seen(version, version));
   }
 
-  /** Nothing cached counts any more. */
+  /** Treats everything that the kernel has cached as stale. */
   void forgetAll() {
     seen.invalidateAll();
   }

@@ -2,7 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.id.InodeId;
 
-/** Hears which files' pages the asking side must not use any more. Must not block. */
+/** Notified of files whose pages the kernel must no longer use. Must not block. */
 @FunctionalInterface
 public interface StalePages {
   void stale(InodeId inode);

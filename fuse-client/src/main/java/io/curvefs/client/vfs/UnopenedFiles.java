@@ -16,39 +16,42 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Files that are read by an asking side that does not tell when it opens and closes them. A file is
- * opened for it by its first read and closed when it was read to its end, or when {@link
- * #FILES_MAX} others have been read since, or nobody has read it for a minute. Thread-safe.
+ * Opens files implicitly for a kernel that sends no open and close requests. A file is opened by
+ * its first read. It is closed when it has been read to its end, when {@link #FILES_MAX} other
+ * files have been read since, or after a minute without reads. Thread-safe.
  */
 final class UnopenedFiles {
   private static final Logger log = LoggerFactory.getLogger(UnopenedFiles.class);
 
-  /** How many stay open that were read in part. */
+  /** Maximum number of partly read files that stay open. */
   static final int FILES_MAX = 4096;
 
   /**
-   * And for how long: others may have removed them, and their space is free when all are closed.
+   * Idle timeout. Other mounts may have removed a file, and its space is freed only after the last
+   * close.
    */
   private static final long IDLE_SECONDS = 60;
 
   private final Opener opener;
   private final OpenFiles files;
 
-  /** In the order of their last use. */
+  /** In least-recently-used order. */
   @GuardedBy("this")
   private final Map<InodeId, Use> open = new LinkedHashMap<>(64, 0.75f, true);
 
-  /** Somebody will look for idle files. */
+  /** Whether a scan for idle files is scheduled. */
   @GuardedBy("this")
   private boolean closingLater;
 
   @FunctionalInterface
   interface Opener {
-    /** Opens for reading, as it is now or was heard of lately; returns the handle. */
+    /**
+     * Opens a file for reading, with current or recently cached metadata, and returns the handle.
+     */
     long open(InodeId inode) throws RefusedException;
   }
 
-  /** A handle, and who reads by it now. */
+  /** A handle and the number of reads in flight on it. */
   static final class Use {
     private final InodeId inode;
     private final long handle;
@@ -71,7 +74,7 @@ final class UnopenedFiles {
     this.opener = opener;
   }
 
-  /** Begins a read; {@link #end} follows. */
+  /** Starts a read. The caller must call {@link #end} afterwards. */
   Use begin(InodeId inode) throws IOException {
     Use known = join(inode);
     if (known != null) {
@@ -120,9 +123,10 @@ final class UnopenedFiles {
   }
 
   /**
-   * Ends a read.
+   * Finishes a read.
    *
-   * @param reachedEnd it reached the end of the file, or failed: whoever reads on begins anew
+   * @param reachedEnd whether the read reached the end of the file or failed; the next read then
+   *     reopens the file
    */
   void end(Use use, boolean reachedEnd) throws IOException {
     synchronized (this) {
@@ -142,12 +146,12 @@ final class UnopenedFiles {
     }
   }
 
-  /** Closes what nobody reads at the moment. */
+  /** Closes all files with no read in flight. */
   void closeIdle() throws IOException {
     close(takeIdleSince(System.nanoTime()));
   }
 
-  /** Takes what nobody has read since then. */
+  /** Removes and returns the files that have not been read since the given time. */
   private synchronized List<Use> takeIdleSince(long nanos) {
     List<Use> idle = new ArrayList<>();
     open.values().removeIf(use -> use.readers == 0 && use.usedAt - nanos <= 0 && idle.add(use));

@@ -26,15 +26,16 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The file system as POSIX means it, over inode numbers and handles. Refusals carry the errno; any
- * other {@link IOException} is EIO. Who may do what is for the asking side to check. Thread-safe.
+ * Implements POSIX file system operations on inode numbers and handles. A {@link RefusedException}
+ * carries the errno; any other {@link IOException} means EIO. Permission checks are left to the
+ * kernel. Thread-safe.
  */
 public final class Vfs {
   private static final int SYMLINK_MODE = 0777;
 
   private static final Duration ROOT_MAX = Duration.ofSeconds(2);
 
-  /** A shorter read is cheaper to copy than to look for twice. */
+  /** For shorter reads, a copy is cheaper than a second cache lookup. */
   private static final int BORROWED_BYTES_MIN = 128 << 10;
 
   private final NamespaceClient namespace;
@@ -53,6 +54,8 @@ public final class Vfs {
   private final VfsOptions options;
 
   /**
+   * Creates the file system layer.
+   *
    * @param seen the listener that {@code data} reports to
    */
   public Vfs(
@@ -78,12 +81,17 @@ public final class Vfs {
     this.space = new FileSpace(namespace, files, quotas, this.seen, options);
   }
 
-  /** What the asking side has seen of the files; made before the data path, which reports to it. */
+  /**
+   * Tracks the file versions that the kernel has cached. Created before the data path, which
+   * reports to it.
+   */
   public static final class Seen {
     private final SeenVersions versions;
 
     /**
-     * @param filesMax of how many files it is known what the asking side has
+     * Creates the state.
+     *
+     * @param filesMax the maximum number of files whose cached versions are tracked
      */
     public Seen(int filesMax) {
       versions = new SeenVersions(filesMax);
@@ -94,14 +102,14 @@ public final class Vfs {
     }
   }
 
-  /** Tells somebody, from now on, who reads what. */
+  /** Registers a listener for file opens and closes. */
   public void listen(OpenListener listener) {
     files.listen(listener);
   }
 
   /**
-   * Serves an asking side that does not tell of opens and closes ({@link #readUnopened}) and
-   * therefore has to be told, from now on, which pages are stale.
+   * Registers the listener for stale pages. Required if the kernel sends no open and close requests
+   * (see {@link #readUnopened}).
    */
   public void tellStalePages(StalePages told) {
     seen.tell(told);
@@ -118,10 +126,10 @@ public final class Vfs {
   }
 
   /**
-   * What "." or ".." is in a directory, or "." of any inode: so the asking side finds a file by its
-   * handle (open_by_handle_at(2)) that it has forgotten.
+   * Looks up "." or ".." in a directory, or "." of any inode. The kernel uses this to resolve a
+   * file handle (open_by_handle_at(2)) whose inode it has evicted.
    *
-   * @throws RefusedException ENOENT when it has no name any more
+   * @throws RefusedException ENOENT if the inode has no links left
    */
   public Attributes lookupDots(InodeId inode, boolean above) throws RefusedException {
     Attributes found = namespace.freshAttributes(inode);
@@ -132,20 +140,24 @@ public final class Vfs {
     return attributes(stays ? inode : new InodeId(found.parent()));
   }
 
-  /** A remembered name turned out to be old: the next {@link #lookup} asks. */
+  /**
+   * Invalidates a cached entry that proved stale, so that the next {@link #lookup} queries the
+   * metaserver.
+   */
   public void forgetName(InodeId parent, ByteString name) {
     namespace.forgetName(parent, name);
   }
 
-  /** Attributes as they look from this mount, its own uncommitted writes included. */
+  /** Returns the attributes as seen by this mount, including its own uncommitted writes. */
   public Attributes attributes(InodeId inode) throws RefusedException {
     FileContent open = files.find(inode);
     return open == null ? shown(inode) : open.withUncommitted(() -> shown(inode));
   }
 
   /**
-   * Before any question to the mount, such as what it counts, and to unmount, the root is looked
-   * at: an outage of the metaservers must not hold that up.
+   * Fetches attributes and records them as returned to the kernel. The root falls back to cached
+   * attributes: every control request (such as for statistics) and unmount first stats the root,
+   * and a metaserver outage must not block them.
    */
   private Attributes shown(InodeId inode) throws RefusedException {
     Attributes attributes =
@@ -164,7 +176,7 @@ public final class Vfs {
     return attributes.symlinkTarget();
   }
 
-  /** mknod(2) and mkdir(2): an inode of any type but a symlink. */
+  /** Creates an inode of any type except a symlink, for mknod(2) and mkdir(2). */
   public Attributes make(
       Caller caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
       throws RefusedException {
@@ -207,10 +219,10 @@ public final class Vfs {
   }
 
   /**
-   * Changes attributes, in order with what was written before. Those of a new file that is being
-   * written reach the metaserver together with its bytes, if they do.
+   * Changes attributes, ordered after earlier writes. For a new file that is being written, the
+   * change may be deferred and is then committed, or lost, together with the data.
    *
-   * @return as they are at the metaserver, or will be
+   * @return the attributes as they are, or will be, at the metaserver
    */
   public Attributes setAttributes(SetAttributes.Builder set) throws IOException {
     options.requireWritable();
@@ -236,9 +248,9 @@ public final class Vfs {
   }
 
   /**
-   * Lets a change of attributes take setuid and setgid from the file, unless it sets the mode.
+   * Extends an attribute change to clear setuid and setgid, unless it sets the mode itself.
    *
-   * @param asker who makes the change, without the right to leave them
+   * @param asker the caller, which lacks the privilege to preserve these bits
    */
   public void endPrivileges(SetAttributes.Builder set, ControlAttributes.Asker asker)
       throws RefusedException {
@@ -252,9 +264,9 @@ public final class Vfs {
   }
 
   /**
-   * Takes setuid and setgid from a file that somebody writes to without the right to leave them.
+   * Clears setuid and setgid on a write by a caller that lacks the privilege to preserve them.
    *
-   * @return whether it had them
+   * @return whether any bit was cleared
    */
   public boolean endPrivileges(InodeId inode, ControlAttributes.Asker asker) throws IOException {
     Attributes last = namespace.lastKnown(inode);
@@ -267,8 +279,8 @@ public final class Vfs {
   }
 
   /**
-   * Whether a change may reach others late, and be lost with bytes that cannot be written: others
-   * see the file empty, and the change takes no right from anybody.
+   * Whether a change may become visible late, or be lost with data that cannot be written. This
+   * holds if other mounts see the file as empty and the change revokes no permission.
    */
   private boolean mayWait(SetAttributes.Builder set, InodeId inode) throws RefusedException {
     Attributes last = namespace.lastSeen(inode);
@@ -280,18 +292,18 @@ public final class Vfs {
   // ---- files ----
 
   /**
-   * An open file.
+   * The result of an open.
    *
-   * @param keepPages pages of it that the asking side holds are still good
-   * @param lengthChanged the asking side may hold an old length: it has to ask again
+   * @param keepPages whether the pages that the kernel has cached are still valid
+   * @param lengthChanged whether the kernel may have a stale length and must refresh it
    */
   public record Opened(long handle, boolean keepPages, boolean lengthChanged) {}
 
-  /** What a file is opened for. */
+  /** The access mode of an open. */
   public enum Access {
     READ,
     WRITE,
-    /** The asking side places what is written behind the length that it knows. */
+    /** The kernel writes at the end of the file according to its cached length. */
     APPEND
   }
 
@@ -301,7 +313,8 @@ public final class Vfs {
   }
 
   /**
-   * Opens a file; what other mounts have closed before is seen from now on (close-to-open).
+   * Opens a file. Data that other mounts wrote and closed earlier is visible from now on
+   * (close-to-open).
    *
    * @param thread the caller's thread id, or 0 if unknown
    * @throws RefusedException ESTALE if the path is stale, or the kernel would append at a stale
@@ -327,7 +340,7 @@ public final class Vfs {
     return new Opened(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
-  /** Creates a file and opens it: one request. */
+  /** Creates and opens a file in one request. */
   public Opened createOpen(Caller caller, InodeId parent, ByteString name, int mode)
       throws RefusedException {
     Attributes attributes =
@@ -344,7 +357,9 @@ public final class Vfs {
   }
 
   /**
-   * @return bytes read into dst; fewer than fit only at the end of the file
+   * Reads from an open file.
+   *
+   * @return the number of bytes read into dst; a short read occurs only at the end of the file
    */
   public int read(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
@@ -369,16 +384,16 @@ public final class Vfs {
   }
 
   /**
-   * The local file that has just the content of a file that is open for reading, for who can read
-   * it there; null: there is none. What was read of it stays right although it may be removed at
-   * any moment.
+   * Returns a local file with exactly the content of a file that is open for reading, for
+   * passthrough reads, or null if there is none. The local file may be removed at any time, but
+   * data read from it remains valid.
    */
   public @Nullable LocalCopy localCopy(long handle) {
     try {
       FileContent file = files.get(handle).data;
       return file.localCopy(namespace.lastKnown(file.inode()));
     } catch (RefusedException e) {
-      return null; // the reads will say why
+      return null; // subsequent reads report the error
     }
   }
 
@@ -387,7 +402,7 @@ public final class Vfs {
     try {
       opened = namespace.openKnown(inode);
     } catch (RefusedException e) {
-      // To its reader the file is open, so that "no such file" would make no sense.
+      // The reader considers the file open, so ENOENT would make no sense.
       throw e.refusal() == Refusal.ENOENT ? new RefusedException(Refusal.ESTALE) : e;
     }
     seen.shown(opened.attributes());
@@ -395,10 +410,10 @@ public final class Vfs {
   }
 
   /**
-   * Reads from a file that the asking side has not opened, see {@link #tellStalePages}. That others
-   * have removed it is noticed only when they did so before the first read.
+   * Reads from a file that the kernel has not opened; see {@link #tellStalePages}. Removal by
+   * another mount is detected only if it precedes the first read.
    *
-   * @return as {@link #read}
+   * @return the number of bytes read, as for {@link #read}
    */
   public int readUnopened(InodeId inode, long offset, ByteBuffer dst) throws IOException {
     int room = dst.remaining();
@@ -414,14 +429,14 @@ public final class Vfs {
     }
   }
 
-  /** Closes what {@link #readUnopened} has left open. */
+  /** Closes the files that {@link #readUnopened} has left open. */
   public void closeUnopened() throws IOException {
     unopened.closeIdle();
   }
 
   /**
-   * Writes, and says how much: on a full volume, as much as there is room for, as write(2)
-   * promises. Otherwise a file would have bytes of a write that failed.
+   * Writes data and returns the number of bytes written. On a full volume this is a short write, as
+   * write(2) specifies; otherwise the file would contain data from a failed write.
    */
   public int write(long handle, long offset, ByteBuffer src) throws IOException {
     int wanted = src.remaining();
@@ -436,8 +451,8 @@ public final class Vfs {
   }
 
   /**
-   * Writes all, or fails when only a part of it has room. So the kernel must be answered for pages
-   * of a mapped file: it takes any count for success, and msync(2) would hide the loss.
+   * Writes all data, or fails if only part of it fits. Required for pages of a mapped file: the
+   * kernel treats any byte count as success, so msync(2) would hide the loss.
    */
   public void writeWhole(long handle, long offset, ByteBuffer src) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
@@ -451,21 +466,24 @@ public final class Vfs {
   }
 
   /**
-   * Where bytes go that are to be appended: another mount may have made the file longer or shorter
-   * than the asking side knows.
+   * Returns the offset for an append. Another mount may have extended or truncated the file without
+   * the kernel's knowledge.
    *
-   * @param offset the end of the file as the asking side knows it
+   * @param offset the end of the file according to the kernel
    */
   public long endToAppendTo(long handle, long offset) throws RefusedException {
     FileContent file = files.get(handle).data;
     InodeId inode = file.inode();
     long end = file.withUncommitted(() -> namespace.attributesOrLast(inode)).length();
     return end >= offset
-        ? end // to find it shorter by mistake would overwrite what is there
+        ? end // a stale, shorter length would overwrite existing data
         : file.withUncommitted(() -> namespace.freshAttributes(inode)).length();
   }
 
-  /** fsync(2). What is written under a lock is for other hosts, and must not come after them. */
+  /**
+   * Implements fsync(2). Data written under a lock is also committed, so that it cannot land after
+   * later writes of other hosts.
+   */
   public void flush(long handle) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
     open.flush();
@@ -474,7 +492,7 @@ public final class Vfs {
     }
   }
 
-  /** What close(2) waits for. */
+  /** Performs the flush that close(2) waits for. */
   public void closing(long handle) throws IOException {
     files.use(handle).closing();
   }
@@ -487,7 +505,7 @@ public final class Vfs {
     }
   }
 
-  // ---- the rest ----
+  // ---- other ----
 
   public PathResolver paths() {
     return paths;
@@ -517,23 +535,23 @@ public final class Vfs {
     return space;
   }
 
-  /** How full the file system is where a file, or what is created in a directory, goes. */
+  /** Returns the usage and capacity that apply to a file, or to files created in a directory. */
   public MetaClient.Usage usage(InodeId inode) throws RefusedException {
     return quotas.within(inode, namespace.usage(inode));
   }
 
-  /** Forgets everything cached here, and that the asking side may keep anything. */
+  /** Invalidates all cached metadata, and treats everything that the kernel has cached as stale. */
   public void forgetCached() {
     namespace.forgetAll();
     seen.forgetAll();
   }
 
-  /** Files that are open here and have bytes that nobody else can see yet. */
+  /** Returns the number of open files with dirty data. */
   public int dirtyFiles() {
     return files.dirty();
   }
 
-  /** Open files and directories. */
+  /** Returns the number of open file and directory handles. */
   public int openHandles() {
     return files.count() + directories.count();
   }

@@ -5,11 +5,11 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.id.InodeId;
 
 /**
- * How a file system is shown.
+ * Options for how a file system is presented.
  *
  * @param root the directory that appears as its root
- * @param readOnly refuse every change
- * @param readAheadBytesMax how far a sequential read may be run ahead of
+ * @param readOnly whether all modifications are rejected
+ * @param readAheadBytesMax the maximum read-ahead of a sequential read
  */
 public record VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
   void requireWritable() throws RefusedException {

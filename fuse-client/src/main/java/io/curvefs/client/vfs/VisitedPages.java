@@ -10,14 +10,14 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which names a walk through a directory has numbered, in as few bytes as possible: for each page
- * the name it begins behind and its last one, for each name 64 bits of a hash. Used by one thread
- * at a time.
+ * Compactly records the positions that a directory listing has assigned to entries: for each page
+ * its start-after name and its last name, and for each entry a 64-bit hash. Not thread-safe.
  */
 final class VisitedPages {
   /**
-   * Names whose hashes are kept, 8 MiB. The pages visited last keep theirs; in older ones the names
-   * that are there when one comes back are counted. So they are where memory is scarce.
+   * Maximum number of hashes kept (8 MiB). The most recently visited pages keep theirs. In older
+   * pages, or under memory pressure, positions are assigned by counting the entries present when
+   * the page is revisited.
    */
   private static final int NAMES_MAX = 1 << 20;
 
@@ -27,16 +27,19 @@ final class VisitedPages {
   private final int namesMax;
   private final List<Page> pages = new ArrayList<>();
 
-  /** Pages before this one have no hashes any more. */
+  /** Index of the first page whose hashes have not been discarded. */
   private int firstKept;
 
   private int namesKept;
 
-  /** Hashes of the page that was visited last: where the walk goes on, no name may be missed. */
-  @SuppressWarnings("UnusedVariable") // it keeps them
+  /**
+   * Strong reference to the hashes of the last visited page, so that the listing misses no entry
+   * when it resumes.
+   */
+  @SuppressWarnings("UnusedVariable") // prevents garbage collection
   private long @Nullable [] latest;
 
-  /** No name lies behind the last page. */
+  /** Whether the last page reaches the end of the directory. */
   private boolean complete;
 
   VisitedPages() {
@@ -44,13 +47,15 @@ final class VisitedPages {
   }
 
   /**
-   * @param namesMax names whose hashes are kept
+   * Creates an empty index.
+   *
+   * @param namesMax the maximum number of hashes kept
    */
   VisitedPages(int namesMax) {
     this.namesMax = namesMax;
   }
 
-  /** A page as it was when it was first seen. */
+  /** A page as it was first listed. */
   static final class Page {
     private final long number;
     private final ByteString after;
@@ -67,12 +72,12 @@ final class VisitedPages {
           new SoftReference<>(entries.stream().mapToLong(entry -> hash(entry.getName())).toArray());
     }
 
-    /** Of its first name. */
+    /** Returns the position of the page's first entry. */
     long number() {
       return number;
     }
 
-    /** The name before its first one. */
+    /** Returns the name that precedes the page's first entry. */
     ByteString after() {
       return after;
     }
@@ -89,7 +94,7 @@ final class VisitedPages {
       return ByteString.unsignedLexicographicalComparator().compare(last, name) < 0;
     }
 
-    /** To be asked for the names of the page in their order. */
+    /** Returns a position lookup, which must be called with the page's names in order. */
     Places places() {
       long[] known = hashes.get();
       if (known == null) {
@@ -104,16 +109,19 @@ final class VisitedPages {
     }
   }
 
-  /** Where names have their place. */
+  /** Maps entry names to their positions in a page. */
   @FunctionalInterface
   interface Places {
     /**
-     * @return counted from the first of the page; -1: the name was not there
+     * Looks up a name.
+     *
+     * @return the position relative to the page's first entry, or -1 if the name was not in the
+     *     page
      */
     int of(ByteString name);
   }
 
-  /** The walk begins anew. */
+  /** Resets the index when the listing restarts. */
   void clear() {
     pages.clear();
     firstKept = 0;
@@ -121,7 +129,7 @@ final class VisitedPages {
     complete = false;
   }
 
-  /** The number of the name behind all that are known. */
+  /** Returns the position after the last recorded entry. */
   long end() {
     return pages.isEmpty() ? 0 : last().number + last().count;
   }
@@ -130,7 +138,7 @@ final class VisitedPages {
     return complete;
   }
 
-  /** The name that the next page begins behind. */
+  /** Returns the name after which the next page starts. */
   ByteString lastName() {
     return pages.isEmpty() ? ByteString.EMPTY : last().last;
   }
@@ -139,7 +147,7 @@ final class VisitedPages {
     return pages.get(pages.size() - 1);
   }
 
-  /** Numbers the names behind {@link #lastName}. */
+  /** Assigns positions to the entries that follow {@link #lastName}. */
   Page add(List<DirectoryEntry> entries, boolean end) {
     Page page = new Page(end(), lastName(), entries);
     latest = page.hashes.get();
@@ -154,7 +162,7 @@ final class VisitedPages {
     return page;
   }
 
-  /** The page with a number below {@link #end}. */
+  /** Returns the page that contains a position, which must be less than {@link #end}. */
   Page find(long number) {
     int at = pages.size() - 1;
     while (pages.get(at).number > number) {

@@ -13,8 +13,8 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Extended attributes (xattr(7)). The user and trusted classes are stored, and {@link Rights}.
- * Others are refused here, without a request. Thread-safe.
+ * Extended attributes (xattr(7)). The user and trusted namespaces are stored, as are those of
+ * {@link Rights}. All others are rejected locally, without a request. Thread-safe.
  */
 public final class Xattrs {
   private static final ByteString USER = ByteString.copyFromUtf8("user.");
@@ -22,7 +22,7 @@ public final class Xattrs {
   private static final ByteString CONTROL = ByteString.copyFromUtf8(ControlAttributes.PREFIX);
   private static final ByteString ANYWHERE = ByteString.copyFromUtf8(ControlAttributes.ANYWHERE);
 
-  /** Where blocks of a file, or of what is created in a directory, come from. */
+  /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
 
   private final NamespaceClient namespace;
@@ -71,7 +71,8 @@ public final class Xattrs {
   }
 
   /**
-   * Names that only root may read are for root, as xattr(7) wants it: the kernel leaves them in.
+   * Lists attribute names. Trusted names are listed only for root, as xattr(7) requires; the kernel
+   * does not filter them.
    */
   public List<ByteString> list(ControlAttributes.Asker asker, InodeId inode)
       throws RefusedException {
@@ -103,7 +104,10 @@ public final class Xattrs {
     namespace.setXattr(set);
   }
 
-  /** The kernel has seen that the asker may write; in a sticky directory that is anybody. */
+  /**
+   * Sets the poolset. The kernel has checked only write permission, which every user has in a
+   * sticky directory, so ownership is checked there.
+   */
   private void setPoolSet(ControlAttributes.Asker asker, InodeId inode, ByteString name)
       throws RefusedException {
     options.requireWritable();

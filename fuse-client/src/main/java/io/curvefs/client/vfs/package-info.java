@@ -1,5 +1,5 @@
 /**
- * POSIX over inodes: what an operation means. Knows neither paths nor FUSE; a front end asks it.
+ * POSIX semantics of operations on inodes. Independent of paths and FUSE; called by a front end.
  */
 @NullMarked
 package io.curvefs.client.vfs;

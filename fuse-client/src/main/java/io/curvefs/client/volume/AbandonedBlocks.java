@@ -8,8 +8,8 @@ import java.util.List;
 import java.util.function.LongSupplier;
 
 /**
- * Blocks of one raft group that were reserved and are not going to be committed. A write of them
- * may still be under way, so they rest before they are given back. Thread-safe.
+ * Blocks of one Raft group that were reserved but will not be committed. A write to them may still
+ * be in flight, so they are quarantined before being returned. Thread-safe.
  */
 final class AbandonedBlocks {
   private final VolumeMeta meta;
@@ -31,7 +31,7 @@ final class AbandonedBlocks {
     resting.add(new Resting(taken, nanoTime.getAsLong() + rest.toNanos()));
   }
 
-  /** Gives back to the metaserver what has rested long enough. */
+  /** Returns the blocks whose quarantine has expired to the metaserver. */
   void giveBackRested() {
     List<SpacePool.Taken> due = new ArrayList<>();
     synchronized (this) {
@@ -44,7 +44,7 @@ final class AbandonedBlocks {
       try {
         meta.giveBack(group, taken.session(), taken.number(), taken.ranges());
       } catch (RefusedException e) {
-        // VolumeMeta.settle sees to them.
+        // VolumeMeta.settle retries the request.
       }
     }
   }

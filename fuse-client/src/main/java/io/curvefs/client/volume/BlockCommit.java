@@ -26,12 +26,11 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What of one file was written to its blocks since its last commit, and how it is committed: it is
- * made sure that the blocks are still the file's, and the devices are flushed. Guarded by the
- * file's order.
+ * Tracks the blocks of one file written since its last commit, and commits them: verifies that the
+ * blocks still belong to the file, and flushes the devices. Guarded by the file's ordering lock.
  */
 final class BlockCommit {
-  /** Of one request: some 10 bytes each. */
+  /** Maximum extents in one request, at about 10 bytes each. */
   private static final int EXTENTS_PER_REQUEST = 50_000;
 
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
@@ -40,7 +39,7 @@ final class BlockCommit {
   private final InodeId inode;
   private final KnownBlocks committed;
 
-  /** Blocks that are written and not committed: its owner changes them. */
+  /** Written but uncommitted blocks; modified by this object's owner. */
   private final Runs pending;
 
   private final Overwritten overwritten;
@@ -50,31 +49,31 @@ final class BlockCommit {
   private final PartlyWritten parts = new PartlyWritten();
   private volatile boolean givenUp;
 
-  /** Some of what was written was missing in the file for a while. */
+  /** Whether some written data was temporarily missing from the file and had to be rewritten. */
   private boolean restored;
 
-  /** The version that a commit without an answer was based on; null: there is none. */
+  /** The base version of a commit whose outcome is unknown, or null if there is none. */
   private KnownBlocks.@Nullable Version unanswered;
 
-  /** Where these come from; null: there are none. */
+  /** The pool that the reserved blocks came from, or null if none were reserved. */
   private @Nullable SpacePool takenFrom;
 
   /**
-   * What to commit.
+   * The input of a commit.
    *
-   * @param runs blocks that the file did not have
-   * @param end where the last written byte ends
-   * @param changed when it was written, or an attribute was set that goes with it
-   * @param attributes that go with it
+   * @param runs blocks that are new to the file
+   * @param end the offset after the last written byte
+   * @param changed the time of the last write or accompanying attribute change
+   * @param attributes attribute changes to commit with the data
    */
   record Written(
       List<Run> runs, long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
 
   /**
-   * What became of it.
+   * The result of a commit.
    *
-   * @param added blocks that the file did not have before
-   * @param wasRestored whether others may have seen the file without some of what was written
+   * @param added blocks that are new to the file
+   * @param wasRestored whether other mounts may have seen the file without some of the written data
    */
   record Committed(Attributes after, List<Run> added, boolean wasRestored) {}
 
@@ -87,9 +86,10 @@ final class BlockCommit {
   }
 
   /**
-   * A write-out to be {@link #run} with this; {@link #wrote} follows.
+   * Creates a write-out whose blocks {@link #run} will commit. The caller must call {@link #wrote}
+   * afterwards.
    *
-   * @param from where new blocks come from
+   * @param from the pool that supplies new blocks
    */
   WriteOut writeOut(DirtyPages pages, SpacePool from) {
     takenFrom = from;
@@ -97,9 +97,9 @@ final class BlockCommit {
   }
 
   /**
-   * Notes what a write-out has done, as far as it came.
+   * Records the progress of a write-out, even a partial one.
    *
-   * @param in the version of the file before it
+   * @param in the file's version before the write-out
    */
   void wrote(WriteOut out, KnownBlocks.Version in) {
     taken.addAll(out.taken());
@@ -113,16 +113,16 @@ final class BlockCommit {
     store.devices().flush(flushing);
   }
 
-  /** The session that has reserved what was taken; null: nothing was. */
+  /** Returns the session that reserved the new blocks, or null if none were reserved. */
   @Nullable SessionId session() {
     return taken.isEmpty() ? null : taken.get(0).session();
   }
 
   /**
-   * Makes it durable and visible to others.
+   * Makes the written data durable and visible to other mounts.
    *
-   * @param from where the file's new blocks come from
-   * @throws RefusedException EIO when another mount has freed blocks that were written to
+   * @param from the pool that supplies the file's new blocks
+   * @throws RefusedException EIO if another mount has freed blocks that were written to
    */
   Committed run(Written written, SpacePool from) throws IOException {
     Contention others = new Contention(inode);
@@ -164,7 +164,7 @@ final class BlockCommit {
         others.lost();
       }
       if (end != null) {
-        unused.add(end.range()); // a copy of an older version
+        unused.add(end.range()); // copied from an outdated version
       }
     }
   }
@@ -178,12 +178,18 @@ final class BlockCommit {
     unanswered = null;
   }
 
-  /** After {@link #run} has failed: what its request was based on; null: it was not applied. */
+  /**
+   * After {@link #run} has failed, returns the base version of its in-doubt request, or null if the
+   * request was not applied.
+   */
   KnownBlocks.@Nullable Version unanswered() {
     return unanswered;
   }
 
-  /** What was written in place, and may not be in the file as it is now. Any thread. */
+  /**
+   * Copies data that was written in place and may be missing from the file's current version.
+   * Thread-safe.
+   */
   void copyEnds(long offset, int length, List<DirtyPages.Copied> into) {
     ends.copy(offset, length, into);
   }
@@ -201,10 +207,10 @@ final class BlockCommit {
   }
 
   /**
-   * The version of the file that a commit can be made on: the blocks that were overwritten are
-   * still the file's, and hold what was written.
+   * Returns a file version to base a commit on: one in which the overwritten blocks still belong to
+   * the file and contain the written data.
    *
-   * @param end where the last written byte ends
+   * @param end the offset after the last written byte
    */
   private KnownBlocks.Version versionOfOurs(long end, Contention others) throws IOException {
     while (true) {
@@ -223,9 +229,9 @@ final class BlockCommit {
   }
 
   /**
-   * Whether the file becomes longer behind a block of which only the beginning is valid.
+   * Whether the file grows past a partly valid last block that this mount has not written.
    *
-   * @param end where the last written byte ends
+   * @param end the offset after the last written byte
    */
   private boolean growsOverEnd(KnownBlocks.Version now, long end) {
     long block = now.length() / BLOCK;
@@ -233,7 +239,10 @@ final class BlockCommit {
     return end > now.length() && now.length() % BLOCK != 0 && !written;
   }
 
-  /** The committed block that a file of this length ends within; null: there is none. */
+  /**
+   * Returns the committed, partly filled last block of a file of this length, or null if there is
+   * none.
+   */
   private @Nullable Run lastBlock(long length) throws RefusedException {
     if (length % BLOCK == 0) {
       return null;
@@ -243,12 +252,12 @@ final class BlockCommit {
   }
 
   /**
-   * For a file that is to become longer: takes a new block for a copy of its last one, with zeros
-   * behind the end. The next commit puts it in the place of that. In place nothing is zeroed, for
-   * another mount may be appending there.
+   * Copies the last block of a growing file to a new block, zeroed past the end of the file. The
+   * next commit replaces the old block with the copy. The block is not zeroed in place because
+   * another mount may be appending to it.
    *
-   * @param length of the file
-   * @return the copy; null: there is no block for it, the volume is full
+   * @param length the file's length
+   * @return the copy, or null if the volume is full
    */
   private @Nullable Run copyEnd(Run last, long length, SpacePool from) throws IOException {
     ByteBuffer content = store.devices().read(last.range());
@@ -269,7 +278,10 @@ final class BlockCommit {
     return copy;
   }
 
-  /** Of what was taken; waits while the session's lease is in doubt. */
+  /**
+   * Checks that the session that reserved the blocks is still current; waits while its lease is in
+   * doubt.
+   */
   private void requireOurs() throws RefusedException {
     SessionId owner = Objects.requireNonNull(session());
     store.meta().awaitVerdictOn(owner);
@@ -277,20 +289,20 @@ final class BlockCommit {
   }
 
   /**
-   * On a full volume the last block gets its zeros where it is.
+   * Zeroes the tail of the last block in place; the fallback for a full volume.
    *
-   * @return whether that is done of this version; else the next is to be looked at
+   * @return whether the file stayed at this version; if not, the caller retries with the newer one
    */
   private boolean zeroInPlace(KnownBlocks.Version base) throws IOException {
-    committed.forget(); // behind an end that has moved since, another mount may have written
+    committed.forget(); // if the end has moved, another mount may have written past the old end
     KnownBlocks.Version fresh = committed.version();
     zeroTail(fresh);
     return fresh.equals(base) && committed.version().equals(fresh);
   }
 
   /**
-   * Zeros from the file's end to the end of its block, if there is one. Nothing when the file is
-   * another version by now.
+   * Zeroes the file's last block, if any, past the end of the file. Does nothing if the file's
+   * version has changed.
    */
   private void zeroTail(KnownBlocks.Version now) throws IOException {
     if (now.length() % BLOCK == 0) {
@@ -307,10 +319,11 @@ final class BlockCommit {
   }
 
   /**
-   * Writes to a committed block, of which the rest was read before. When that was long ago the file
-   * must still be the same version: else others may have written to the block.
+   * Writes a committed block in place as part of a read-modify-write. If the block mapping is too
+   * old, first verifies that the file's version is unchanged, because other mounts may have written
+   * to the block.
    *
-   * @return whether it was written
+   * @return whether the block was written
    */
   private boolean writeInPlace(Run block, ByteBuffer bytes, KnownBlocks.Located known)
       throws IOException {
@@ -325,11 +338,13 @@ final class BlockCommit {
   }
 
   /**
-   * Writes again what blocks that the file ended in may lack since another mount has changed it.
+   * Rewrites data that former last blocks may have lost because another mount changed the file.
    *
-   * @param end where the last written byte ends: if the file becomes longer, what is behind its end
-   *     now must be zeros; if not, another mount may be appending there
-   * @return whether they are the file's in this version; else the next is to be looked at
+   * @param end the offset after the last written byte. If the file grows, the bytes past its
+   *     current end must be zeroed; otherwise they are preserved, because another mount may be
+   *     appending
+   * @return whether the blocks belong to the file in this version; if not, the caller retries with
+   *     the newer one
    */
   private boolean writeAgain(KnownBlocks.Version now, long end, List<Overwritten.Doubtful> blocks)
       throws IOException {
@@ -353,12 +368,13 @@ final class BlockCommit {
   }
 
   /**
-   * Another mount may have committed blocks where new ones are to be of which only a part was
-   * written here: that part goes into theirs, which stay the file's.
+   * Merges partly written new blocks into blocks that another mount has committed at the same file
+   * offsets. The other mount's blocks remain in the file.
    *
-   * @param yielded gets our blocks that are not needed then
-   * @param writtenTo gets theirs
-   * @return whether that is so in this version of the file; else the next is to be looked at
+   * @param yielded receives this mount's blocks that are no longer needed
+   * @param writtenTo receives the other mount's blocks
+   * @return whether the merge applies to this file version; if not, the caller retries with the
+   *     newer one
    */
   private boolean yieldToOthers(KnownBlocks.Version now, Runs yielded, List<Run> writtenTo)
       throws IOException {
@@ -371,7 +387,7 @@ final class BlockCommit {
       Run ours = pending.at(block);
       if (!theirs.isHole() && !ours.isHole() && theirs.address() != ours.address()) {
         ByteBuffer written = ByteBuffer.allocate(BLOCK).put(store.devices().read(ours.range()));
-        requireOurs(); // else they may be another file's by now
+        requireOurs(); // otherwise the block may belong to another file by now
         ByteBuffer bytes = store.devices().read(theirs.range());
         Staging.zeroFrom(bytes, located.valid() - block * BLOCK);
         for (DirtyRanges.Range range : parts.of(block)) {
@@ -389,11 +405,11 @@ final class BlockCommit {
   }
 
   /**
-   * Before a file gets a longer length: what lies behind its end is old, and becomes zeros. Nothing
-   * else is uncommitted.
+   * Zeroes the stale bytes past the end of the file before its length is increased. Requires that
+   * nothing else is uncommitted.
    *
-   * @return the data version of which that is done
-   * @throws RefusedException CHANGED when another mount was faster
+   * @return the data version in which the tail is zeroed
+   * @throws RefusedException CHANGED if another mount changed the file first
    */
   long zeroBehindEnd(KnownBlocks.Version now, SpacePool from) throws IOException {
     boolean done = false;
@@ -425,10 +441,11 @@ final class BlockCommit {
   }
 
   /**
-   * Commits what was written over one version of the file. Where that takes several requests, the
-   * file is always as long as what it has: what lies behind its end would be taken for void.
+   * Commits the written blocks on top of one file version. If this takes several requests, each
+   * extends the length to cover its blocks, because blocks past the end of the file are treated as
+   * invalid.
    *
-   * @throws RefusedException CHANGED when the file is another version by now; nothing was committed
+   * @throws RefusedException CHANGED if the file's version has changed; nothing was committed
    */
   private Attributes runOn(KnownBlocks.Version base, Written written, List<Run> added)
       throws IOException {
@@ -446,7 +463,8 @@ final class BlockCommit {
               .setInode(inode.value())
               .setLength(to == runs.size() ? written.end() : runs.get(to - 1).end() * (long) BLOCK)
               .setMtime(written.mtime())
-              .setChanged(written.changed()); // programs have seen it, and must not see it change
+              // applications have seen this ctime, so it must not change
+              .setChanged(written.changed());
       if (from == 0) {
         commit.setBasedOn(base.dataVersion());
       }
@@ -471,13 +489,13 @@ final class BlockCommit {
               && session != null
               && store.meta().isOver(session);
       if (commit.hasBasedOn() && (expired || e.refusal() == Refusal.CHANGED)) {
-        unanswered = null; // the first request was refused, so nothing was applied
+        unanswered = null; // the first request was rejected, so nothing was applied
       }
       throw expired ? VolumeMeta.sessionLost() : e;
     }
   }
 
-  /** Runs that end with their chunk. */
+  /** Splits runs at chunk boundaries. */
   private static List<Run> inChunks(List<Run> runs) {
     List<Run> cut = new ArrayList<>();
     for (Run run : runs) {
@@ -491,7 +509,7 @@ final class BlockCommit {
     return cut;
   }
 
-  /** Runs that end with their chunk, as a commit names them. */
+  /** Groups runs by chunk for a commit request. No run may cross a chunk boundary. */
   static Collection<ChunkBlocks.Builder> byChunk(List<Run> runs) {
     Map<Integer, ChunkBlocks.Builder> chunks = new TreeMap<>();
     for (Run run : runs) {
@@ -508,8 +526,8 @@ final class BlockCommit {
   }
 
   /**
-   * The last who had the file open was told that this is lost: it must not overtake what is written
-   * from now on. Any thread.
+   * Cancels the commit. The last close has reported the data as lost, so it must not overwrite
+   * later writes. Thread-safe.
    */
   void giveUp() {
     givenUp = true;
@@ -522,12 +540,12 @@ final class BlockCommit {
     }
   }
 
-  /** After that no write to a block is under way. */
+  /** Returns the time after which no block write can still be in flight. */
   private Duration transferMax() {
     return store.freshness().transferMax().multipliedBy(2);
   }
 
-  /** What was taken is not going to be committed. */
+  /** Abandons the reserved blocks without committing them. */
   void abandon() {
     SpacePool from = takenFrom;
     if (from != null) {

@@ -6,12 +6,12 @@ import io.curvefs.id.InodeId;
 import java.util.concurrent.ThreadLocalRandom;
 
 /**
- * Changes of one file that can only be made on the version they were planned for, while other
- * mounts change it too: of all who try at the same time one succeeds. The others try again after
- * pauses at random, so that hundreds get their turn. For one change, and one thread.
+ * Randomized backoff for a file change that is conditional on a data version. When several mounts
+ * change the file concurrently, one succeeds and the others retry after random pauses, so that even
+ * hundreds of mounts make progress. One instance per change. Not thread-safe.
  */
 final class Contention {
-  /** Some ten seconds of pauses. */
+  /** Amounts to about ten seconds of pauses. */
   private static final int TRIES_MAX = 400;
 
   private static final int PAUSE_MILLIS_MAX = 50;
@@ -24,9 +24,9 @@ final class Contention {
   }
 
   /**
-   * Another mount was faster: pauses before the next try.
+   * Pauses before the next attempt after a version conflict.
    *
-   * @throws RefusedException BUSY: it was too often; EINTR
+   * @throws RefusedException BUSY after too many conflicts; EINTR if interrupted
    */
   void lost() throws RefusedException {
     if (++lost == TRIES_MAX) {
@@ -40,7 +40,7 @@ final class Contention {
     }
   }
 
-  /** The same for a refused try; any other refusal than CHANGED is passed on. */
+  /** Pauses after an attempt that failed with CHANGED, and rethrows any other error. */
   void lost(RefusedException refused) throws RefusedException {
     if (refused.refusal() != Refusal.CHANGED) {
       throw refused;

@@ -13,7 +13,7 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.TreeMap;
 
-/** Bytes of one file that are written and not yet committed. Not thread-safe. */
+/** Written but uncommitted data of one file. Not thread-safe. */
 final class DirtyPages {
   static final int PAGE_BYTES = PagePool.PAGE_BYTES;
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
@@ -37,11 +37,11 @@ final class DirtyPages {
     }
   }
 
-  /** Written bytes as they were at some moment. */
+  /** A snapshot of written data at a file offset. */
   @SuppressWarnings("ArrayRecordComponent") // never compared
   record Copied(long offset, byte[] bytes) {}
 
-  /** Pages that a write of this range may need. */
+  /** Returns the number of pages that a write of this range may need. */
   static int pagesTouched(long offset, int length) {
     return (int) ((offset + length - 1) / PAGE_BYTES - offset / PAGE_BYTES + 1);
   }
@@ -59,9 +59,9 @@ final class DirtyPages {
   }
 
   /**
-   * Takes bytes in.
+   * Buffers written data.
    *
-   * @param spare pages to take from where one is missing; at least as many as the range touches
+   * @param spare free pages to use where a page is missing; at least as many as the range touches
    */
   void put(long offset, ByteBuffer src, int length, Deque<Page> spare) {
     int done = 0;
@@ -82,10 +82,10 @@ final class DirtyPages {
   }
 
   /**
-   * Takes over newer bytes, which hide those that are here.
+   * Merges newer data over the data in this set.
    *
    * @param newer must not be used afterwards
-   * @return pages that are not needed any more
+   * @return the pages that are no longer needed
    */
   List<Page> absorb(DirtyPages newer) {
     List<Page> spare = new ArrayList<>();
@@ -103,18 +103,18 @@ final class DirtyPages {
     return spare;
   }
 
-  /** Where in the file each page begins. */
+  /** Returns the file offset of each page. */
   List<Long> offsets() {
     return pages.keySet().stream().map(number -> number * PAGE_BYTES).toList();
   }
 
-  /** Whether something of a block of the file is written. */
+  /** Whether any byte of a file block is dirty. */
   boolean touches(long block) {
     DirtyPage page = pages.get(block / PAGE_BLOCKS);
     return page != null && (page.isWhole() || !writtenOf(block).isEmpty());
   }
 
-  /** What is written of a range. */
+  /** Copies the dirty data within a range. */
   void copy(long offset, int length, List<Copied> into) {
     pages
         .subMap(offset / PAGE_BYTES, true, (offset + length - 1) / PAGE_BYTES, true)
@@ -124,9 +124,9 @@ final class DirtyPages {
   }
 
   /**
-   * The same of any piece of the file.
+   * Copies the dirty data within a range from a buffer that holds any part of the file.
    *
-   * @param begin where its bytes and ranges begin in the file
+   * @param begin the file offset that the buffer and its ranges are relative to
    */
   static void copy(
       ByteBuffer piece,
@@ -145,9 +145,10 @@ final class DirtyPages {
   }
 
   /**
-   * Takes the last piece off, if it is a short one behind others: who writes on makes it longer.
+   * Removes and returns the last batch of pages if it is short and not the only one, because a
+   * sequential writer will extend it.
    *
-   * @param pagesMax of a piece
+   * @param pagesMax the maximum number of pages in a batch
    */
   DirtyPages takeShortTail(int pagesMax) {
     DirtyPages tail = new DirtyPages();
@@ -161,7 +162,7 @@ final class DirtyPages {
     return tail;
   }
 
-  /** The whole in pieces of neighbouring pages. */
+  /** Splits all pages into batches of consecutive page numbers. */
   List<List<Long>> neighbours(int pagesMax) {
     List<List<Long>> pieces = new ArrayList<>();
     List<Long> piece = new ArrayList<>();
@@ -187,7 +188,7 @@ final class DirtyPages {
     return (int) (block % PAGE_BLOCKS) * BLOCK;
   }
 
-  /** Whether all of a block was written. */
+  /** Whether the entire block was written. */
   boolean isWhole(long block) {
     if (pageOf(block).isWhole()) {
       return true;
@@ -196,13 +197,13 @@ final class DirtyPages {
     return written.size() == 1 && written.get(0).length() == BLOCK;
   }
 
-  /** What of a block was written, from the beginning of its page. */
+  /** Returns the dirty ranges of a block, relative to the start of its page. */
   List<DirtyRanges.Range> writtenOf(long block) {
     int begin = withinPage(block);
     return pageOf(block).written.within(begin, begin + BLOCK);
   }
 
-  /** The bytes of blocks of the file, in one buffer. */
+  /** Returns the content of a run of file blocks in one buffer. */
   ByteBuffer content(Run run) {
     ByteBuffer all = Staging.of(run.count() * BLOCK);
     for (long block = run.fileBlock(); block < run.end(); ) {
@@ -215,7 +216,7 @@ final class DirtyPages {
     return all.flip();
   }
 
-  /** Puts the bytes that a block had before where it was not written. */
+  /** Fills the unwritten parts of a block with its previous content. */
   void fill(long block, ByteBuffer before) {
     ByteBuffer page = pageOf(block).bytes;
     int begin = withinPage(block);
@@ -227,7 +228,7 @@ final class DirtyPages {
     page.put(at, before, at - begin, begin + BLOCK - at);
   }
 
-  /** Has what was written of a block kept, if its page is here. */
+  /** Saves a block's dirty data in {@code ends}, if this set contains its page. */
   void keepIn(EndBlocks ends, long block) {
     DirtyPage page = pages.get(block / PAGE_BLOCKS);
     if (page != null) {

@@ -22,27 +22,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Discards freed blocks on their volumes for the metaservers, which cannot reach them, before they
- * are given out again. Whoever is handed some begins to discard them within a quarter of the
- * quarantine since it asked, or not at all: later, somebody else's bytes may be there. One thread.
- * Whoever may need space runs one: metaservers wait for it for a moment, then give out blocks as
- * they are.
+ * Discards freed blocks before they are reallocated, on behalf of the metaservers, which have no
+ * access to the volumes. A discard must start within a quarter of the quarantine period after the
+ * ranges were requested, or be skipped: later the blocks may hold other data. Single-threaded.
+ * Every client that may need space runs one; the metaservers wait briefly for it, then reallocate
+ * the blocks without a discard.
  */
 final class Discarder implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(Discarder.class);
 
-  /** Ranges of one answer. */
+  /** Lower bound on the number of ranges requested at once. */
   private static final int RANGES_MIN = 16;
 
   private static final int RANGES_MAX = 4000;
 
-  /** So long the ranges of an answer should take; what there is no time for is never discarded. */
+  /**
+   * Target time for discarding the ranges of one response. Ranges that miss their deadline are
+   * never discarded.
+   */
   private static final long ANSWER_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-  /** Longest range of one operation: 64 MiB. Before each it is seen whether there is time left. */
+  /**
+   * Maximum size of one discard operation: 64 MiB. The deadline is checked before each operation.
+   */
   private static final int BLOCKS_MAX = 1 << 14;
 
-  /** Between two questions to a group in which nothing rests. */
+  /** Polling interval for a Raft group that has no quarantined blocks. */
   private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final VolumeMeta meta;
@@ -52,19 +57,19 @@ final class Discarder implements AutoCloseable {
 
   private final Map<Integer, Group> groups = new HashMap<>();
 
-  /** Ranges to ask for at once: as fast as the volumes are. */
+  /** Number of ranges to request at once; adapts to the speed of the volumes. */
   private int rangesAtOnce = RANGES_MIN;
 
-  /** Of its own: a discard may take long. */
+  /** A dedicated thread, because a discard can be slow. */
   private final ScheduledExecutorService thread =
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("volume-discard", true));
 
-  /** Somebody waits for blocks: the next round asks all groups. */
+  /** Set when a writer is waiting for blocks: the next round polls all groups. */
   private final AtomicBoolean soon = new AtomicBoolean();
 
   private static final class Group {
     List<ByteString> done = new ArrayList<>();
-    boolean resting = true; // as far as we know
+    boolean resting = true; // as last reported
     long askedAt;
   }
 
@@ -76,8 +81,8 @@ final class Discarder implements AutoCloseable {
   }
 
   /**
-   * From now on discards what is freed. While a volume is not reached it is left to others: blocks
-   * would be kept from being used.
+   * Starts discarding freed blocks. While any volume is unreachable, the work is left to other
+   * clients, because this one would delay the reuse of blocks.
    */
   void begin() {
     thread.scheduleWithFixedDelay(
@@ -95,23 +100,23 @@ final class Discarder implements AutoCloseable {
         TimeUnit.SECONDS);
   }
 
-  /** What is under way may go on until its device is closed. */
+  /** Stops the thread. A discard in flight may continue until its device is closed. */
   @Override
   public void close() {
     thread.shutdownNow();
   }
 
   /**
-   * Blocks are waited for: asks for what has rested in the next round, rather than some seconds
-   * later. Thread-safe.
+   * Makes the next round poll all groups for blocks whose quarantine has expired, because a writer
+   * is waiting for space. Thread-safe.
    */
   void soon() {
     soon.set(true);
   }
 
   /**
-   * Asks where something may have come up, and does what there is: in all groups by turns, for none
-   * keeps it for long. To be called every second.
+   * Polls the groups that are due and discards the ranges that they return. Proceeds round-robin,
+   * because a group holds ranges back only briefly. Called every second.
    */
   void round() {
     boolean all = soon.getAndSet(false);
@@ -130,7 +135,7 @@ final class Discarder implements AutoCloseable {
     return group.resting || nanoTime.getAsLong() - group.askedAt >= IDLE_NANOS;
   }
 
-  /** Whether there was something to discard. */
+  /** Polls one group, discards its ranges, and returns whether there were any. */
   private boolean ask(int number) {
     Group group = Objects.requireNonNull(groups.get(number));
     long asked = nanoTime.getAsLong();
@@ -141,7 +146,7 @@ final class Discarder implements AutoCloseable {
       answer = meta.discards(number, group.done, ranges);
     } catch (RefusedException e) {
       log.debug("group {}: nothing to discard now: {}", number, e.getMessage());
-      group.done.clear(); // whoever leads it now may not know of them
+      group.done.clear(); // a new leader may not know these keys
       return false;
     }
     group.resting = answer.getResting();
@@ -158,9 +163,9 @@ final class Discarder implements AutoCloseable {
   }
 
   /**
-   * Discards what there is time for; the rest is given out as it is.
+   * Discards ranges until the deadline; the remainder is reallocated without a discard.
    *
-   * @return whether nothing is under way: what a device was asked in vain it may still do
+   * @return false if a discard failed and may still be in flight at the device
    */
   private boolean discard(List<Discard> handed, long asked) {
     for (BlockRange range : merged(handed)) {

@@ -10,9 +10,9 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * What was written in place to the block that a file ended in, and is not committed. Another mount
- * that makes the file longer puts a copy in the place of that block, without these bytes: then they
- * are written again, and are read from here until that is done. Thread-safe.
+ * Keeps a copy of uncommitted data that was written in place to a file's last block. Another mount
+ * that extends the file replaces that block with a copy that lacks this data. The data is then
+ * rewritten, and reads are served from here until that completes. Thread-safe.
  */
 final class EndBlocks {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
@@ -30,10 +30,10 @@ final class EndBlocks {
   }
 
   /**
-   * Keeps written bytes of a block of the file.
+   * Saves the written data of a file block.
    *
-   * @param ranges from the beginning of the bytes
-   * @param base where the block begins in these
+   * @param ranges the written ranges, relative to the start of {@code bytes}
+   * @param base the offset of the block within {@code bytes}
    */
   synchronized void keep(long block, ByteBuffer bytes, List<DirtyRanges.Range> ranges, int base) {
     Written written = blocks.computeIfAbsent(block, absent -> new Written());
@@ -44,9 +44,9 @@ final class EndBlocks {
   }
 
   /**
-   * Puts what was written into a block.
+   * Copies a block's saved data into a buffer.
    *
-   * @param behind bytes of it that stay as they are
+   * @param behind the number of leading bytes to leave unchanged
    */
   synchronized void copy(long block, int behind, ByteBuffer into) {
     Written written = blocks.get(block);
@@ -57,14 +57,14 @@ final class EndBlocks {
     }
   }
 
-  /** What was written of a range of the file. */
+  /** Copies the saved data within a file range. */
   synchronized void copy(long offset, int length, List<DirtyPages.Copied> into) {
     blocks.forEach(
         (block, kept) ->
             DirtyPages.copy(kept.bytes, kept.ranges, block * BLOCK, offset, length, into));
   }
 
-  /** The blocks of the file of which something is here. */
+  /** Returns the file blocks that have saved data. */
   synchronized Set<Long> blocks() {
     return Set.copyOf(blocks.keySet());
   }

@@ -14,18 +14,20 @@ import java.util.List;
 import java.util.function.LongConsumer;
 
 /**
- * Moves chunks of one file: reserves blocks, copies, flushes, commits on the version that was
- * copied. A crash leaves reserved blocks, which come back with the session's end, or the move done.
+ * Defragments the chunks of one file: reserves blocks, copies the data, flushes, and commits
+ * conditionally on the version that was copied. After a crash, either the move is complete or the
+ * reserved blocks are released when the session ends.
  *
- * <p>Who writes to the old blocks meanwhile commits on the version that he wrote over, so one of
- * both is refused with CHANGED. What lies behind the file's end is written as zeros and never
- * copied: another mount may be zeroing it in place, which makes no new version. For one thread.
+ * <p>A concurrent writer to the old blocks also commits conditionally on the version that it
+ * overwrote, so one of the two commits fails with CHANGED. Bytes past the end of the file are
+ * written as zeros and never copied: another mount may be zeroing them in place, which does not
+ * change the version. Not thread-safe.
  */
 public final class FileMover {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
   private static final int PIECE_BLOCKS = Staging.BYTES_MAX / BLOCK;
 
-  /** Changes of others that overtake the move of a chunk, one after the other. */
+  /** Maximum attempts to move a chunk that other mounts keep changing. */
   private static final int TRIES_MAX = 3;
 
   private final Mover mover;
@@ -33,18 +35,18 @@ public final class FileMover {
   private final KnownBlocks committed;
   private final VolumeReader reader;
 
-  /** What became of a chunk. */
+  /** The outcome of moving a chunk. */
   public enum Moved {
     DONE,
-    /** There was nothing to be done. */
+    /** The chunk was already contiguous. */
     WHOLE,
-    /** Somebody may have the file open. */
+    /** A client may have the file open. */
     OPEN,
-    /** Others changed the file again and again. */
+    /** Other mounts kept changing the file. */
     CHANGED,
-    /** Free space lies in no fewer pieces. */
+    /** Free space is too fragmented for an improvement. */
     NO_ROOM,
-    /** The same, and blocks that rest or are reserved may come free soon. */
+    /** Like NO_ROOM, but quarantined or reserved blocks may be freed soon. */
     ROOM_RESTS,
     /** The file was removed. */
     GONE
@@ -58,10 +60,11 @@ public final class FileMover {
   }
 
   /**
-   * Moves a chunk that lies in several pieces, best behind the one before it.
+   * Moves a fragmented chunk, preferably to directly after the preceding chunk.
    *
-   * @param copied is told of bytes as they are copied, those of attempts in vain included
-   * @throws IOException when it was not moved: a device failed, or the session is lost
+   * @param copied receives the number of bytes as they are copied, including those of failed
+   *     attempts
+   * @throws IOException if the chunk was not moved because a device failed or the session is lost
    */
   public Moved move(int chunk, LongConsumer copied) throws IOException, InterruptedException {
     mover.giveBackRested();
@@ -123,7 +126,10 @@ public final class FileMover {
     }
   }
 
-  /** In one range; or in half as many as there are now, which is worth it too. */
+  /**
+   * Reserves one contiguous range or, failing that, at most half as many ranges as the chunk has
+   * now.
+   */
   private VolumeMeta.Granted reserve(int blocks, int pieces, long behind) throws RefusedException {
     try {
       return mover.meta.reserveToMove(inode, blocks, 1, behind);
@@ -135,7 +141,7 @@ public final class FileMover {
     }
   }
 
-  /** The same blocks of the file, on the ranges. */
+  /** Maps the same file blocks onto the given volume ranges. */
   private static List<Run> laidOut(List<Run> runs, List<BlockRange> ranges)
       throws RefusedException {
     Runs out = new Runs();
@@ -144,7 +150,8 @@ public final class FileMover {
     for (Run run : runs) {
       for (long at = run.fileBlock(); at < run.end(); ) {
         if (range == ranges.size()) {
-          throw new RefusedException(Refusal.ENOSPC); // of a metaserver that knows no moves
+          // from a metaserver that does not support moves
+          throw new RefusedException(Refusal.ENOSPC);
         }
         BlockRange on = ranges.get(range);
         int count = (int) Math.min(run.end() - at, on.count() - used);
@@ -160,7 +167,10 @@ public final class FileMover {
     return out.all();
   }
 
-  /** No write is under way any more when this ends, but one that a device was too slow for. */
+  /**
+   * Copies the data and flushes. On return no write is in flight, except one that timed out at a
+   * device.
+   */
   private void copy(
       List<Run> target, KnownBlocks.Version of, SessionId session, LongConsumer copied)
       throws IOException, InterruptedException {

@@ -4,12 +4,12 @@ import java.time.Duration;
 import java.util.function.LongSupplier;
 
 /**
- * How long an answer about blocks may be used. Blocks that are freed the moment after the answer
- * are given to somebody else once the quarantine has passed. So what changes them begins within a
- * quarter of it: a kernel that has lost its storage may hold that back for two thirds, and carry it
- * out then, although its caller has gone after a quarter. Who reads looks at the time again when he
- * has done so; he renews answers when half of it has passed. That clocks of hosts go at different
- * speeds is in the metaservers' margin.
+ * Limits how long a block mapping from a metaserver may be used. Blocks freed just after the
+ * response are reallocated once the quarantine period has passed. A write or discard must therefore
+ * start within a quarter of that period: a kernel that has lost its storage connection may delay
+ * the operation for two thirds of the period and then execute it, although the caller timed out
+ * after a quarter. A reader checks the time again after reading, and refreshes mappings after half
+ * the period. The metaservers' safety margin covers clock drift between hosts.
  */
 final class Freshness {
   private static final long TRANSFER_NANOS_MAX = Duration.ofHours(1).toNanos();
@@ -22,22 +22,25 @@ final class Freshness {
     this.nanoTime = nanoTime;
   }
 
-  /** Longest time a device may take for one operation; an hour at most. */
+  /** Returns the timeout of one device operation; at most an hour. */
   Duration transferMax() {
     return Duration.ofNanos(Math.min(quarantineNanos / 4, TRANSFER_NANOS_MAX));
   }
 
-  /** Whether who reads need not renew an answer asked for at that time. */
+  /** Whether a reader may use a mapping requested at the given time without refreshing it. */
   boolean isFresh(long asked) {
     return nanoTime.getAsLong() - asked < quarantineNanos / 2;
   }
 
-  /** Whether a write or a discard may begin. */
+  /** Whether a write or discard may start with a mapping requested at the given time. */
   boolean mayChange(long asked) {
     return nanoTime.getAsLong() - asked < quarantineNanos / 4;
   }
 
-  /** Whether what was read by now is surely the file's. */
+  /**
+   * Whether data read so far with a mapping requested at the given time is guaranteed to belong to
+   * the file.
+   */
   boolean mayTrust(long asked) {
     return nanoTime.getAsLong() - asked < quarantineNanos;
   }

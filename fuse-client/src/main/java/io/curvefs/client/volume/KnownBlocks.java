@@ -21,17 +21,17 @@ import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 
 /**
- * The committed blocks of one file, as far as they are known, and its length: all of one data
- * version; and since when. Blocks that were freed since they were asked for rest in quarantine; so
- * whoever uses an answer must be done with it before that has passed. Thread-safe.
+ * Caches the committed block map and length of one file, all at one data version, with the time
+ * each chunk was requested. Blocks freed after a request are quarantined, so a caller must finish
+ * using a mapping before the quarantine period has passed. Thread-safe.
  */
 final class KnownBlocks {
   private static final int CHUNKS_PER_REQUEST = 16;
 
-  /** Answers that other changes overtake, one after the other. */
+  /** Maximum consecutive fetches that concurrent changes may invalidate. */
   private static final int ASKED_MAX = 20;
 
-  /** Blocks of a chunk. */
+  /** Number of blocks in a chunk. */
   static final int CHUNK_BLOCKS = Layout.CHUNK_BYTES / VolumeLayout.BLOCK_BYTES;
 
   private final VolumeMeta meta;
@@ -39,17 +39,17 @@ final class KnownBlocks {
   private final Freshness freshness;
   private final LongSupplier nanoTime;
 
-  /** Below 0: nothing is known. */
+  /** Negative if nothing is cached. */
   @GuardedBy("this")
   private long dataVersion = -1;
 
-  /** Of the file in that version. */
+  /** The file's length at that version. */
   @GuardedBy("this")
   private long length;
 
   /**
-   * The length that the file had when the block of its end was written here, whole, which is not
-   * committed; below 0: it was not.
+   * The file's length when this mount overwrote its entire last block, while that write is
+   * uncommitted; otherwise negative.
    */
   @GuardedBy("this")
   private long lengthWrittenOver = -1;
@@ -57,15 +57,15 @@ final class KnownBlocks {
   @GuardedBy("this")
   private final Runs runs = new Runs();
 
-  /** When each known chunk was asked for, on the monotonic clock. */
+  /** The time at which each cached chunk was requested, on the monotonic clock. */
   @GuardedBy("this")
   private final Map<Integer, Long> asked = new HashMap<>();
 
-  /** When it was last known that there is no newer version. */
+  /** The last time at which the cached version was known to be the latest. */
   @GuardedBy("this")
   private long newestAt;
 
-  /** Grows with each {@link #forget}: an answer that was asked for before is void. */
+  /** Incremented by each {@link #forget}, so that responses to earlier requests are ignored. */
   @GuardedBy("this")
   private long forgotten;
 
@@ -81,32 +81,34 @@ final class KnownBlocks {
   }
 
   /**
-   * The file in one version.
+   * A data version of the file and its length.
    *
-   * @param length bytes behind it are void on the device
+   * @param length the file's length; bytes past it on the device are invalid
    */
   record Version(long dataVersion, long length) {}
 
   /**
-   * Where blocks of the file are.
+   * The volume locations of a range of file blocks.
    *
-   * @param asked the earliest time that one of the answers was asked for
-   * @param valid bytes of the file that the blocks hold: what is behind the end is old, unless the
-   *     last block was written here since
+   * @param asked the earliest request time of the mappings used
+   * @param valid the number of valid file bytes in the blocks; bytes past the end of the file are
+   *     stale, unless this mount has since written the last block
    */
   record Located(List<Run> runs, long asked, Version of, long valid) {}
 
-  /** The whole range, holes included; asks for what is not known, or not fresh enough to read. */
+  /**
+   * Maps a whole range, including holes. Fetches mappings that are missing or too old for a read.
+   */
   Located locate(long from, long to) throws RefusedException {
     return locate(from, to, freshness::isFresh);
   }
 
-  /** One block, or the hole in its place. */
+  /** Maps one block; the result may be a hole. */
   Run at(long block) throws RefusedException {
     return locate(block, block + 1).runs().get(0);
   }
 
-  /** As {@link #locate}, fresh enough to write to these blocks now. */
+  /** Like {@link #locate}, with mappings fresh enough to start a write now. */
   Located locateToWrite(long from, long to) throws RefusedException {
     return locate(from, to, freshness::mayChange);
   }
@@ -136,18 +138,23 @@ final class KnownBlocks {
     return length == lengthWrittenOver ? (length + block - 1) / block * block : length;
   }
 
-  /** The block of the file's end was written here, whole, and is not committed. */
+  /**
+   * Records that this mount has overwritten the file's entire last block and not yet committed it.
+   */
   synchronized void writtenOverEnd(long ofLength) {
     lengthWrittenOver = ofLength;
   }
 
-  /** What was written here and is not committed is lost. */
+  /** Resets the cache after this mount's uncommitted writes were lost. */
   synchronized void lost() {
     lengthWrittenOver = -1;
     forget();
   }
 
-  /** The version that all answers of {@link #locate} are of now, however old; asks if none is. */
+  /**
+   * Returns the version of the cached mappings, regardless of age. Fetches one if nothing is
+   * cached.
+   */
   Version version() throws RefusedException {
     for (int tries = 0; tries < ASKED_MAX; tries++) {
       synchronized (this) {
@@ -160,7 +167,10 @@ final class KnownBlocks {
     throw changesAllTheTime();
   }
 
-  /** As {@link #version}, but asks when another mount may have made a newer one since. */
+  /**
+   * Like {@link #version}, but refetches if the version was last confirmed more than {@code age}
+   * ago.
+   */
   Version versionWithin(Duration age) throws RefusedException {
     synchronized (this) {
       if (nanoTime.getAsLong() - newestAt > age.toNanos()) {
@@ -208,14 +218,16 @@ final class KnownBlocks {
     }
   }
 
-  /** The file was changed, by us or others: what is known of an older version is void. */
+  /**
+   * Invalidates the cache if it is older than the given version, whichever mount changed the file.
+   */
   synchronized void requireVersion(long version) {
     if (version > dataVersion) {
       forget();
     }
   }
 
-  /** A change of another mount that was heard of is known here too. */
+  /** Invalidates the cache if this mount has seen attributes with a newer data version. */
   void requireSeen() {
     Attributes last = meta.lastSeen(inode);
     if (last != null) {
@@ -224,9 +236,9 @@ final class KnownBlocks {
   }
 
   /**
-   * What an open brought.
+   * Caches the chunks returned by an open.
    *
-   * @param at when it was asked for, or before
+   * @param at the time of the request, or earlier
    */
   synchronized void opened(Attributes attributes, FileChunks chunks, long at) {
     if (at - forgottenAt >= 0 || dataVersion < 0) {
@@ -238,7 +250,7 @@ final class KnownBlocks {
   @GuardedBy("this")
   private void take(Version version, List<IndexedChunk> chunks, int first, int behind, long at) {
     if (version.dataVersion < dataVersion) {
-      return; // an answer that was overtaken
+      return; // outdated response
     }
     if (version.dataVersion > dataVersion) {
       forget();
@@ -261,7 +273,7 @@ final class KnownBlocks {
     }
   }
 
-  /** Our own commit came through; when it was the only change, what is known stays known. */
+  /** Applies this mount's successful commit. The cache stays valid if that was the only change. */
   synchronized void committed(Attributes after, List<Run> added) {
     lengthWrittenOver = -1;
     if (after.dataVersion() == dataVersion + 1) {
@@ -283,7 +295,7 @@ final class KnownBlocks {
     }
   }
 
-  /** Something else changed: ask again. */
+  /** Invalidates all cached mappings. */
   synchronized void forget() {
     forgotten++;
     forgottenAt = nanoTime.getAsLong();

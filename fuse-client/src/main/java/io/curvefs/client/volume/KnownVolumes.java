@@ -17,7 +17,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 
-/** The volumes that the coordinator has last named for the file system. Thread-safe. */
+/** Opens the file system's volumes, as last reported by the coordinator. Thread-safe. */
 public final class KnownVolumes implements VolumeOpener {
   private final MetaClient meta;
 
@@ -26,8 +26,8 @@ public final class KnownVolumes implements VolumeOpener {
   }
 
   /**
-   * The same for whoever writes: a device that may do so long after it was given up is refused,
-   * unless freed blocks rest for longer.
+   * Returns an opener for writers. It rejects a device that may execute a write long after it timed
+   * out, unless the quarantine period is long enough to cover that.
    */
   public VolumeOpener forWriting() {
     return (number, operationMax) -> {
@@ -51,7 +51,7 @@ public final class KnownVolumes implements VolumeOpener {
     Rest.require(device, Duration.ofSeconds(seconds), restOption(fileSystem.getName()));
   }
 
-  /** What makes freed blocks rest longer, followed by seconds. */
+  /** Returns the command that extends the quarantine period; the caller appends the seconds. */
   public static String restOption(String fileSystem) {
     return "curvefs fs set " + fileSystem + " --quarantine";
   }
@@ -68,7 +68,7 @@ public final class KnownVolumes implements VolumeOpener {
     return fileSystem.getVolumeStorage().getVolumesList().stream().map(Volume::getNumber).toList();
   }
 
-  /** Their URIs, without passwords. */
+  /** Returns the volumes' URIs, without passwords. */
   public List<String> uris() {
     return all().stream().map(volume -> VolumeUri.shown(volume.getUri())).toList();
   }
@@ -83,7 +83,7 @@ public final class KnownVolumes implements VolumeOpener {
   public BlockDevice open(int number, Duration operationMax) throws IOException {
     FileSystem fileSystem = meta.fileSystem();
     Optional<Volume> volume = find(fileSystem, number);
-    if (volume.isEmpty()) { // metaservers give out its blocks as soon as it is added
+    if (volume.isEmpty()) { // metaservers allocate from a new volume as soon as it is added
       volume = find(meta.latestFileSystem(), number);
     }
     if (volume.isEmpty()) {

@@ -17,8 +17,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
- * Moves blocks of closed files to where they lie in fewer pieces. What all files share; one file at
- * a time.
+ * Defragments closed files by moving their blocks into fewer extents. Holds the resources shared by
+ * all files, and processes one file at a time.
  */
 public final class Mover implements AutoCloseable {
   private static final int TRANSFER_THREADS = 4;
@@ -49,10 +49,10 @@ public final class Mover implements AutoCloseable {
   }
 
   /**
-   * Opens the volumes, and from then on discards what is freed, as a mount does.
+   * Opens the volumes and starts discarding freed blocks, as a mount does.
    *
-   * @param bandwidth of what is moved
-   * @throws IOException when one cannot be used: it is named, with the remedy
+   * @param bandwidth the rate limit for moved data
+   * @throws IOException if a volume is unusable; the message names the volume and the fix
    */
   public static Mover open(
       NamespaceClient namespace, VolumeOpener volumes, List<Integer> numbers, Bandwidth bandwidth)
@@ -91,7 +91,9 @@ public final class Mover implements AutoCloseable {
     return new FileMover(this, inode);
   }
 
-  /** What was reserved is not going to be committed; a write of it may still be under way. */
+  /**
+   * Abandons reserved blocks that will not be committed. A write to them may still be in flight.
+   */
   void abandon(InodeId inode, VolumeMeta.Granted granted) throws RefusedException {
     abandoned
         .computeIfAbsent(meta.groupOf(inode), group -> new AbandonedBlocks(meta, group, nanoTime))
@@ -107,7 +109,7 @@ public final class Mover implements AutoCloseable {
     meta.settle();
   }
 
-  /** What was abandoned lately comes back with the session's end. */
+  /** Closes the volumes. Recently abandoned blocks are released when the session ends. */
   @Override
   public void close() {
     discarder.close();

@@ -12,8 +12,9 @@ import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Committed blocks of one file that were written to since its last commit. Another mount may have
- * freed some meanwhile: what was written to these is lost. Guarded by the file's order.
+ * Tracks the committed blocks of one file that were overwritten in place since its last commit. If
+ * another mount has freed some of them meanwhile, the data written to those is lost. Guarded by the
+ * file's ordering lock.
  */
 final class Overwritten {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
@@ -22,10 +23,10 @@ final class Overwritten {
   private final KnownBlocks committed;
   private final Runs runs = new Runs();
 
-  /** The version of the file that the first were found in; null: there are none. */
+  /** The file version at the first overwrite, or null if no block was overwritten. */
   private KnownBlocks.@Nullable Version foundIn;
 
-  /** The greatest length that the file had when one was written to. */
+  /** The file's greatest length at the time of any overwrite. */
   private long longest;
 
   Overwritten(InodeId inode, KnownBlocks committed) {
@@ -34,7 +35,8 @@ final class Overwritten {
   }
 
   /**
-   * Of a block that was written to in two places the first counts: what is there is to be found.
+   * Adds overwritten blocks. If a file block was written at two addresses, the first is kept,
+   * because the data written there must be verified too.
    */
   void add(List<Run> more, KnownBlocks.Version in) {
     for (Run run : more) {
@@ -53,7 +55,7 @@ final class Overwritten {
     }
   }
 
-  /** What was written to these blocks is where the file has them now. */
+  /** Records that the data of these blocks was rewritten at their current addresses. */
   void writtenAgain(List<Doubtful> blocks) {
     blocks.forEach(block -> runs.put(block.place));
   }
@@ -69,20 +71,21 @@ final class Overwritten {
   }
 
   /**
-   * A block that was written to, and may lack that now.
+   * An overwritten block that may no longer contain the written data.
    *
-   * @param place where the file has it
-   * @param behind bytes of it that are right: another mount has written to the same place
+   * @param place the block's current location
+   * @param behind the number of leading bytes to preserve, because another mount has written to the
+   *     same block
    */
   record Doubtful(Run place, int behind) {}
 
   /**
-   * Looks whether all of them are the file's in a version, too.
+   * Verifies that all overwritten blocks still belong to the file at a version.
    *
-   * @param ends what can be written again. Other mounts put copies in the place of such blocks, or
-   *     zeros behind the end that they know
-   * @return those of these; null: look at the next version
-   * @throws RefusedException EIO when another mount has freed some
+   * @param ends the data that can be rewritten. Other mounts replace such last blocks with copies,
+   *     or zero them past the end of file that they know
+   * @return the blocks that need rewriting, or null if the caller must retry with a newer version
+   * @throws RefusedException EIO if another mount has freed some of the blocks
    */
   @Nullable List<Doubtful> doubtful(KnownBlocks.Version now, EndBlocks ends) throws IOException {
     KnownBlocks.Version then = foundIn;
@@ -115,7 +118,7 @@ final class Overwritten {
     return doubtful;
   }
 
-  /** All runs, with those blocks as runs of their own. */
+  /** Returns all runs, with each of the given blocks split off as its own run. */
   private List<Run> cutOut(Set<Long> blocks) {
     List<Run> cut = new ArrayList<>();
     for (Run run : runs.all()) {

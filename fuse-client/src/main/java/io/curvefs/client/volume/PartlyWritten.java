@@ -7,32 +7,34 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * New blocks of one file that are not committed, of which only a part was written here: the rest is
- * zeros, unless another mount commits a block in the same place before. Guarded by the file's
- * order.
+ * Tracks new, uncommitted blocks of one file that this mount has only partly written. The remainder
+ * is zeros, unless another mount first commits a block at the same file offset. Guarded by the
+ * file's ordering lock.
  */
 final class PartlyWritten {
   private final Map<Long, DirtyRanges> written = new HashMap<>();
 
-  /** Blocks of the file. */
+  /** Returns the file block numbers. */
   List<Long> blocks() {
     return List.copyOf(written.keySet());
   }
 
-  /** What was written of a block, from its beginning. */
+  /** Returns a block's written ranges, relative to its start. */
   List<DirtyRanges.Range> of(long block) {
     DirtyRanges ranges = written.get(block);
     return ranges == null ? List.of() : ranges.all();
   }
 
   /**
-   * @param first whether nothing of the block was written before
-   * @param base where the block begins in these ranges
+   * Records written ranges of a block.
+   *
+   * @param first whether this is the first write to the block
+   * @param base the offset of the block that the ranges are relative to
    */
   void add(long block, boolean first, List<DirtyRanges.Range> ranges, int base) {
     DirtyRanges known = first ? new DirtyRanges() : written.get(block);
     if (known == null) {
-      return; // all of it was written
+      return; // the block is already fully written
     }
     ranges.forEach(range -> known.add(range.from() - base, range.to() - base));
     if (known.bytes() < VolumeLayout.BLOCK_BYTES) {
@@ -42,7 +44,7 @@ final class PartlyWritten {
     }
   }
 
-  /** All of a block was written. */
+  /** Records that a block was fully written. */
   void whole(long block) {
     written.remove(block);
   }

@@ -4,15 +4,15 @@ import io.curvefs.proto.BlockExtent;
 import java.util.List;
 
 /**
- * Counts the pieces in which blocks of a file lie on their volumes: a piece ends where what follows
- * in the file lies elsewhere. A hole ends none. For one thread.
+ * Counts a file's fragments on its volumes. A fragment ends where the file's next block is not
+ * physically adjacent; holes do not end a fragment. Not thread-safe.
  */
 public final class Pieces {
   private long behind;
   private long count;
   private long blocks;
 
-  /** What lies behind everything added before, in the file. */
+  /** Adds the next blocks in file order. */
   public void add(long address, int number) {
     if (address != behind) {
       count++;
@@ -21,7 +21,7 @@ public final class Pieces {
     blocks += number;
   }
 
-  /** As {@link #add(long, int)}, for extents in the order of their places. */
+  /** Like {@link #add(long, int)}, for extents in file order. */
   public void add(List<BlockExtent> extents) {
     extents.forEach(extent -> add(extent.getAddress(), extent.getCount()));
   }

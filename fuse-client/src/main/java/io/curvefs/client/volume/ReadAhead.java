@@ -18,15 +18,15 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Committed bytes that are fetched before somebody who reads on and on asks for them, of all files
- * of a mount, in pieces of the longest transfer. A piece goes once it was read, when its file
- * changes, when nobody came for it, and when the memory is needed. Thread-safe.
+ * Caches committed data prefetched for sequential readers, for all files of a mount, in segments of
+ * the maximum transfer size. A segment is evicted once it has been read, when its file changes,
+ * when it stays unused, or under memory pressure. Thread-safe.
  */
 final class ReadAhead implements AutoCloseable {
   private static final int PIECE_BYTES = Staging.BYTES_MAX;
   private static final int PIECE_PAGES = PIECE_BYTES / PagePool.PAGE_BYTES;
 
-  /** Of the pool's memory. */
+  /** Read-ahead may use one part in this many of the pool's memory. */
   private static final int SHARE = 4;
 
   private final PagePool pool;
@@ -40,10 +40,10 @@ final class ReadAhead implements AutoCloseable {
   private final Map<Key, Piece> pieces = new LinkedHashMap<>(16, 0.75f, true);
 
   /**
-   * The bytes of a file as they were from one change made here to the next.
+   * A file's data between two changes made by this mount.
    *
-   * @param reader of the file
-   * @param stamp counts the changes made here
+   * @param reader the file's reader
+   * @param stamp the number of changes made by this mount
    */
   record Source(VolumeReader reader, long stamp) {}
 
@@ -54,10 +54,10 @@ final class ReadAhead implements AutoCloseable {
     final int bytes;
     final List<Page> pages;
 
-    /** The version of the file that it is of; below 0: it could not be fetched. */
+    /** The file version that the data belongs to; negative if the fetch failed. */
     final CompletableFuture<Long> version = new CompletableFuture<>();
 
-    // The rest is guarded by the monitor of the ReadAhead.
+    // The remaining fields are guarded by the enclosing instance's monitor.
 
     int users = 1;
     boolean dropped;
@@ -103,8 +103,10 @@ final class ReadAhead implements AutoCloseable {
   }
 
   /**
-   * @param pool a quarter of which may be used
-   * @param threads that fetch
+   * Creates the cache.
+   *
+   * @param pool the page pool, of which a quarter may be used
+   * @param threads the executor for fetches
    */
   ReadAhead(PagePool pool, Executor threads, LongSupplier nanoTime) {
     this.pool = pool;
@@ -114,7 +116,7 @@ final class ReadAhead implements AutoCloseable {
     pool.onShortage(reclaimer);
   }
 
-  /** Begins to fetch what of a range is not there, as far as memory is free. */
+  /** Starts fetching the uncached parts of a range, as far as free memory allows. */
   void fetch(Source source, FileRange range, long fileLength) {
     long end = Math.min(fileLength, range.offset() + range.length());
     for (long at = range.offset() / PIECE_BYTES * PIECE_BYTES; at < end; at += PIECE_BYTES) {
@@ -157,7 +159,7 @@ final class ReadAhead implements AutoCloseable {
     try {
       version = piece.source.reader.readCommitted(offset, piece.bytes, piece).dataVersion();
     } catch (IOException | RuntimeException e) {
-      // Who reads there will hear why.
+      // A later read of this range reports the error.
     } finally {
       piece.version.complete(version);
       release(piece);
@@ -165,10 +167,10 @@ final class ReadAhead implements AutoCloseable {
   }
 
   /**
-   * Reads what was fetched, from the beginning of a range.
+   * Reads prefetched data from the start of a range.
    *
-   * @param version of the file that the bytes must be of at least
-   * @return bytes put into dst; 0: nothing was fetched there
+   * @param version the minimum file version of the data
+   * @return the number of bytes put into dst; 0 if nothing was prefetched at this offset
    */
   int read(Source source, long version, long offset, ByteBuffer dst, int length) {
     int done = 0;
@@ -258,12 +260,12 @@ final class ReadAhead implements AutoCloseable {
     return false;
   }
 
-  /** Drops everything of one file. */
+  /** Evicts all segments of one file. */
   synchronized void drop(VolumeReader reader) {
     dropIf(piece -> piece.source.reader == reader);
   }
 
-  /** Drops what nobody came for within so long. */
+  /** Evicts segments that have been unused for the given time. */
   synchronized void dropUnusedFor(long nanos) {
     long now = nanoTime.getAsLong();
     dropIf(piece -> now - piece.usedAt > nanos);
@@ -290,7 +292,7 @@ final class ReadAhead implements AutoCloseable {
     }
   }
 
-  /** Nothing is fetched any more; what is being read is let be. */
+  /** Evicts all segments. Those being read are freed when the read finishes. */
   @Override
   public synchronized void close() {
     pool.forget(reclaimer);

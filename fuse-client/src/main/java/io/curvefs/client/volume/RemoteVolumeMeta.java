@@ -23,12 +23,18 @@ import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** The metaservers of the mount. Thread-safe. */
+/** Implements {@link VolumeMeta} with requests to the mount's metaservers. Thread-safe. */
 final class RemoteVolumeMeta implements VolumeMeta {
-  /** More ranges than that cost a reader more than a request costs the writer. */
+  /**
+   * Maximum ranges per reservation. More would cost readers more than another request costs the
+   * writer.
+   */
   private static final int RANGES_MAX = 1 << 14;
 
-  /** How long who needs space waits for volumes that were added: others wait for him. */
+  /**
+   * How long a writer that needs space waits for newly added volumes to open. Short, because other
+   * writers queue behind it.
+   */
   private static final Duration ADDED_WAIT_MAX = Duration.ofSeconds(5);
 
   private final NamespaceClient namespace;
@@ -37,7 +43,9 @@ final class RemoteVolumeMeta implements VolumeMeta {
   private final VolumeDevices devices;
 
   /**
-   * @param devices blocks are reserved on those that are open
+   * Creates the client.
+   *
+   * @param devices the volumes; blocks are reserved only on those that are open
    */
   RemoteVolumeMeta(NamespaceClient namespace, VolumeDevices devices) {
     this.namespace = namespace;
@@ -108,12 +116,12 @@ final class RemoteVolumeMeta implements VolumeMeta {
         .setPoolSet(poolSet);
   }
 
-  /** A volume may have been added a moment ago. */
+  /** Opens any newly added volumes, and returns whether the set of reachable volumes changed. */
   private boolean reachesOthersThan(Set<Integer> before) {
     try {
       devices.openUntried(KnownVolumes.numbersOf(meta.latestFileSystem()), ADDED_WAIT_MAX);
     } catch (RefusedException e) {
-      // Then those that are known have to do.
+      // Continue with the known volumes.
     }
     return !devices.reached().equals(before);
   }
@@ -138,7 +146,7 @@ final class RemoteVolumeMeta implements VolumeMeta {
 
   private Granted reserve(Reserve.Builder reserve) throws RefusedException {
     Set<Integer> reached = devices.reached();
-    if (reached.isEmpty()) { // to name none would mean any
+    if (reached.isEmpty()) { // an empty list would mean any volume
       throw new RefusedException(Refusal.BAD_VOLUME, "no volume is reachable from this host");
     }
     SpaceClient.Reserved reserved = space.reserve(reserve.clearVolumes().addAllVolumes(reached));

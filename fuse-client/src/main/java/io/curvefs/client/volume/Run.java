@@ -3,12 +3,12 @@ package io.curvefs.client.volume;
 import io.curvefs.space.BlockRange;
 
 /**
- * Neighbouring blocks of a file, and where they are.
+ * Consecutive blocks of a file and their location on a volume.
  *
- * @param fileBlock number of the first in the file, 0 or more
- * @param count 1 or more
- * @param address of the first on its volume, the others behind it; {@link #HOLE}: they are nowhere,
- *     and read as zeros
+ * @param fileBlock the first block's number in the file, 0 or more
+ * @param count the number of blocks, 1 or more
+ * @param address the first block's volume address, with the others following it; {@link #HOLE} if
+ *     the blocks are unallocated and read as zeros
  */
 record Run(long fileBlock, int count, long address) {
   static final long HOLE = 0;
@@ -27,17 +27,17 @@ record Run(long fileBlock, int count, long address) {
     return fileBlock + count;
   }
 
-  /** The blocks on their volume; not of a hole. */
+  /** Returns the blocks' range on their volume. Not valid for a hole. */
   BlockRange range() {
     return new BlockRange(address, count);
   }
 
-  /** The part of it from one block of the file to another, which must be in it. */
+  /** Returns the part between two file blocks, which must be within this run. */
   Run part(long from, long to) {
     return new Run(from, (int) (to - from), isHole() ? HOLE : address + (from - fileBlock));
   }
 
-  /** Whether the other goes on where this ends, in the file and on the volume. */
+  /** Whether the other run starts where this one ends, both in the file and on the volume. */
   boolean isContinuedBy(Run other) {
     return other.fileBlock == end()
         && (isHole() ? other.isHole() : other.address == address + count);

@@ -6,11 +6,11 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 
-/** Runs of one file that do not overlap, holes left out. Not thread-safe. */
+/** Non-overlapping block runs of one file, excluding holes. Not thread-safe. */
 final class Runs {
   private final NavigableMap<Long, Run> byBlock = new TreeMap<>();
 
-  /** Those of some runs that are no holes. */
+  /** Creates a map of the given runs, skipping holes. */
   static Runs of(List<Run> some) {
     Runs runs = new Runs();
     some.stream().filter(run -> !run.isHole()).forEach(runs::put);
@@ -29,9 +29,7 @@ final class Runs {
     return List.copyOf(byBlock.values());
   }
 
-  /**
-   * Adds a run in place of what was there; one that goes on where it begins becomes one with it.
-   */
+  /** Adds a run, replacing any overlapped blocks, and merges it with a contiguous preceding run. */
   void put(Run added) {
     remove(added.fileBlock(), added.end());
     Map.Entry<Long, Run> before = byBlock.lowerEntry(added.fileBlock());
@@ -43,7 +41,7 @@ final class Runs {
     byBlock.put(joined.fileBlock(), joined);
   }
 
-  /** Makes a hole. */
+  /** Removes a range of blocks, leaving a hole. */
   void remove(long from, long to) {
     for (Run run : overlapping(from, to)) {
       byBlock.remove(run.fileBlock());
@@ -69,7 +67,7 @@ final class Runs {
     return found;
   }
 
-  /** One block, or the hole in its place. */
+  /** Returns the mapping of one block, which may be a hole. */
   Run at(long block) {
     return within(block, block + 1).get(0);
   }
@@ -78,7 +76,7 @@ final class Runs {
     return !at(block).isHole();
   }
 
-  /** The whole range in order: runs, cut to the range, and the holes between them. */
+  /** Returns the runs clipped to a range and the holes between them, in order. */
   List<Run> within(long from, long to) {
     List<Run> whole = new ArrayList<>();
     long at = from;

@@ -20,25 +20,25 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Blocks that this mount has reserved in one raft group and pool set and not used yet. Who writes
- * is promised blocks first, so that a full volume is told to write(2), takes them when it writes
- * them out, and puts back what it does not need after all. Reserved is in advance, the more the
- * faster it is used up, so that a stream of writes does not wait for a request. Thread-safe.
+ * Blocks that this mount has reserved in one Raft group and poolset and not used yet. A writer
+ * first earmarks blocks, so that write(2) itself reports a full volume, takes them at write-out,
+ * and returns any it does not need. Blocks are reserved ahead, in batches that grow with the rate
+ * of use, so that streaming writes do not wait for a request. Thread-safe.
  */
 final class SpacePool {
-  /** What is reserved at least: 1 MiB. */
+  /** Minimum reservation: 1 MiB. */
   private static final int STEP_MIN = 256;
 
-  /** And at most: 64 MiB. */
+  /** Maximum reservation: 64 MiB. */
   private static final int STEP_MAX = 1 << 14;
 
-  /** When blocks were used up faster, more are asked for. */
+  /** If a reservation is used up within this time, the next one is larger. */
   private static final long FAST_NANOS = TimeUnit.SECONDS.toNanos(1);
 
   private static final long SPARE_NANOS = TimeUnit.SECONDS.toNanos(5);
   private static final long RETRY_MILLIS = 100;
 
-  /** Many may wait for space on a full volume, and each asks a metaserver. */
+  /** Maximum retry delay. Many writers may be polling a metaserver for space on a full volume. */
   private static final ExponentialBackoff BACKOFF_MILLIS =
       new ExponentialBackoff(RETRY_MILLIS, 1_000);
 
@@ -51,21 +51,23 @@ final class SpacePool {
   private final LongSupplier nanoTime;
   private final AbandonedBlocks abandoned;
 
-  /** By address of the first block; neighbours are one range. All of {@link #session}. */
+  /**
+   * Unused ranges by start address, with adjacent ranges merged. All belong to {@link #session}.
+   */
   @GuardedBy("this")
   private final NavigableMap<Long, Integer> free = new TreeMap<>();
 
   @GuardedBy("this")
   private @Nullable SessionId session;
 
-  /** Of the last grant. */
+  /** Sequence number of the last grant. */
   @GuardedBy("this")
   private long number;
 
   @GuardedBy("this")
   private long blocks;
 
-  /** Of those, the ones that somebody will take. */
+  /** Number of unused blocks that are earmarked for writes. */
   @GuardedBy("this")
   private long promised;
 
@@ -84,22 +86,28 @@ final class SpacePool {
   @GuardedBy("this")
   private boolean asking;
 
-  /** Somebody is going to ask ahead, when a thread is free. */
+  /** Whether a background reservation is queued. */
   @GuardedBy("this")
   private boolean askingLater;
 
-  /** Why a writer has given up last: those who wait beside it need not find out for themselves. */
+  /**
+   * The error with which a writer last gave up. Concurrent waiters reuse it instead of sending
+   * their own requests.
+   */
   @GuardedBy("this")
   private @Nullable Refusal verdict;
 
-  /** Who began to wait before that has waited long enough for the verdict. */
+  /** That error applies to writers that started waiting before this time. */
   @GuardedBy("this")
   private long verdictSince;
 
   /**
-   * @param restMax how long it may take for freed blocks to be given out again: a writer waits so
-   *     long for them
-   * @param shortage is told that a writer waits for blocks which this mount may have reserved
+   * Creates an empty pool.
+   *
+   * @param restMax the maximum time until freed blocks are reallocated, and thus how long a writer
+   *     waits for them
+   * @param shortage notified when a writer waits for blocks that this mount may be holding in
+   *     reservations
    */
   SpacePool(
       VolumeMeta meta,
@@ -120,27 +128,30 @@ final class SpacePool {
   }
 
   /**
-   * Reserved blocks and whose they are.
+   * Reserved blocks and the session that owns them.
    *
-   * @param number of the last grant before they were taken
+   * @param number the sequence number of the last grant before they were taken
    */
   record Taken(SessionId session, long number, List<BlockRange> ranges) {
-    /** Some of them, or of what was taken before. */
+    /**
+     * Returns other ranges with the same session and grant number; they must come from this or an
+     * earlier take.
+     */
     Taken part(List<BlockRange> some) {
       return new Taken(session, number, some);
     }
   }
 
   /**
-   * Sets blocks aside for a write; {@link #take} or {@link #unpromise} follows.
+   * Earmarks blocks for a write. The caller must then call {@link #take} or {@link #unpromise}.
    *
-   * @param inode of the group, in whose name is asked
-   * @param count how many at most
-   * @param soon how many the rest of the write needs, these among them: where space is scarce
-   *     nobody gets blocks in advance, but all of these at once
-   * @param behind address of the block behind which they are best; 0: anywhere
-   * @return how many, at least one: so a full volume is written to its last block
-   * @throws RefusedException ENOSPC: not one is free
+   * @param inode an inode of the group, on whose behalf blocks are requested
+   * @param count the maximum number of blocks
+   * @param soon the number of blocks that the rest of the write needs, including these; when space
+   *     is scarce nothing is reserved ahead, but these are reserved at once
+   * @param behind the address after which the blocks should preferably be placed; 0 for anywhere
+   * @return the number earmarked, at least one, so that a volume can be filled to its last block
+   * @throws RefusedException ENOSPC if no block is free
    */
   int promise(InodeId inode, int count, int soon, long behind) throws RefusedException {
     Patience patience = new Patience(soon);
@@ -158,9 +169,10 @@ final class SpacePool {
           }
           patience.refused = true;
         }
-        // Fewer than a page needs only where there may be no more, for the sake of few transfers.
+        // To keep transfers large, accept fewer blocks than the page needs only if no more may
+        // exist.
         int least = scarce || patience.refused ? 1 : count;
-        // What may be lost is not promised: an answer proves that the session goes on.
+        // Do not earmark blocks whose session may have expired; a response proves that it is alive.
         here = isUnsure() || spare < least ? 0 : (int) Math.min(count, spare);
         if (here == 0 && asking) {
           awaitAnswer();
@@ -185,11 +197,12 @@ final class SpacePool {
   }
 
   /**
-   * Takes one block for who can do without. Asks once at most, and waits for nobody.
+   * Takes one block on a best-effort basis. Sends at most one request and does not wait for other
+   * writers.
    *
-   * @param inode of the group, in whose name is asked
-   * @param behind as above
-   * @return null: there is none now
+   * @param inode an inode of the group, on whose behalf the block is requested
+   * @param behind the address after which the block should preferably be placed; 0 for anywhere
+   * @return the block, or null if none is available now
    */
   @Nullable Taken spare(InodeId inode, long behind) throws RefusedException {
     Taken here = spare(behind);
@@ -216,20 +229,23 @@ final class SpacePool {
     return take(1, behind);
   }
 
-  /** How long one write waits for space. */
+  /** The deadline and backoff state of one write that waits for space. */
   private final class Patience {
     private final long begun = nanoTime.getAsLong();
     private final long end = begun + restMax.toNanos();
 
-    /** When the metaservers were told of closed files: once that might help. */
+    /**
+     * The time at which closed files were reported to the metaservers, which happens only when it
+     * might free space.
+     */
     private long closesTold;
 
-    /** When they are known to be closed. */
+    /** The time by which those closes have taken effect. */
     private @Nullable Long closesShown;
 
     private long pauseMillis = RETRY_MILLIS;
 
-    /** So many blocks are asked for, or none. */
+    /** The minimum number of blocks to request. */
     private int needed;
 
     private boolean refused;
@@ -238,7 +254,7 @@ final class SpacePool {
       this.needed = needed;
     }
 
-    /** Whether another try may bring what this one has not. */
+    /** Whether a retry may succeed after this error. */
     boolean allows(Refusal refusal) {
       if (refusal == Refusal.SPACE_RESTS) {
         return nanoTime.getAsLong() - end <= 0;
@@ -247,7 +263,7 @@ final class SpacePool {
         return false;
       }
       if (closesShown == null) {
-        // Once: others close files all the time.
+        // Report only once, because other processes close files continuously.
         closesTold = nanoTime.getAsLong();
         boolean some = meta.tellClosed();
         closesShown = nanoTime.getAsLong() + (some ? SpaceClient.CLOSES_SHOW.toNanos() : 0);
@@ -256,9 +272,9 @@ final class SpacePool {
     }
 
     /**
-     * Who began to wait before this has waited long enough as well.
+     * Returns a cutoff time: writers that started waiting before it have also waited long enough.
      *
-     * @param asked when the last refusal was asked for
+     * @param asked the time of the last rejected request
      */
     long enough(Refusal last, long asked) {
       return switch (last) {
@@ -268,7 +284,7 @@ final class SpacePool {
       };
     }
 
-    /** Longer each time. */
+    /** Sleeps with exponential backoff. */
     void pause() throws RefusedException {
       try {
         Thread.sleep(pauseMillis);
@@ -280,7 +296,10 @@ final class SpacePool {
     }
   }
 
-  /** Somebody asks already, and for more than the own need. Ends within the bound of a request. */
+  /**
+   * Waits for another writer's in-flight reservation, which requests more than that writer needs.
+   * Bounded by the request timeout.
+   */
   @GuardedBy("this")
   private void awaitAnswer() throws RefusedException {
     try {
@@ -304,7 +323,7 @@ final class SpacePool {
     synchronized (this) {
       askingLater = false;
       if (asking) {
-        return; // a writer could not wait until this began
+        return; // a writer has already started its own request
       }
       asking = true;
       behind = free.isEmpty() ? 0 : free.lastKey() + free.lastEntry().getValue() - 1;
@@ -313,7 +332,7 @@ final class SpacePool {
       add(meta.reserve(inode, poolSet, wanted, 1, behind));
     } catch (RefusedException e) {
       synchronized (this) {
-        scarce = true; // a writer that needs some will hear why
+        scarce = true; // the next writer that needs blocks gets the error
       }
     } finally {
       answered();
@@ -327,7 +346,7 @@ final class SpacePool {
     }
   }
 
-  /** Whether there are fewer blocks than were asked for. */
+  /** Whether the error means that fewer blocks are available than were requested. */
   static boolean isLack(Refusal refusal) {
     return refusal == Refusal.ENOSPC
         || refusal == Refusal.SPACE_RESTS
@@ -353,7 +372,7 @@ final class SpacePool {
     } catch (RefusedException e) {
       if (e.refusal() == Refusal.SESSION_EXPIRED) {
         patience.pause();
-        return; // asked again in the next session
+        return; // retried in the next session
       }
       patience.refused = true;
       if (isOutage(e.refusal())) {
@@ -361,7 +380,7 @@ final class SpacePool {
       }
       boolean full = isLack(e.refusal());
       if (full && patience.needed > 1) {
-        patience.needed /= 2; // there may be some
+        patience.needed /= 2; // a smaller request may succeed
         return;
       }
       if (!patience.allows(e.refusal())) {
@@ -377,7 +396,7 @@ final class SpacePool {
     }
   }
 
-  /** An answer that took so long that its session is over brings nothing. */
+  /** Adds granted blocks, unless their session has ended while the request was in flight. */
   private synchronized void add(VolumeMeta.Granted granted) {
     if (meta.isOver(granted.session())) {
       return;
@@ -409,7 +428,7 @@ final class SpacePool {
     free.put(begin, (int) (end - begin));
   }
 
-  /** Ranges stay shorter than an int can count. */
+  /** Limits merging so that range lengths fit in an int. */
   private static boolean fits(Map.Entry<Long, Integer> before, long end) {
     return end - before.getKey() <= STEP_MAX;
   }
@@ -423,23 +442,24 @@ final class SpacePool {
     }
   }
 
-  /** Whether the blocks are of a session whose lease may have run out. */
+  /** Whether the blocks belong to a session whose lease may have expired. */
   @GuardedBy("this")
   private boolean isUnsure() {
     return session != null && !meta.isCurrent(session);
   }
 
-  /** So many promised blocks are not needed after all. */
+  /** Releases earmarked blocks that are no longer needed. */
   synchronized void unpromise(int count) {
     promised -= count;
   }
 
   /**
-   * Makes sure of what was promised: blocks that are lost with their session are reserved anew.
+   * Ensures that earmarked blocks are still reserved, replacing any that were lost with their
+   * session.
    *
-   * @param inode of the group, in whose name is asked
-   * @param behind as above
-   * @throws RefusedException when there are none, or no session
+   * @param inode an inode of the group, on whose behalf blocks are requested
+   * @param behind the address after which the blocks should preferably be placed; 0 for anywhere
+   * @throws RefusedException if there are no free blocks or no session
    */
   void renewPromised(InodeId inode, long behind) throws RefusedException {
     synchronized (this) {
@@ -448,7 +468,8 @@ final class SpacePool {
         return;
       }
     }
-    // Is not kept before all others can be. One is promised anew: that asks for no more than those.
+    // Re-earmark one block: that succeeds only once all other earmarks are covered, and requests no
+    // more than they need.
     unpromise(1);
     try {
       promise(inode, 1, 1, behind);
@@ -459,10 +480,10 @@ final class SpacePool {
   }
 
   /**
-   * Takes promised blocks.
+   * Takes earmarked blocks.
    *
-   * @param behind address of the block behind which they are best; 0: anywhere
-   * @throws RefusedException SESSION_EXPIRED when the session is lost, and the blocks with it
+   * @param behind the address after which the blocks should preferably be placed; 0 for anywhere
+   * @throws RefusedException SESSION_EXPIRED if the session, and with it the blocks, are lost
    */
   synchronized Taken take(int count, long behind) throws RefusedException {
     promised -= count;
@@ -484,7 +505,7 @@ final class SpacePool {
     return new Taken(owner, number, taken);
   }
 
-  /** Takes back blocks that were taken and never written to; they are promised again. */
+  /** Returns blocks that were taken but never written. They become earmarked again. */
   synchronized void putBack(Taken unused) {
     dropOfLostSession();
     for (BlockRange range : unused.ranges()) {
@@ -495,7 +516,9 @@ final class SpacePool {
     }
   }
 
-  /** The shortest range that is long enough, else the longest. */
+  /**
+   * Returns the address of the shortest range that is long enough, or else of the longest range.
+   */
   @GuardedBy("this")
   private long bestFor(int count) {
     long best = 0;
@@ -525,25 +548,25 @@ final class SpacePool {
   }
 
   /**
-   * Blocks that were taken and not committed. A write of them may still be under way, so they rest
-   * before they are given back.
+   * Abandons blocks that were taken but not committed. A write to them may still be in flight, so
+   * they are quarantined before being returned.
    *
-   * @param rest how long
+   * @param rest the quarantine period
    */
   void abandon(Taken uncommitted, Duration rest) {
     abandoned.add(uncommitted, rest);
   }
 
-  /** Gives back to the metaserver what has been abandoned long enough. */
+  /** Returns abandoned blocks whose quarantine has expired to the metaserver. */
   void giveBackAbandoned() {
     abandoned.giveBackRested();
   }
 
   /**
-   * Gives back to the metaserver what is not promised, when it is scarce or nobody has used any for
-   * a while.
+   * Returns blocks that are not earmarked to the metaserver, if space is scarce or the pool is
+   * idle.
    *
-   * @param all in any case
+   * @param all whether to return them unconditionally
    */
   void giveBackSpare(boolean all) {
     synchronized (this) {
@@ -578,12 +601,13 @@ final class SpacePool {
       try {
         meta.giveBack(group, owner, numberMax, spare);
       } catch (RefusedException e) {
-        // They may be given back or not, so nobody may use them; VolumeMeta.settle sees to it.
+        // The outcome is unknown, so the blocks must not be used; VolumeMeta.settle retries the
+        // request.
       }
     }
   }
 
-  /** Blocks that are reserved and not used. */
+  /** Returns the number of reserved, unused blocks. */
   synchronized long blocks() {
     return blocks;
   }

@@ -4,13 +4,13 @@ import io.curvefs.space.VolumeLayout;
 import java.nio.ByteBuffer;
 
 /**
- * Memory that devices read from and write to: nothing else is ever shown to a device. So an
- * operation that was given up, whose buffer the device may use later still, costs this memory and
- * spoils neither a page nor a caller's buffer. Thread-safe: each thread has its own, and may use it
- * for one operation at a time.
+ * Per-thread bounce buffer, the only memory ever passed to a device. A device may still access the
+ * buffer of a timed-out operation; only this buffer is then lost, and no page or caller's buffer is
+ * corrupted. Thread-safe: each thread has its own buffer and may use it for one operation at a
+ * time.
  */
 final class Staging {
-  /** Longest transfer: 1 MiB. */
+  /** Maximum transfer size: 1 MiB. */
   static final int BYTES_MAX = 1 << 20;
 
   private static final int BYTES_MIN = 64 << 10;
@@ -21,9 +21,9 @@ final class Staging {
   private Staging() {}
 
   /**
-   * This thread's memory, position 0, with whatever was in it before.
+   * Returns this thread's buffer at position 0, with its previous content.
    *
-   * @param bytes 1 to {@link #BYTES_MAX}
+   * @param bytes the size, 1 to {@link #BYTES_MAX}
    */
   static ByteBuffer of(int bytes) {
     ByteBuffer memory = MEMORY.get();
@@ -34,12 +34,15 @@ final class Staging {
     return memory.clear().limit(bytes);
   }
 
-  /** An operation of this thread was given up: its memory is left to the device. */
+  /**
+   * Discards this thread's buffer after an operation timed out, because the device may still use
+   * it.
+   */
   static void abandon() {
     MEMORY.remove();
   }
 
-  /** Zeros in a block from a byte on, which may lie before or behind it. */
+  /** Zeroes a block from an offset to its end. The offset may be outside the block. */
   static void zeroFrom(ByteBuffer block, long from) {
     for (long i = Math.max(0, from); i < VolumeLayout.BLOCK_BYTES; i++) {
       block.put((int) i, (byte) 0);

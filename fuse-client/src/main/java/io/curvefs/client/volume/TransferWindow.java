@@ -9,11 +9,11 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Transfers of one piece of work that run side by side, a few at a time. One thread, which ends
- * with {@link #await} whatever happens: nothing is under way then.
+ * Runs the transfers of one task in parallel, a few at a time. Not thread-safe. The caller must
+ * always finish with {@link #await}, after which no transfer is in flight.
  */
 final class TransferWindow {
-  /** At a time: more does not make a device faster, and each takes its memory. */
+  /** Maximum concurrent transfers. More would not speed up a device, and each needs a buffer. */
   private static final int MAX = 4;
 
   private final Executor threads;
@@ -24,16 +24,16 @@ final class TransferWindow {
     this.threads = threads;
   }
 
-  /** One of them. */
+  /** A single device transfer. */
   @FunctionalInterface
   interface Transfer {
     void run() throws IOException;
   }
 
   /**
-   * Begins a transfer, when enough others have ended.
+   * Starts a transfer as soon as a slot is free.
    *
-   * @throws IOException when an earlier one failed: this one is not begun
+   * @throws IOException if an earlier transfer failed; this one is then not started
    */
   void begin(Transfer transfer) throws IOException {
     awaitPlace();
@@ -49,24 +49,27 @@ final class TransferWindow {
   }
 
   /**
-   * Waits until enough others have ended: {@link #begin} does not wait then.
+   * Waits for a free slot, so that the next {@link #begin} does not block.
    *
-   * @throws IOException when one has failed
+   * @throws IOException if a transfer has failed
    */
   void awaitPlace() throws IOException {
     awaitUntil(MAX - 1);
   }
 
   /**
-   * Waits for all.
+   * Waits for all transfers.
    *
-   * @throws IOException when one failed
+   * @throws IOException if a transfer has failed
    */
   void await() throws IOException {
     awaitUntil(0);
   }
 
-  /** Each ends within a bound: its device's, or that of a thread that is waited for. */
+  /**
+   * Waits until at most {@code left} transfers remain. Each is bounded by its device's timeout, or
+   * by that of the transfer whose thread it waits for.
+   */
   private void awaitUntil(int left) throws IOException {
     while (running.size() > left) {
       try {

@@ -26,17 +26,20 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The data path of a mount whose files lie on volumes. Thread-safe. */
+/** The data path of a mount whose file data is stored on volumes. Thread-safe. */
 public final class VolumeContents implements Contents {
   private static final Logger log = LoggerFactory.getLogger(VolumeContents.class);
 
   private static final int BACKGROUND_THREADS = 4;
   private static final int TRANSFER_THREADS = 8;
 
-  /** What was read ahead and nobody came for goes after so long. */
+  /** Unused read-ahead data is evicted after this time. */
   private static final Duration READ_AHEAD_KEPT = Duration.ofSeconds(10);
 
-  /** Freed blocks rest, then mounts may discard them; each step waits for the one before. */
+  /**
+   * Extra wait for freed blocks: they are quarantined, then discarded by mounts, and the steps run
+   * in sequence.
+   */
   private static final Duration REST_MARGIN = Duration.ofSeconds(30);
 
   private final VolumeMeta meta;
@@ -47,7 +50,7 @@ public final class VolumeContents implements Contents {
   private final ExecutorService background;
   private final ExecutorService transfers;
 
-  /** Ask metaservers too, so that no write may wait for them. */
+  /** Read-ahead threads. They also query metaservers, so writes must not queue behind them. */
   private final ExecutorService reads;
 
   private final ReadAhead readAhead;
@@ -59,15 +62,17 @@ public final class VolumeContents implements Contents {
 
   private record PoolKey(int group, String poolSet) {}
 
-  /** Whether that is still to be begun: many may wait for space, again and again. */
+  /** Whether a space release is queued; coalesces the repeated requests of many waiting writers. */
   private final AtomicBoolean settling = new AtomicBoolean();
 
   private final OpenContents<VolumeFile> files =
       new OpenContents<>(this::file, VolumeFile::close, file -> false);
 
   /**
+   * Creates the data path.
+   *
    * @param volumes opens the file system's volumes
-   * @param commitAge a file that stays open gets its bytes committed after so long
+   * @param commitAge the age at which dirty data of a file that stays open is committed
    */
   public VolumeContents(
       NamespaceClient namespace,
@@ -115,31 +120,31 @@ public final class VolumeContents implements Contents {
   }
 
   /**
-   * Opens a volume. New blocks are taken on those that are open.
+   * Opens a volume. New blocks are allocated only on open volumes.
    *
-   * @throws IOException when it cannot be used: it is named, with the remedy
+   * @throws IOException if the volume is unusable; the message names the volume and the fix
    */
   public void openVolume(int number) throws IOException {
     devices.open(number);
   }
 
-  /** From now on opens volumes that are added, or were missing, and discards what is freed. */
+  /** Starts the background tasks that open added or missing volumes and discard freed blocks. */
   public void beginUpkeep() {
     timer.scheduleWithFixedDelay(() -> devices.openMissing(meta.volumes()), 1, 1, TimeUnit.SECONDS);
     discarder.begin();
   }
 
-  /** Somebody waits for blocks that were freed: they are discarded as soon as they may be. */
+  /** Discards freed blocks as early as allowed, because a writer is waiting for them. */
   public void discardSoon() {
     discarder.soon();
   }
 
-  /** Where blocks are is asked for again. */
+  /** Invalidates the cached block maps of all open files. */
   public void forgetCached() {
     files.all().forEach(VolumeFile::changed);
   }
 
-  /** Blocks that this mount has reserved and not used. */
+  /** Returns the number of blocks that this mount has reserved and not used. */
   public long blocksReserved() {
     return pools.values().stream().mapToLong(SpacePool::blocks).sum();
   }
@@ -158,7 +163,10 @@ public final class VolumeContents implements Contents {
                 LeaseClock::nanos));
   }
 
-  /** The volumes are full but for reserved blocks: those of this mount are used, or given back. */
+  /**
+   * Schedules this mount's reserved blocks to be used or returned, because the volumes have no
+   * other free space.
+   */
   private void settleSpaceSoon() {
     if (!settling.getAndSet(true)) {
       background.execute(this::settleSpace);
@@ -220,7 +228,10 @@ public final class VolumeContents implements Contents {
     return files.flushAll();
   }
 
-  /** Those under way end within their bound; none is left that uses a page. */
+  /**
+   * Waits for in-flight transfers, which are bounded by their timeout, so that none still uses a
+   * page.
+   */
   private void endTransfers() {
     transfers.shutdown();
     reads.shutdown();
@@ -235,7 +246,10 @@ public final class VolumeContents implements Contents {
     }
   }
 
-  /** Gives reserved blocks back, so that nobody has to wait for the session's end. */
+  /**
+   * Closes the data path and returns reserved blocks, so that other mounts need not wait for the
+   * session to end.
+   */
   @Override
   public void close() {
     siblings.close();

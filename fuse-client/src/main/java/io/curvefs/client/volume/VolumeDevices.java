@@ -29,26 +29,28 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The volumes of the file system, as far as this mount reaches them. One that fails is opened anew
- * when that helps: it may have another address by now, or its disk have been taken away and put
- * back. Thread-safe.
+ * The file system's volumes that this mount can reach. A failing volume is reopened if that helps:
+ * its address may have changed, or its disk may have been detached and reattached. Thread-safe.
  */
 final class VolumeDevices implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(VolumeDevices.class);
 
-  /** Opens a volume, and checks that it is the right one. */
+  /** Opens a volume and verifies its identity. */
   @FunctionalInterface
   interface Opener {
     BlockDevice open(int volume) throws IOException;
   }
 
   /**
-   * When more was written to a volume since its last flush, one begins by itself: whoever waits for
-   * the next finds little left to do, and what is below has worked meanwhile.
+   * A background flush starts once this much was written to a volume since its last flush, so that
+   * the device works ahead and the next synchronous flush is short.
    */
   static final long UNFLUSHED_BYTES_MAX = 64 << 20;
 
-  /** Between two attempts to open a volume that fails: nobody waits for each in turn. */
+  /**
+   * Minimum interval between attempts to open a failing volume, so that callers do not each wait
+   * for their own attempt.
+   */
   private static final long RENEWAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   private static final int RENEWAL_THREADS = 4;
@@ -57,12 +59,12 @@ final class VolumeDevices implements AutoCloseable {
   private final Map<Integer, Volume> open = new ConcurrentHashMap<>();
   private final Map<Integer, Attempts> attempts = new ConcurrentHashMap<>();
 
-  /** Devices that were replaced: what was given up there may still arrive. */
+  /** Replaced devices. Writes that timed out on them may still be executed. */
   private final List<BlockDevice> former = new CopyOnWriteArrayList<>();
 
   private final VolumeMeters meters;
 
-  /** Several: a volume that does not answer takes its time, and others may be there again. */
+  /** Several threads, so that an unresponsive volume does not delay reopening the others. */
   private final ScheduledExecutorService renewals =
       Executors.newScheduledThreadPool(
           RENEWAL_THREADS, new DefaultThreadFactory("volume-renew", true));
@@ -70,22 +72,22 @@ final class VolumeDevices implements AutoCloseable {
   private final ExecutorService earlyFlushes =
       Executors.newSingleThreadExecutor(new DefaultThreadFactory("volume-flush", true));
 
-  /** What has been done to open a volume. One at a time tries. */
+  /** The state of the attempts to open one volume. Only one attempt runs at a time. */
   private static final class Attempts {
     final ReentrantLock turn = new ReentrantLock();
 
-    /** Why the last one failed; null: there was none, or it is not to count. */
+    /** The last attempt's error, or null if there was none or it was reset. */
     volatile @Nullable String failure;
 
     volatile long failedAt;
 
-    /** One is to come that nobody waits for. */
+    /** Whether a background attempt is queued or running. */
     final AtomicBoolean planned = new AtomicBoolean();
 
-    /** Open until the first of these has ended, or somebody has waited for it in vain. */
+    /** Released when the first background attempt has finished or a wait for it has timed out. */
     final CountDownLatch first = new CountDownLatch(1);
 
-    /** The log says that the volume is not reached. */
+    /** Whether the volume was logged as unreachable. */
     volatile boolean told;
 
     boolean failedLately() {
@@ -102,7 +104,7 @@ final class VolumeDevices implements AutoCloseable {
       }
     }
 
-    /** Nobody waits for what has just failed, or is being tried again. */
+    /** Fails fast if the last attempt failed recently or another thread is retrying it. */
     void requireHope() throws IOException {
       String last = failure;
       if (last != null && (failedLately() || (turn.isLocked() && !turn.isHeldByCurrentThread()))) {
@@ -111,21 +113,21 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** An open one. */
+  /** An open volume. */
   private static final class Volume {
     final int number;
     final BlockDevice device;
 
-    /** Added to the device's own epochs: higher than all before it was opened anew. */
+    /** Added to the device's own epoch; higher than all epochs before the volume was reopened. */
     final long firstEpoch;
 
-    /** Bytes written since a flush last began, about. */
+    /** Approximate number of bytes written since the last flush started. */
     final AtomicLong unflushed = new AtomicLong();
 
-    /** A flush that nobody waits for is under way, or about to be. */
+    /** Whether a background flush is queued or in flight. */
     final AtomicBoolean flushedEarly = new AtomicBoolean();
 
-    /** Somebody looks whether to open it anew, or has done so lately. */
+    /** Whether a reopen check is running or ran recently. */
     final AtomicBoolean renewing = new AtomicBoolean();
 
     Volume(int number, BlockDevice device, long firstEpoch) {
@@ -139,7 +141,7 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** Something to be done with a device. */
+  /** An operation on a device. */
   @FunctionalInterface
   private interface Operation<T> {
     T run(BlockDevice device) throws IOException;
@@ -172,7 +174,10 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** Has another device used, if there is one at another address, or this one does not answer. */
+  /**
+   * Switches to a newly opened device if the volume's address has changed or the current device is
+   * unresponsive.
+   */
   private void renew(Volume volume) {
     try {
       BlockDevice anew = opener.open(volume.number);
@@ -202,12 +207,12 @@ final class VolumeDevices implements AutoCloseable {
   private Volume volumeOf(BlockRange range) throws IOException {
     Volume volume = volume(range.volume().value());
     if (range.deviceOffset() + range.bytes() > volume.device.size()) {
-      use(volume, BlockDevice::refreshSize); // it was expanded after it was opened
+      use(volume, BlockDevice::refreshSize); // the volume was expanded after it was opened
     }
     return volume;
   }
 
-  /** Waits for no other volume that is being opened. */
+  /** Returns a volume, opening it if necessary. Does not block on other volumes being opened. */
   private Volume volume(int number) throws IOException {
     Volume known = open.get(number);
     return known != null ? known : opened(number, attemptsOf(number));
@@ -247,18 +252,20 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** Opens a volume now rather than when it is first needed, also if that has just failed. */
+  /** Opens a volume eagerly, even if the last attempt has just failed. */
   void open(int number) throws IOException {
     attemptsOf(number).failure = null;
     volume(number);
   }
 
-  /** Numbers of the volumes that were reached: new blocks are to be on these. */
+  /** Returns the numbers of the open volumes, to which new allocations are restricted. */
   Set<Integer> reached() {
     return Set.copyOf(open.keySet());
   }
 
-  /** Begins to open those of the volumes that are not, unless that has just failed. */
+  /**
+   * Opens the volumes that are not open yet in the background, skipping those that failed recently.
+   */
   void openMissing(List<Integer> numbers) {
     for (int number : numbers) {
       Attempts before = attemptsOf(number);
@@ -277,9 +284,10 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /**
-   * Opens those of the volumes that nobody has tried to open yet, or sees that it is impossible.
+   * Opens the volumes that have not been tried yet, and waits for each to succeed or fail.
    *
-   * @param waitMax for all of them. What takes longer goes on, and is not waited for again
+   * @param waitMax the total timeout. Slower attempts continue in the background and are not waited
+   *     for again
    */
   void openUntried(List<Integer> numbers, Duration waitMax) {
     long end = System.nanoTime() + waitMax.toNanos();
@@ -309,7 +317,7 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** The bytes of the range, in this thread's {@link Staging} memory. */
+  /** Reads a range into this thread's {@link Staging} buffer. */
   ByteBuffer read(BlockRange range) throws IOException {
     ByteBuffer into = Staging.of((int) range.bytes());
     use(
@@ -324,8 +332,8 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /**
-   * Writes {@link Staging} memory, of as many bytes as the range has. What has to be flushed is
-   * noted before, see {@link Unflushed#add}.
+   * Writes a {@link Staging} buffer of the range's size. The caller must first record the range
+   * with {@link Unflushed#add}.
    */
   void write(BlockRange range, ByteBuffer from) throws IOException {
     Volume volume = volumeOf(range);
@@ -350,13 +358,13 @@ final class VolumeDevices implements AutoCloseable {
       volume.device.flush();
       meters.flushes.increment();
     } catch (IOException e) {
-      // Whoever has written, and flushes now, hears of it by the device's epoch.
+      // The next flush by a writer detects the failure from the device's epoch.
     } finally {
       volume.flushedEarly.set(false);
     }
   }
 
-  /** Says that nobody needs the content of these blocks any more. */
+  /** Discards (trims) blocks whose content is no longer needed. */
   void discard(BlockRange range) throws IOException {
     if (use(volumeOf(range), device -> device.discard(range.deviceOffset(), range.bytes()))) {
       FaultPoint.BLOCKS_DISCARDED.reached();
@@ -365,15 +373,16 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /**
-   * Makes durable what was written.
+   * Makes written data durable.
    *
-   * @throws LostWritesException when some of it may be lost
+   * @throws LostWritesException if some of it may be lost
    */
   void flush(Unflushed written) throws IOException {
     for (Map.Entry<Integer, Long> volume : written.epochs.entrySet()) {
       Volume flushed = volume(volume.getKey());
       flushed.unflushed.set(0);
-      long epoch = volume.getValue() - flushed.firstEpoch; // below 0: of a device before this one
+      // negative if written to a replaced device
+      long epoch = volume.getValue() - flushed.firstEpoch;
       use(
           flushed,
           device -> {
@@ -385,17 +394,19 @@ final class VolumeDevices implements AutoCloseable {
     FaultPoint.DEVICES_FLUSHED.reached();
   }
 
-  /** Whether no write that was given up can still arrive. */
+  /** Whether no timed-out write can still be executed. */
   boolean areSettled() {
     return former.stream().allMatch(BlockDevice::isSettled)
         && open.values().stream().allMatch(volume -> volume.device.isSettled());
   }
 
-  /** Volumes that were written to, each with its epoch before the first write. Not thread-safe. */
+  /**
+   * The volumes that were written to, each with its epoch before the first write. Not thread-safe.
+   */
   static final class Unflushed {
     private final Map<Integer, Long> epochs = new HashMap<>();
 
-    /** Before a range is written to. */
+    /** Records a range. Must be called before it is written. */
     void add(VolumeDevices devices, BlockRange range) throws IOException {
       int volume = range.volume().value();
       if (!epochs.containsKey(volume)) {
@@ -408,6 +419,6 @@ final class VolumeDevices implements AutoCloseable {
   public void close() {
     renewals.shutdownNow();
     open.values().forEach(volume -> volume.device.close());
-    earlyFlushes.shutdown(); // nothing is written any more
+    earlyFlushes.shutdown(); // no more writes follow
   }
 }

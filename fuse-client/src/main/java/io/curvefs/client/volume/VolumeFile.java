@@ -20,13 +20,16 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The bytes of one file on volumes: reads, writes, for which blocks and pages are set aside here,
- * and changes of the length. What is not committed is the {@link VolumeWriter}'s. Thread-safe.
+ * The data of one file on volumes. Handles reads, length changes, and writes, for which it sets
+ * aside blocks and pages. Uncommitted data is held by the {@link VolumeWriter}. Thread-safe.
  */
 final class VolumeFile implements FileContent {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
-  /** The kernel's largest write: it gets all its pages at once, or is not accepted at all. */
+  /**
+   * The kernel's maximum write size. Such a write acquires all its pages at once or is not accepted
+   * at all.
+   */
   private static final int WRITE_BYTES_MAX = 1 << 20;
 
   private final VolumeStore store;
@@ -97,7 +100,7 @@ final class VolumeFile implements FileContent {
       Deque<Page> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
       try {
         for (long end = at + length; at < end; ) {
-          if (spare.isEmpty()) { // a page that was accepted in part has been flushed in between
+          if (spare.isEmpty()) { // a partly filled page was flushed in the meantime
             spare.addAll(store.buffer().acquire(1));
           }
           int inPage = (int) Math.min(end - at, DirtyPages.PAGE_BYTES - at % DirtyPages.PAGE_BYTES);
@@ -109,7 +112,10 @@ final class VolumeFile implements FileContent {
     }
   }
 
-  /** Returns how many bytes were accepted: fewer when the volumes are nearly full. */
+  /**
+   * Buffers data within one page and returns the number of bytes accepted, which is lower if the
+   * volumes are nearly full.
+   */
   private int writePage(long at, ByteBuffer src, int wanted, Deque<Page> spare, long failuresSeen)
       throws IOException {
     int needed = blocksToPromise(at, wanted);
@@ -128,7 +134,10 @@ final class VolumeFile implements FileContent {
     }
   }
 
-  /** Full volumes are written to the last block: what is gathered makes room for what comes. */
+  /**
+   * Earmarks blocks. On ENOSPC, writes out dirty data and retries, so that volumes can be filled to
+   * the last block.
+   */
   private int promise(int blocks, int soon, long behind) throws IOException {
     SpacePool pool = writer.pool();
     try {
@@ -137,12 +146,12 @@ final class VolumeFile implements FileContent {
       if (e.refusal() != Refusal.ENOSPC || !writer.hasPromised()) {
         throw e;
       }
-      writer.writeOut(true); // more may have been promised than was needed
+      writer.writeOut(true); // more blocks may have been earmarked than were needed
       return pool.promise(inode, blocks, soon, behind);
     }
   }
 
-  /** Where the block before one of the file is; 0: nowhere yet. */
+  /** Returns the address of the preceding file block, or 0 if it is unallocated. */
   private long addressBefore(long block) throws IOException {
     if (block == 0) {
       return 0;
@@ -152,7 +161,7 @@ final class VolumeFile implements FileContent {
     return before.isHole() ? 0 : before.address();
   }
 
-  /** How much of a write can be done with so many new blocks. */
+  /** Returns how many bytes of a write fit with the given number of new blocks. */
   private int lengthFor(int blocks, long offset, int length) throws IOException {
     int fits = length;
     while (blocksToPromise(offset, fits) > blocks) {
@@ -161,7 +170,7 @@ final class VolumeFile implements FileContent {
     return fits;
   }
 
-  /** Blocks that the file may not have, and that nothing was promised for yet. */
+  /** Counts the blocks of a range that may be unallocated and are not yet earmarked. */
   private int blocksToPromise(long offset, int length) throws IOException {
     committed.requireSeen();
     return writer.untouchedIn(
@@ -204,7 +213,7 @@ final class VolumeFile implements FileContent {
     }
   }
 
-  /** Zeros behind the end count only for the version of the file that they were written to. */
+  /** Changes the length, conditional on the file version whose tail was zeroed. */
   private Attributes setLength(SetAttributes.Builder set, AttributeSource action)
       throws IOException {
     Contention others = new Contention(inode);
@@ -212,14 +221,14 @@ final class VolumeFile implements FileContent {
       boolean zeroed = false;
       try {
         long version = zeroBehindEnd(set.getLength());
-        if (set.getLength() > 0) { // else nothing is lengthened, whoever has changed the file
+        if (set.getLength() > 0) { // truncating to 0 never extends the file, whatever its version
           set.setBasedOn(version);
         }
         zeroed = true;
         return action.get();
       } catch (RefusedException e) {
         if (!zeroed && e.refusal() == Refusal.SESSION_EXPIRED) {
-          others.lost(); // with the block for the zeros; the next session reserves another
+          others.lost(); // the block for the zeros was lost too; the next session reserves another
         } else {
           others.lost(e);
         }
@@ -248,7 +257,8 @@ final class VolumeFile implements FileContent {
         if (first >= behind) {
           return Optional.of(store.meta().attributes(inode));
         }
-        // Behind the end that was seen others may append to the last block, which is to go whole.
+        // The whole last block is freed, and other mounts may be appending to it past the known
+        // end.
         KnownBlocks.Version base = end == now.length() ? committed.version() : null;
         if (base != null && base.length() != now.length()) {
           others.lost();
@@ -267,7 +277,7 @@ final class VolumeFile implements FileContent {
     }
   }
 
-  /** A part of a block that a hole begins or ends in. */
+  /** Zeroes the part of a block in which a hole starts or ends. */
   private void zeroEdge(long from, long to) throws IOException {
     if (from < to && !committed.at(from / BLOCK).isHole()) {
       write(from, ByteBuffer.allocate((int) (to - from)));
@@ -275,9 +285,9 @@ final class VolumeFile implements FileContent {
   }
 
   /**
-   * Before a file gets a longer length.
+   * Zeroes the stale bytes past the end of the file before it is extended.
    *
-   * @return the data version of which what lies behind its end is zeros
+   * @return the data version in which the tail is zeroed
    */
   private long zeroBehindEnd(long newLength) throws IOException {
     committed.forget();
@@ -305,7 +315,7 @@ final class VolumeFile implements FileContent {
     return writer.failures();
   }
 
-  /** The last handle is gone. */
+  /** Releases the file's resources after its last handle is closed. */
   void close() {
     store.readAhead().drop(reader);
     writer.close();

@@ -15,86 +15,94 @@ import io.curvefs.space.BlockRange;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What the data path asks of the metaservers. Thread-safe; every call ends within a bound. */
+/**
+ * The metaserver operations that the volume data path needs. Thread-safe; every call has a timeout.
+ */
 interface VolumeMeta {
-  /** Chunk rows of a file, with the inode they belong to at that moment. */
+  /** Reads chunk rows of a file, together with its inode at the same point in time. */
   ReadReply chunks(InodeId inode, int first, int count) throws RefusedException;
 
-  /** Attributes as last heard of, however old; null: never. */
+  /** Returns the last cached attributes regardless of age, or null if there are none. */
   @Nullable Attributes lastSeen(InodeId inode);
 
-  /** Attributes as they are now: one request. */
+  /** Fetches the current attributes with one request. */
   Attributes attributes(InodeId inode) throws RefusedException;
 
-  /** Numbers of the file system's volumes, as last heard of. */
+  /** Returns the last known numbers of the file system's volumes. */
   List<Integer> volumes();
 
-  /** Where blocks of the file come from. */
+  /** Returns the poolset that supplies the file's blocks. */
   String poolSetOf(InodeId inode) throws RefusedException;
 
-  /** The raft group that space for the file comes from; any number that stands for it. */
+  /** Returns a number that identifies the Raft group that supplies the file's space. */
   int groupOf(InodeId inode) throws RefusedException;
 
   /**
-   * Blocks that are the session's own until they are committed, given back, or its end.
+   * Blocks that a session owns until they are committed or returned, or the session ends.
    *
-   * @param number higher than that of what was granted in the group before
-   * @param scarce the volumes are nearly full: what is not needed soon is to be given back
+   * @param number a sequence number, higher than that of all earlier grants in the group
+   * @param scarce whether the volumes are nearly full, so that blocks not needed soon should be
+   *     returned
    */
   record Granted(SessionId session, long number, List<BlockRange> ranges, boolean scarce) {}
 
   /**
-   * Reserves blocks, on volumes that are reached from here. Before it says that these are full, it
-   * waits a little for one that was added.
+   * Reserves blocks on volumes that this host can reach. Before reporting that they are full, waits
+   * briefly for a newly added volume.
    *
-   * @param poolSet where from
-   * @param blocksMin of the wanted blocks so many must be had
-   * @param behind address of the block behind which they are best; 0: anywhere
-   * @throws RefusedException ENOSPC; SPACE_RESTS: worth another try within the quarantine;
-   *     SPACE_HELD_OPEN: see {@link #tellClosed}
+   * @param poolSet the poolset to allocate from
+   * @param blocksMin the minimum acceptable number of blocks
+   * @param behind the address after which the blocks should preferably be placed; 0 for anywhere
+   * @throws RefusedException ENOSPC; SPACE_RESTS if a retry within the quarantine period may
+   *     succeed; SPACE_HELD_OPEN, see {@link #tellClosed}
    */
   Granted reserve(InodeId inode, String poolSet, int blocks, int blocksMin, long behind)
       throws RefusedException;
 
-  /** Reserves one block, as above, for who can do without: waits for no volume. */
+  /**
+   * Reserves one block like {@link #reserve}, on a best-effort basis: does not wait for new
+   * volumes.
+   */
   Granted reserveSpare(InodeId inode, String poolSet, long behind) throws RefusedException;
 
   /**
-   * Tells of files that were closed here: removed ones keep their blocks until it is known.
+   * Reports files that this mount has closed. Deleted files keep their blocks until their close is
+   * reported.
    *
-   * @return whether some were, so that there may be more space in a moment
+   * @return whether any were reported, so that space may be freed shortly
    */
   boolean tellClosed();
 
   /**
-   * Reserves blocks, as above, to move what a file has: all of them, in few ranges, or none.
+   * Reserves blocks for defragmenting a file: either all of them, in few ranges, or none.
    *
-   * @param behind as above
-   * @throws RefusedException EBUSY when somebody may have the file open; ENOSPC, SPACE_RESTS and
-   *     SPACE_HELD_OPEN also when there are not so few ranges
+   * @param behind the address after which the blocks should preferably be placed; 0 for anywhere
+   * @throws RefusedException EBUSY if a client may have the file open; ENOSPC, SPACE_RESTS and
+   *     SPACE_HELD_OPEN also if free space is too fragmented
    */
   Granted reserveToMove(InodeId inode, int blocks, int rangesMax, long behind)
       throws RefusedException;
 
   /**
-   * Gives reserved blocks back, as far as they still are; nothing is written to them any more.
+   * Returns those of the blocks that are still reserved. The caller must no longer write to them.
    *
-   * @param numberMax of the last grant that they can be of. A commit that was not answered may have
-   *     used them up: then they may be free by now, and granted again
+   * @param numberMax the sequence number of the last grant that they can belong to. An in-doubt
+   *     commit may have consumed them, in which case they may since have been freed and granted
+   *     again
    */
   void giveBack(int group, SessionId session, long numberMax, List<BlockRange> ranges)
       throws RefusedException;
 
   /**
-   * Has come back what was reserved, or should have been given back, by requests that were not
-   * answered in time: nobody knows of these blocks. To be called again and again.
+   * Recovers blocks that timed-out requests reserved or failed to return, which would otherwise
+   * leak. Called periodically.
    */
   void settle();
 
   /**
    * Makes written blocks part of a file.
    *
-   * @param session whose reservations they are; null: none are needed
+   * @param session the session that reserved the blocks, or null if no reservation is needed
    */
   default Attributes commit(CommitBlocks.Builder commit, @Nullable SessionId session)
       throws RefusedException {
@@ -102,54 +110,54 @@ interface VolumeMeta {
   }
 
   /**
-   * The same, with attributes that change in the same moment.
+   * Commits blocks and changes attributes atomically.
    *
-   * @param attributes mode, owner and access time at most
+   * @param attributes at most the mode, owner and access time
    */
   Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
       throws RefusedException;
 
   /**
-   * Makes a hole of whole blocks of a file.
+   * Deallocates whole blocks of a file.
    *
    * @param first file offset / 4 KiB
-   * @param basedOn the only version of the file in which that is right; null: it always is
-   * @throws RefusedException CHANGED when it has another by now
+   * @param basedOn the required file version, or null to punch unconditionally
+   * @throws RefusedException CHANGED if the file's version differs
    */
   Attributes punchHole(InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
       throws RefusedException;
 
-  /** Whether the session's lease surely runs now: what it has reserved is still its own. */
+  /** Whether the session's lease is certainly valid now, so that it still owns its reservations. */
   boolean isCurrent(SessionId session);
 
   /** See {@link io.curvefs.client.meta.LockClient#requireKept}. */
   void requireLocks(InodeId inode) throws RefusedException;
 
-  /** Whether there is a session whose lease surely runs now. */
+  /** Whether there is a session whose lease is certainly valid now. */
   boolean hasSession();
 
   /**
-   * Waits until the mount's lease surely runs: of the same session, or of a new one.
+   * Waits until the mount has a certainly valid lease, in the same session or a new one.
    *
-   * @throws RefusedException BUSY when it does not within the bound of a request
+   * @throws RefusedException BUSY if that takes longer than the request timeout
    */
   void awaitSession() throws RefusedException;
 
   /**
-   * Whether the session has ended: what it had reserved is not its own any more. A session may be
-   * neither current nor over, and become either.
+   * Whether the session has ended and lost its reservations. A session in doubt is neither current
+   * nor ended, and can become either.
    */
   boolean isOver(SessionId session);
 
-  /** Numbers of the raft groups. */
+  /** Returns the numbers of the Raft groups. */
   List<Integer> groups();
 
   /**
-   * Freed blocks of a raft group, to be discarded within a quarter of the quarantine since before
-   * this call.
+   * Fetches freed blocks of a Raft group, which must be discarded within a quarter of the
+   * quarantine period, measured from before this call.
    *
-   * @param done keys of earlier answers: nothing of them is under way
+   * @param done keys from earlier responses for which no discard is in flight
    */
   Discards discards(int group, List<ByteString> done, int rangesMax) throws RefusedException;
 
@@ -160,7 +168,7 @@ interface VolumeMeta {
     }
   }
 
-  /** Before blocks that the session has reserved are used. */
+  /** Checks that the session is current. Call this before using blocks that it has reserved. */
   default void requireCurrent(SessionId session) throws RefusedException {
     if (!isCurrent(session)) {
       throw sessionLost();

@@ -5,7 +5,7 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.util.concurrent.atomic.LongAdder;
 
-/** What a mount counts of its volumes. Thread-safe. */
+/** A mount's volume I/O counters. Thread-safe. */
 public final class VolumeMeters {
   final LongAdder reads = new LongAdder();
   final LongAdder bytesRead = new LongAdder();

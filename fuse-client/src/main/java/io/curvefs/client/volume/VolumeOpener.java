@@ -8,10 +8,10 @@ import java.time.Duration;
 @FunctionalInterface
 public interface VolumeOpener {
   /**
-   * Opens a volume, and checks that it is the right one. The caller closes it.
+   * Opens a volume and verifies its identity. The caller closes it.
    *
-   * @param operationMax bound of every operation
-   * @throws IOException naming the volume and the remedy
+   * @param operationMax the timeout of each operation
+   * @throws IOException if the volume is unusable; the message names the volume and the fix
    */
   BlockDevice open(int number, Duration operationMax) throws IOException;
 }

@@ -8,11 +8,11 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Reads one file: from its blocks, under what is written and not committed. Thread-safe. */
+/** Reads one file from its blocks and overlays uncommitted data. Thread-safe. */
 final class VolumeReader {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
-  /** Answers that are too old by the time their blocks are read, one after the other. */
+  /** Maximum attempts of a read whose block mapping expires before the read completes. */
   private static final int TRIES_MAX = 4;
 
   private final VolumeDevices devices;
@@ -26,14 +26,14 @@ final class VolumeReader {
     this.committed = committed;
   }
 
-  /** Takes bytes to a place, counted from where the reading began. */
+  /** Receives data at offsets relative to the start of the read. */
   interface Target {
     void put(int at, ByteBuffer bytes);
 
     void zeros(int at, int count);
   }
 
-  /** Bytes of a buffer, counted from its position, which does not move. */
+  /** Writes into a buffer relative to its position, which is left unchanged. */
   record BufferTarget(ByteBuffer dst) implements Target {
     @Override
     public void put(int at, ByteBuffer bytes) {
@@ -49,10 +49,10 @@ final class VolumeReader {
   }
 
   /**
-   * Reads.
+   * Reads a range of the file.
    *
-   * @param dst gets {@code length} bytes at its position, which moves behind them
-   * @param over bytes that are not committed, older ones first
+   * @param dst receives {@code length} bytes at its position, which is advanced past them
+   * @param over uncommitted data to overlay, oldest first
    */
   void read(long offset, ByteBuffer dst, int length, List<DirtyPages.Copied> over)
       throws IOException {
@@ -63,7 +63,10 @@ final class VolumeReader {
     dst.position(dst.position() + length);
   }
 
-  /** Whether the committed file has all these bytes. They must not change meanwhile. */
+  /**
+   * Whether the committed file contains all of this data. The pages must not change during the
+   * call.
+   */
   boolean holds(DirtyPages pages) throws IOException {
     for (long offset : pages.offsets()) {
       List<DirtyPages.Copied> written = new ArrayList<>();
@@ -82,7 +85,7 @@ final class VolumeReader {
   }
 
   /**
-   * Reads what is committed, all of one version; zeros behind the file's end.
+   * Reads committed data from a single file version, with zeros past the end of the file.
    *
    * @return that version
    */
@@ -103,9 +106,9 @@ final class VolumeReader {
   }
 
   /**
-   * The part of a run that is asked for.
+   * Reads the requested part of a run.
    *
-   * @param valid bytes of the file that its blocks hold
+   * @param valid the number of valid file bytes in the blocks
    */
   private void readRun(Run run, long offset, int length, long valid, Target target)
       throws IOException {
@@ -119,9 +122,9 @@ final class VolumeReader {
   }
 
   /**
-   * One transfer.
+   * Performs one device transfer.
    *
-   * @return where what it brought ends
+   * @return the file offset after the data that was read
    */
   private long readSome(Run run, long at, long to, long offset, Target target) throws IOException {
     long block = at / BLOCK;

@@ -9,13 +9,13 @@ import java.util.concurrent.Executor;
 import java.util.function.LongSupplier;
 
 /**
- * What all open files of a mount share.
+ * The dependencies shared by all open files of a mount.
  *
- * @param pools the reserved blocks that a file's come from
- * @param background runs what nobody waits for
- * @param transfers write to devices side by side; wait for nothing else but a lease in doubt, and
- *     for where blocks are when that has become old in the queue
- * @param nanoTime the clock of leases
+ * @param pools finds the pool of reserved blocks for a file
+ * @param background runs asynchronous work
+ * @param transfers runs device writes in parallel; these otherwise block only on a lease in doubt,
+ *     or to refresh a block mapping that expired in the queue
+ * @param nanoTime the lease clock
  */
 record VolumeStore(
     VolumeMeta meta,
@@ -29,7 +29,7 @@ record VolumeStore(
     Executor transfers,
     ReadAhead readAhead,
     LongSupplier nanoTime) {
-  /** Finds the reserved blocks that a file's come from. */
+  /** Finds the pool of reserved blocks for a file. */
   @FunctionalInterface
   interface Pools {
     SpacePool of(InodeId inode) throws RefusedException;

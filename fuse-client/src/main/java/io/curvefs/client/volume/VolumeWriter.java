@@ -26,25 +26,27 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What was written to one file on volumes and is not committed: gathered in memory, brought to its
- * blocks in the background, and committed by a flush. The bytes stay in memory until the commit,
- * because reserved blocks end with their session: after that, or a device error, they are written
- * again. Thread-safe.
+ * Holds the uncommitted data of one file on volumes: buffers it in memory, writes it to blocks in
+ * the background, and commits it on flush. The data stays in memory until the commit, because
+ * reservations end with their session; after a session loss or a device error it is rewritten.
+ * Thread-safe.
  *
- * <p>Lock order: {@link #order}, which is held over requests and transfers, before the monitor,
+ * <p>Lock order: {@link #order}, which is held during requests and transfers, before the monitor,
  * which is not.
  */
 final class VolumeWriter implements WriteBuffer.Writer {
   private static final Logger log = LoggerFactory.getLogger(VolumeWriter.class);
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
-  /** Gathered pages that are brought to their blocks without waiting for a flush: 8 MiB. */
+  /** Number of dirty pages that triggers a background write-out: 8 MiB. */
   private static final int SEND_PAGES = (8 << 20) / DirtyPages.PAGE_BYTES;
 
-  /** How old the length may be that something is appended to: another mount may have done so. */
+  /**
+   * Maximum age of the cached length when appending, because another mount may have appended too.
+   */
   private static final Duration APPENDS_OF_OTHERS = Duration.ofSeconds(1);
 
-  /** Sessions that one flush may lose before it fails. */
+  /** Maximum number of sessions that one flush may lose before it fails. */
   private static final int SESSIONS_MAX = 4;
 
   private final VolumeStore store;
@@ -54,61 +56,66 @@ final class VolumeWriter implements WriteBuffer.Writer {
   private final VolumeReader reader;
 
   /**
-   * Of write-outs, commits and changes of the length: one at a time, and in turn, so that who
-   * flushes comes between write-outs that follow each other.
+   * Serializes write-outs, commits and length changes. Fair, so that a flush is not starved by
+   * back-to-back write-outs.
    */
   private final ReentrantLock order = new ReentrantLock(true);
 
   @GuardedBy("this")
   private DirtyPages gathered = new DirtyPages();
 
-  /** What a write-out has under way; its ranges and written bytes do not change. */
+  /** Pages of the write-out in flight. Their dirty ranges and data do not change. */
   @GuardedBy("this")
   private @Nullable DirtyPages sending;
 
-  /** Blocks promised for what is gathered. */
+  /** Number of blocks earmarked for the buffered pages. */
   @GuardedBy("this")
   private int promised;
 
-  /** Written blocks that are not committed; changed with both locks, read with either. */
+  /** Written but uncommitted blocks. Modified under both locks, read under either. */
   private final Runs pending = new Runs();
 
-  /** The bytes that are on their blocks and not committed. As {@link #pending}. */
+  /** Data that is written to its blocks but not committed. Guarded like {@link #pending}. */
   private DirtyPages sent = new DirtyPages();
 
-  /** What the commit of {@link #sent} was based on, if it got no answer. As {@link #pending}. */
+  /**
+   * The base version of the commit of {@link #sent}, if its outcome is unknown. Guarded like {@link
+   * #pending}.
+   */
   private KnownBlocks.@Nullable Version unanswered;
 
   @GuardedBy("this")
   private final WriteRetry retry;
 
-  /** End of everything written since the last commit; 0: nothing. */
+  /** End offset of all data written since the last commit; 0 if there is none. */
   @GuardedBy("this")
   private long writtenEnd;
 
-  /** End of what of it is on its blocks; 0: nothing. */
+  /** End offset of the part of that data already written to blocks; 0 if there is none. */
   @GuardedBy("this")
   private long sentEnd;
 
-  /** Where new blocks come from, from the first write to the last close; null: not known yet. */
+  /**
+   * The pool for new blocks, fixed from the first write to the last close; null until it is known.
+   */
   private volatile @Nullable SpacePool pool;
 
-  /** Grows with all that may make other bytes of committed ones. */
+  /** Incremented whenever the committed data may change; invalidates read-ahead. */
   @GuardedBy("this")
   private long stamp;
 
   @GuardedBy("this")
   private Timestamp mtime = Timestamp.getDefaultInstance();
 
-  /** When something was last written, or set that goes with it. */
+  /** Time of the last write or accompanying attribute change. */
   @GuardedBy("this")
   private Timestamp changed = Timestamp.getDefaultInstance();
 
-  /** There are some only while something is written and not committed. */
+  /** Deferred attribute changes; non-empty only while there is uncommitted data. */
   @GuardedBy("this")
   private final AttributesToCommit attributes = new AttributesToCommit();
 
-  /** What is on its blocks is being committed. */
+  /** Whether a commit of the written blocks is in progress. */
   @GuardedBy("this")
   private boolean committing;
 
@@ -118,7 +125,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
   @GuardedBy("this")
   private boolean sendingInBackground;
 
-  /** What was written is to be committed: it is old, or its memory is needed. */
+  /** Whether a commit is due because the data is old or its memory is needed. */
   @GuardedBy("this")
   private boolean commitDue;
 
@@ -135,9 +142,9 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * Notes what hides the committed bytes of a range.
+   * Copies the uncommitted data that overlays a range.
    *
-   * @return the stamp of the committed bytes when nothing is written; else below 0
+   * @return the stamp of the committed data if the file is clean, otherwise a negative value
    */
   synchronized long overlay(long offset, int length, List<DirtyPages.Copied> over) {
     if (writtenEnd == 0) {
@@ -153,12 +160,12 @@ final class VolumeWriter implements WriteBuffer.Writer {
     return -1;
   }
 
-  /** Where a block is that is written and not committed; else a hole. */
+  /** Returns the location of a written but uncommitted block, or a hole if there is none. */
   synchronized Run pendingAt(long block) {
     return pending.at(block);
   }
 
-  /** Blocks in the holes among these runs that nothing was written to. */
+  /** Counts the blocks in the holes among these runs that have not been written. */
   synchronized int untouchedIn(List<Run> runs) {
     int blocks = 0;
     for (Run run : runs) {
@@ -185,7 +192,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** What is promised is not needed after all; there is some only where a pool is known. */
+  /** Releases the earmarked blocks. There can be some only if the pool is known. */
   @GuardedBy("this")
   private void unpromise() {
     SpacePool known = pool;
@@ -196,8 +203,8 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * Whether the block of the file's end is written to, but not from its beginning: what is behind
-   * the end becomes zeros then.
+   * Whether the file's partly filled last block is dirty, in which case the write-out zeroes it
+   * past the end of the file.
    */
   private synchronized boolean appendsToLastBlock(long length) {
     return length % BLOCK != 0 && gathered.touches(length / BLOCK);
@@ -207,7 +214,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     return promised > 0;
   }
 
-  /** Takes bytes in, and with them the blocks that were promised for them. */
+  /** Buffers data and takes over the blocks earmarked for it. */
   synchronized void put(
       long at, ByteBuffer src, int length, Deque<Page> spare, int blocks, long failuresSeen)
       throws RefusedException {
@@ -237,7 +244,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** On a background thread; {@link #sendingInBackground} is set. */
+  /** Runs on a background thread while {@link #sendingInBackground} is set. */
   private void sendGathered() {
     boolean more = true;
     while (more) {
@@ -272,6 +279,8 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
+   * Returns whether the background write-out continues.
+   *
    * @param may false after a failure, which {@link #flushOlderThan} retries
    */
   private synchronized boolean sendsAgain(boolean may) {
@@ -290,10 +299,11 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * Takes {@link #order} while there is a session: without one, what is written out would be lost.
-   * All who wait for a session do so side by side, so that each hears of an outage in time.
+   * Acquires {@link #order} once there is a session, without which written blocks would be lost.
+   * Callers wait for the session concurrently, outside the lock, so that each detects an outage
+   * within its timeout.
    *
-   * @throws RefusedException BUSY: there is none; nothing has changed
+   * @throws RefusedException BUSY if there is no session; nothing has changed
    */
   void lockInSession() throws RefusedException {
     order.lock();
@@ -315,9 +325,10 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * Brings what is gathered to its blocks.
+   * Writes the buffered pages to their blocks.
    *
-   * @param all also a short end of it that goes to the device at a better time
+   * @param all whether to include a short tail that would otherwise be held back for a larger
+   *     transfer
    */
   void writeOut(boolean all) throws IOException {
     inAnySession(() -> writeGathered(all));
@@ -359,8 +370,9 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * Deals with what was sent before a commit without an answer, or in an expired session. Once the
-   * commit may have been applied, nothing is written again: others may have overwritten it since.
+   * Recovers data that was written before an in-doubt commit or in an expired session. If the
+   * commit may have been applied, nothing is rewritten, because other mounts may have overwritten
+   * the data since.
    */
   private void recover() throws IOException {
     KnownBlocks.Version base = unanswered;
@@ -376,7 +388,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     if (committed.version().equals(base)) {
       gatherAgain(); // based on the same version, only one of the two commits can be applied
     } else if (reader.holds(sent)) {
-      releaseSent(); // the next commit brings only times and attributes
+      releaseSent(); // the next commit carries only times and attributes
     } else {
       RefusedException unknown =
           new RefusedException(
@@ -417,7 +429,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     IOException failure = null;
     boolean written = false;
     try {
-      store.meta().requireLocks(inode); // what is overwritten in place passes no metaserver
+      store.meta().requireLocks(inode); // no metaserver can fence an in-place overwrite
       out.run(expected);
       written = true;
     } catch (IOException e) {
@@ -429,7 +441,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
         sending = null;
         store.buffer().release(sent.absorb(pages));
         store.buffer().written(this);
-        promised += out.promised(); // for what was held back
+        promised += out.promised(); // for the tail that was held back
         if (gathered.isEmpty()) {
           unpromise();
         }
@@ -445,10 +457,10 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * A write-out or commit has failed: the bytes stay dirty if a retry may succeed. Holds {@link
-   * #order}.
+   * Handles a failed write-out or commit. The data stays dirty if a retry may succeed. The caller
+   * holds {@link #order}.
    *
-   * @param cause null: a defect
+   * @param cause the error, or null after an internal error
    */
   private synchronized void failed(@Nullable IOException cause) {
     if (cause == null || WriteRetry.isPermanent(cause)) {
@@ -466,7 +478,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Gives up the blocks that were written and not committed. Holds {@link #order}. */
+  /** Abandons the written but uncommitted blocks. The caller holds {@link #order}. */
   private synchronized void releaseBlocks() {
     stamp++;
     pending.clear();
@@ -474,7 +486,10 @@ final class VolumeWriter implements WriteBuffer.Writer {
     committed.lost();
   }
 
-  /** What was sent is to be written again. Holds {@link #order}. */
+  /**
+   * Marks the written-out pages dirty again so that they are rewritten. The caller holds {@link
+   * #order}.
+   */
   private synchronized void gatherAgain() {
     store.buffer().release(sent.absorb(gathered));
     gathered = sent;
@@ -483,14 +498,17 @@ final class VolumeWriter implements WriteBuffer.Writer {
     unanswered = null;
   }
 
-  /** What was sent is committed, or dropped. Holds {@link #order}. */
+  /**
+   * Frees the written-out pages once they are committed or dropped. The caller holds {@link
+   * #order}.
+   */
   private synchronized void releaseSent() {
     store.buffer().release(sent.memory());
     sent = new DirtyPages();
     unanswered = null;
   }
 
-  /** Drops everything that is not committed; open handles fail from here on. Holds both locks. */
+  /** Drops all uncommitted data; open handles fail from now on. The caller holds both locks. */
   @GuardedBy("this")
   private void drop() {
     failures++;
@@ -522,7 +540,8 @@ final class VolumeWriter implements WriteBuffer.Writer {
           new BlockCommit.Written(
               pending.all(),
               sentEnd,
-              gathered.isEmpty() ? mtime : changed, // by hand it is of all that was written
+              // an explicitly set mtime applies only once all data is committed
+              gathered.isEmpty() ? mtime : changed,
               changed,
               attributes.get());
     }
@@ -543,14 +562,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
         } else {
           store.buffer().written(this);
         }
-        store.buffer().arrived(0); // writers that still wait for room ask for the next commit
+        store.buffer().arrived(0); // makes writers still waiting for memory request the next commit
         sentEnd = 0;
         firstWriteNanos = store.nanoTime().getAsLong();
         commitDue = false;
         writtenEnd = gathered.isEmpty() ? 0 : writtenEnd;
         store.listener().changedHere(inode, after.dataVersion());
         if (done.wasRestored()) {
-          store.listener().lostHere(inode); // its pages may be of before
+          store.listener().lostHere(inode); // the kernel's pages may predate the rewrite
         }
       }
     } catch (IOException e) {
@@ -580,7 +599,10 @@ final class VolumeWriter implements WriteBuffer.Writer {
     return !attributes.isEmpty();
   }
 
-  /** See {@link BlockCommit#zeroBehindEnd}; between {@link #lockInSession} and {@link #unlock}. */
+  /**
+   * See {@link BlockCommit#zeroBehindEnd}. Must be called between {@link #lockInSession} and {@link
+   * #unlock}.
+   */
   long zeroBehindEnd(KnownBlocks.Version now) throws IOException {
     store.meta().requireLocks(inode);
     return commit.zeroBehindEnd(now, pool());
@@ -618,7 +640,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     return failures;
   }
 
-  /** The last handle is gone: what is not committed is lost. Does not wait for transfers. */
+  /** Drops uncommitted data after the last handle is closed. Does not wait for transfers. */
   void close() {
     if (!isDirty()) {
       return;
@@ -650,7 +672,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** Commits in the background what has been waiting for too long, or is due for a retry. */
+  /** Starts a background commit if the dirty data has reached the given age or a retry is due. */
   synchronized void flushOlderThan(Duration age) {
     boolean old = store.nanoTime().getAsLong() - firstWriteNanos >= age.toNanos();
     if (writtenEnd != 0 && (old || retry.isDue())) {
@@ -659,7 +681,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  /** All that is written and not committed. */
+  /** Returns all written but uncommitted blocks. */
   synchronized List<Run> uncommitted() {
     return pending.all();
   }

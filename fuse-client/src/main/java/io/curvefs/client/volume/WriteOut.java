@@ -18,18 +18,19 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Brings written pages of one file to their blocks. Blocks that the file has are overwritten where
- * they are; for the others reserved ones are taken. A block is always written whole: what of it was
- * not written is read first, and what lies behind the end of the file becomes zeros, so that
- * neither another file's bytes nor older ones of this file can ever be seen. Before each write it
- * is made sure that the block is still ours: of a reserved one by the session, of a committed one
- * by an answer that says so and is not old. One thread, for one use.
+ * Writes dirty pages of one file to their blocks. Existing blocks are overwritten in place; holes
+ * get reserved blocks. A block is always written whole: its unwritten part is read first, and bytes
+ * past the end of the file are zeroed, so that neither another file's data nor stale data of this
+ * file is ever exposed. Ownership is verified before each write: by the session for a reserved
+ * block, and by a fresh block mapping for a committed one. Single use. Not thread-safe.
  */
 final class WriteOut {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
   static final int PAGES_PER_WRITE = Staging.BYTES_MAX / DirtyPages.PAGE_BYTES;
 
-  /** Reads of what was not written that take so long that the answer is old after them. */
+  /**
+   * Maximum refreshes of a mapping that expires while the unwritten parts of blocks are being read.
+   */
   private static final int RENEWALS_MAX = 3;
 
   private final VolumeStore store;
@@ -37,52 +38,54 @@ final class WriteOut {
   private final KnownBlocks committed;
   private final SpacePool pool;
 
-  /** Blocks of earlier write-outs that are not committed. Guarded by its owner's order. */
+  /** Uncommitted blocks of earlier write-outs. Guarded by the owning writer's ordering lock. */
   private final Runs pending;
 
   private final PartlyWritten parts;
 
-  /** Whose these are; null: there are none. */
+  /** The session that reserved the pending blocks, or null if there are none. */
   private final @Nullable SessionId owner;
 
   private final DirtyPages pages;
   private final VolumeDevices.Unflushed unflushed;
   private final TransferWindow writes;
 
-  /** Blocks that the file did not have, and has now. */
+  /** Blocks that this write-out added to the file. */
   private final List<Run> added = new ArrayList<>();
 
-  /** Committed blocks that were written to. */
+  /** Committed blocks that were overwritten. */
   private final List<Run> overwritten = new ArrayList<>();
 
-  /** Of these, the ones that the file ended in. */
+  /** The overwritten blocks that were the file's partly filled last block. */
   private final Set<Long> endBlocks = new HashSet<>();
 
-  /** Blocks that were taken, in the order of {@link #added}; some may not be written yet. */
+  /** Blocks taken from the pool, in the order of {@link #added}; some may not be written yet. */
   private final List<SpacePool.Taken> taken = new ArrayList<>();
 
-  /** Address of the block behind which the next one is best; 0: not known. */
+  /** The address after which the next block should preferably be placed; 0 if unknown. */
   private long lastAddress;
 
-  /** Blocks that are promised and not taken yet. */
+  /** Number of blocks that are earmarked and not taken yet. */
   private int promised;
 
   /**
-   * Blocks that are taken and not used yet: all at once, so that what is written here lies together
-   * however many other files are written at the same time.
+   * Blocks that are taken and not used yet. All are taken at once, so that this data is contiguous
+   * however many other files are written concurrently.
    */
   private final Deque<BlockRange> ready = new ArrayDeque<>();
 
   private int readyBlocks;
 
-  /** What was taken last; null: nothing. All that is ready is of its session. */
+  /** The most recent take, or null if there was none. All ready blocks belong to its session. */
   private SpacePool.@Nullable Taken takenLast;
 
   /**
-   * @param pool where new blocks come from
-   * @param parts of which of these only a part was written
-   * @param owner session that has reserved what is pending; null: nothing is
-   * @param unflushed notes what is written
+   * Creates a write-out.
+   *
+   * @param pool supplies new blocks
+   * @param parts tracks which new blocks are only partly written
+   * @param owner the session that reserved the pending blocks, or null if there are none
+   * @param unflushed records the volumes written to
    */
   WriteOut(
       VolumeStore store,
@@ -119,18 +122,18 @@ final class WriteOut {
   }
 
   /**
-   * A run of the file and what is known of it.
+   * A run of file blocks with its ownership and mapping state.
    *
-   * @param valid bytes of the file that its blocks hold
-   * @param of the version of the file that was asked for them
+   * @param valid the number of valid file bytes in the blocks
+   * @param of the file version that the mapping belongs to
    */
   private record Place(Run run, Ownership ownership, long valid, KnownBlocks.Version of) {}
 
   /**
-   * Whose a block is.
+   * The proof that a block may be written.
    *
-   * @param session that has reserved it; null: it is committed
-   * @param asked of a committed block, when it was asked whose it is
+   * @param session the session that reserved the block, or null if it is committed
+   * @param asked for a committed block, the time at which its mapping was requested
    */
   private record Ownership(@Nullable SessionId session, long asked) {
     /** Waits while the session's lease is in doubt. */
@@ -146,25 +149,25 @@ final class WriteOut {
       }
     }
 
-    /** Whether it was not asked so long ago that a write may not begin. */
+    /** Whether the mapping is recent enough to start a write. */
     boolean isFresh(VolumeStore store) {
       return session != null || store.freshness().mayChange(asked);
     }
   }
 
   /**
-   * What of a run is to be written.
+   * The parts of a run that remain to be written.
    *
-   * @param of the version of the file as of which its bytes are in their pages; null: they do not
-   *     depend on it
+   * @param of the file version from which the unwritten bytes were read into the pages, or null if
+   *     they do not depend on a version
    */
   private record Writable(List<Run> parts, Ownership ownership, KnownBlocks.@Nullable Version of) {}
 
   /**
-   * Asks again whose committed blocks are, when that was long ago: the device may have kept the
-   * write waiting. Others may have written to them since, so what was not written here is read
-   * again. Those that are not the file's any more are left out; the commit finds that they were to
-   * be overwritten. Any thread.
+   * Refreshes the mapping of committed blocks if it has expired, for example because the device
+   * delayed the write. Other mounts may have written to the blocks since, so their unwritten parts
+   * are read again. Blocks that no longer belong to the file are skipped; the commit detects that
+   * they were to be overwritten. May run on any thread.
    */
   private Writable renewed(Run run, Writable known) throws IOException {
     Writable now = known;
@@ -196,9 +199,9 @@ final class WriteOut {
   }
 
   /**
-   * Writes everything. No write is under way any more when this ends, however it does.
+   * Writes all pages. No write is in flight when this returns or throws.
    *
-   * @param blocksPromised for these pages and others
+   * @param blocksPromised the number of blocks earmarked for these and other pages
    */
   void run(int blocksPromised) throws IOException {
     promised = blocksPromised;
@@ -222,12 +225,12 @@ final class WriteOut {
     }
   }
 
-  /** Promised blocks that were not taken. */
+  /** Returns the number of earmarked blocks that were not taken. */
   int promised() {
     return promised;
   }
 
-  /** A failure to begin, which is on its way, is the one that counts. */
+  /** Waits for all writes. If submitting them failed, that pending exception takes precedence. */
   private void awaitWrites(boolean allBegun) throws IOException {
     try {
       writes.await();
@@ -238,7 +241,7 @@ final class WriteOut {
     }
   }
 
-  /** Keeps what was written in place to blocks that the file ended in, or did before. */
+  /** Saves the data written in place to the file's current or former last blocks. */
   void keepEnds(EndBlocks ends) {
     Set<Long> blocks = new HashSet<>(endBlocks);
     blocks.addAll(ends.blocks());
@@ -264,7 +267,7 @@ final class WriteOut {
     }
   }
 
-  /** Neighbouring blocks of which each has something written. */
+  /** Writes consecutive blocks that each contain dirty data. */
   private void writeBlocks(long from, long to) throws IOException {
     for (Place place : locate(from, to)) {
       Run run = place.run;
@@ -288,7 +291,7 @@ final class WriteOut {
     }
   }
 
-  /** Where blocks are, those that are written and not committed included. */
+  /** Maps a range of blocks, including written but uncommitted ones. */
   private List<Place> locate(long from, long to) throws IOException {
     KnownBlocks.Located below = committed.locateToWrite(from, to);
     Ownership committedOnes = new Ownership(null, below.asked());
@@ -313,9 +316,9 @@ final class WriteOut {
   }
 
   /**
-   * Puts into the page what of a block was not written.
+   * Fills in the unwritten part of a block in its page.
    *
-   * @param isCommitted whether others see what is written to it
+   * @param isCommitted whether writes to the block are visible to other mounts
    */
   private void complete(long block, Run where, long fileValid, boolean isCommitted)
       throws IOException {
@@ -329,7 +332,10 @@ final class WriteOut {
     fill(block, where, fileValid);
   }
 
-  /** Reads what of a block was not written into the page. Any thread, one at a time for a block. */
+  /**
+   * Reads the unwritten part of a block into its page. May run on any thread, but only on one at a
+   * time per block.
+   */
   private void fill(long block, Run where, long fileValid) throws IOException {
     long valid = where.isHole() ? 0 : fileValid - block * BLOCK;
     ByteBuffer before =
@@ -344,7 +350,7 @@ final class WriteOut {
       lastAddress = before.isHole() ? 0 : before.address();
     }
     while (readyBlocks + promised < hole.count()) {
-      // Somebody has freed blocks of this file that were there when they were to be overwritten.
+      // Another mount has freed blocks of this file that were going to be overwritten in place.
       int missing = hole.count() - readyBlocks - promised;
       promised += pool.promise(inode, missing, missing, lastAddress);
     }
@@ -353,7 +359,7 @@ final class WriteOut {
     promised = 0;
     SpacePool.Taken more = pool.take(count, lastAddress);
     if (takenLast != null && readyBlocks > 0 && !more.session().equals(takenLast.session())) {
-      taken.add(more); // to be given back with the others
+      taken.add(more); // so that they are returned with the others
       throw VolumeMeta.sessionLost();
     }
     takenLast = more;
@@ -361,7 +367,7 @@ final class WriteOut {
     readyBlocks += count;
   }
 
-  /** So many of the blocks that are ready. */
+  /** Removes the given number of blocks from the ready queue. */
   private SpacePool.Taken use(int count) {
     List<BlockRange> used = new ArrayList<>();
     for (int left = count; left > 0; ) {
@@ -401,16 +407,16 @@ final class WriteOut {
     }
   }
 
-  /** Writes the bytes of blocks, which are whole in their pages by now, on another thread. */
+  /** Submits an asynchronous write of blocks whose pages are now complete. */
   private void begin(Run run, Ownership ownership, KnownBlocks.@Nullable Version of)
       throws IOException {
-    writes.awaitPlace(); // the lease may be in doubt after that, or the answer old
-    ownership.await(store); // here rather than on a thread that others need
+    writes.awaitPlace(); // this wait may leave the lease in doubt or the mapping expired
+    ownership.await(store); // wait here rather than on a shared transfer thread
     Writable known = renewed(run, new Writable(List.of(run), ownership, of));
     unflushed.add(store.devices(), run.range());
     writes.begin(
         () -> {
-          ownership.await(store); // it may have come to that in the queue
+          ownership.await(store); // the lease may have come into doubt while queued
           ownership.check(store);
           Writable now = renewed(run, known);
           while (!now.parts.isEmpty()) {
@@ -418,7 +424,7 @@ final class WriteOut {
             store.devices().write(part.range(), pages.content(part));
             List<Run> rest = now.parts.subList(1, now.parts.size());
             now = new Writable(rest, now.ownership, now.of);
-            if (!rest.isEmpty()) { // the device may have taken long
+            if (!rest.isEmpty()) { // the mapping may have expired during a slow write
               now = renewed(run.part(part.end(), run.end()), now);
             }
           }

@@ -1,7 +1,7 @@
 /**
- * Bytes of open files that lie on volumes: gathering writes in memory, reserving space, writing and
- * reading blocks in place. Knows inodes and blocks, no names. Which blocks are whose, the
- * metaservers say.
+ * Data of open files stored on volumes: buffers writes in memory, reserves space, and reads and
+ * writes blocks in place. Works with inodes and blocks, not names. The metaservers decide block
+ * ownership.
  */
 @NullMarked
 package io.curvefs.client.volume;

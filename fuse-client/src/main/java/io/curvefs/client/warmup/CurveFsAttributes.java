@@ -13,13 +13,14 @@ import java.util.Locale;
 import java.util.UUID;
 
 /**
- * Warmups as CurveFS asks for them: by setting {@link #OP} of what is to be warmed. Its fields are
- * lines: add or cancel; single or list; the path; disk or kvclient; the mount point; the root. A
- * list is a file of the mount with one path under the mount point a line. Getting {@link #OP} tells
- * how far the latest job of that inode is; {@link #LIST} tells of all. Thread-safe.
+ * The warmup xattr interface of the original CurveFS. Setting {@link #OP} on a file or directory
+ * starts or cancels a warmup. The value has one field per line: add or cancel; single or list; the
+ * path; disk or kvclient; the mount point; the root. A list is a file in the mount with one path
+ * under the mount point per line. Reading {@link #OP} returns the progress of that inode's latest
+ * job; {@link #LIST} reports all jobs. Thread-safe.
  */
 public final class CurveFsAttributes {
-  /** Of any inode. */
+  /** Available on every inode. */
   public static final String OP = "curvefs.warmup.op";
 
   public static final String LIST = "curvefs.warmup.op.list";
@@ -31,17 +32,17 @@ public final class CurveFsAttributes {
   private final ByteString mountPoint;
   private final FileReader reader;
 
-  /** Reads files of the mount without asking the kernel. */
+  /** Reads files of the mount without going through the kernel. */
   @FunctionalInterface
   public interface FileReader {
     /**
-     * All bytes of a file, part by part.
+     * Streams a file's entire content to a consumer.
      *
-     * @throws RefusedException EINVAL when it is not a regular file
+     * @throws RefusedException EINVAL if it is not a regular file
      */
     void read(InodeId file, Part part) throws IOException;
 
-    /** What takes the parts. */
+    /** Receives successive parts of the content. */
     @FunctionalInterface
     interface Part {
       void take(ByteString bytes) throws IOException;
@@ -54,7 +55,7 @@ public final class CurveFsAttributes {
     this.reader = reader;
   }
 
-  /** How far the latest job of the inode is. */
+  /** Returns the progress of the inode's latest job. */
   public ByteString get(InodeId inode) throws RefusedException {
     JobStatus job = jobs.latestOf(inode).orElseThrow(() -> new RefusedException(Refusal.ENODATA));
     return ByteString.copyFromUtf8(progress(job));
@@ -75,8 +76,8 @@ public final class CurveFsAttributes {
   }
 
   /**
-   * One line a job: its number, what it was asked for, how far it is. When that is too much for an
-   * attribute, jobs that have ended are left out, the oldest first, and their number is told.
+   * Returns one line per job with its id, title and progress. If that is too long for an xattr,
+   * finished jobs are omitted, oldest first, and their number is reported.
    */
   public ByteString list() {
     List<JobStatus> warmups =
@@ -108,9 +109,9 @@ public final class CurveFsAttributes {
   }
 
   /**
-   * Adds or cancels.
+   * Adds or cancels a job.
    *
-   * @param inode whose attribute is set
+   * @param inode the inode on which the attribute is set
    */
   public void set(InodeId inode, ByteString value) throws IOException {
     List<ByteString> fields = lines(value);
@@ -188,9 +189,10 @@ public final class CurveFsAttributes {
   }
 
   /**
-   * A path as {@link PathList} has it.
+   * Converts a path to the format of {@link PathList}.
    *
-   * @param relative paths that are not under the mount point are of the file system
+   * @param relative whether a path outside the mount point is taken as relative to the file
+   *     system's root
    */
   private static ByteString listed(ByteString path, ByteString mounted, boolean relative) {
     ByteString nul = ByteString.copyFrom(new byte[1]);

@@ -5,27 +5,27 @@ import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A name that a job has met, as it is kept in a file between the job's passes and for those who ask
- * what became of it.
+ * A path encountered by a warmup job, as stored on disk between the job's passes and for result
+ * queries.
  *
- * @param path as {@link PathList} has it
- * @param after of {@link Kind#UNLISTED}: the name behind which the listing failed
- * @param reason why it was not cached; empty where nothing is known against it
- * @param inode 0: not known
- * @param length bytes, of {@link Kind#FILE}
+ * @param path the path in the format of {@link PathList}
+ * @param after for {@link Kind#UNLISTED}, the name after which the listing failed
+ * @param reason why the path was not cached; empty if there is no known problem
+ * @param inode the inode id, or 0 if unknown
+ * @param length for {@link Kind#FILE}, the length in bytes
  */
 record Entry(Kind kind, ByteString path, ByteString after, String reason, long inode, long length) {
-  /** What is known of it. */
+  /** The type or outcome of the path. */
   enum Kind {
     FILE(1),
     DIRECTORY(2),
-    /** The rest of a directory, which could not be listed. */
+    /** The remainder of a directory whose listing failed. */
     UNLISTED(3),
-    /** There was nothing, or it could not be looked at. */
+    /** The path does not exist or could not be resolved. */
     MISSING(4),
     /** The path is not in the mount. */
     OUTSIDE(5),
-    /** Not to be cached, for a good reason. */
+    /** Intentionally not cached. */
     SKIPPED(6);
 
     private final int code;
@@ -34,7 +34,7 @@ record Entry(Kind kind, ByteString path, ByteString after, String reason, long i
       this.code = code;
     }
 
-    /** The number in files. */
+    /** Returns the code stored on disk. */
     int code() {
       return code;
     }
@@ -53,7 +53,7 @@ record Entry(Kind kind, ByteString path, ByteString after, String reason, long i
     return new Entry(kind, path, ByteString.EMPTY, reason, 0, 0);
   }
 
-  /** A file or a directory that was found. */
+  /** Creates an entry for an existing file or directory. */
   static Entry found(Kind kind, ByteString path, InodeId inode, long length) {
     return new Entry(kind, path, ByteString.EMPTY, "", inode.value(), length);
   }

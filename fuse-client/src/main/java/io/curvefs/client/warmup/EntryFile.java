@@ -19,14 +19,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Entries in a file, one behind the other: what is too much for memory. A crash or a full disk may
- * tear the last one, and with it the file ends. Not synced: a job that is resumed writes its files
- * anew. Thread-safe.
+ * An append-only file of entries, for lists too large for memory. A crash or a full disk may tear
+ * the last entry, which then marks the end of the file. Not fsynced, because a resumed job rewrites
+ * its files. Thread-safe.
  */
 final class EntryFile implements AutoCloseable {
   private static final byte[] MAGIC = "CFSWARM1".getBytes(StandardCharsets.US_ASCII);
 
-  /** Longest text within an entry: far beyond any path that a kernel takes. */
+  /** Maximum length of a string in an entry; far more than any path that a kernel accepts. */
   private static final int TEXT_BYTES_MAX = 1 << 20;
 
   private final Path path;
@@ -42,14 +42,16 @@ final class EntryFile implements AutoCloseable {
   @GuardedBy("this")
   private long left;
 
-  /** How a file is begun anew. */
+  /** Creates or truncates a file and opens it for writing. */
   @FunctionalInterface
   interface Opener {
     OutputStream open(Path path) throws IOException;
   }
 
   /**
-   * @param bytesMax what is appended beyond it is only counted
+   * Creates an instance without opening the file.
+   *
+   * @param bytesMax the size limit; entries beyond it are only counted
    */
   EntryFile(Path path, long bytesMax) {
     this(path, bytesMax, Files::newOutputStream);
@@ -61,7 +63,7 @@ final class EntryFile implements AutoCloseable {
     this.opener = opener;
   }
 
-  /** Begins anew. */
+  /** Truncates the file and opens it for appending. */
   synchronized void clear() throws IOException {
     close();
     size = MAGIC.length;
@@ -71,8 +73,10 @@ final class EntryFile implements AutoCloseable {
   }
 
   /**
-   * @throws IOException when it cannot be written; then neither it nor what comes after it is in
-   *     the file, and all of that counts as {@link #left}
+   * Appends an entry.
+   *
+   * @throws IOException if it cannot be written; this entry and all later ones are then missing
+   *     from the file and counted in {@link #left}
    */
   synchronized void append(Entry entry) throws IOException {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
@@ -96,7 +100,7 @@ final class EntryFile implements AutoCloseable {
       size += bytes.size();
     } catch (IOException e) {
       left++;
-      close(); // what would come behind a torn entry could not be read
+      close(); // entries after a torn one would be unreadable
       throw e;
     }
   }
@@ -106,12 +110,12 @@ final class EntryFile implements AutoCloseable {
     text.writeTo(data);
   }
 
-  /** Entries that did not fit, or could not be written. */
+  /** Returns the number of entries that did not fit or could not be written. */
   synchronized long left() {
     return left;
   }
 
-  /** Takes what is there under another name; appending goes on in a new, empty file. */
+  /** Renames the file; appending continues in a new, empty file. */
   synchronized void moveTo(Path other) throws IOException {
     close();
     Files.move(path, other, java.nio.file.StandardCopyOption.REPLACE_EXISTING);
@@ -127,13 +131,13 @@ final class EntryFile implements AutoCloseable {
     }
   }
 
-  /** Takes entries. */
+  /** Receives entries. */
   @FunctionalInterface
   interface Visitor {
     void visit(Entry entry) throws IOException, InterruptedException;
   }
 
-  /** Goes through the entries of a file, from the beginning. A file that is not there is empty. */
+  /** Visits all entries of a file in order. A missing file is treated as empty. */
   static void forEach(Path path, Visitor visitor) throws IOException, InterruptedException {
     try (InputStream in = new BufferedInputStream(Files.newInputStream(path), 1 << 16)) {
       in.skipNBytes(MAGIC.length);
@@ -142,21 +146,21 @@ final class EntryFile implements AutoCloseable {
         visitor.visit(entry);
       }
     } catch (NoSuchFileException | EOFException e) {
-      // Nothing, or torn: that was all.
+      // A missing file or a torn entry ends the iteration.
     }
   }
 
   /**
-   * Some entries.
+   * A page of entries.
    *
-   * @param next where to go on; 0: there is no more
+   * @param next the offset of the next page, or 0 if this is the last
    */
   record Page(List<Entry> entries, long next) {}
 
   /**
-   * Entries from an offset on.
+   * Reads a page of entries.
    *
-   * @param offset 0, or what a page said
+   * @param offset 0, or the {@code next} value of the previous page
    */
   static Page page(Path path, long offset, int bytesMax) throws IOException {
     List<Entry> entries = new ArrayList<>();
@@ -175,7 +179,7 @@ final class EntryFile implements AutoCloseable {
         at += bytes;
       }
     } catch (NoSuchFileException | EOFException e) {
-      // Nothing, or torn: that was all.
+      // A missing file or a torn entry ends the iteration.
     }
     return new Page(entries, 0);
   }

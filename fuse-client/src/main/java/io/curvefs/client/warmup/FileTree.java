@@ -10,22 +10,26 @@ import java.util.Collection;
 import java.util.List;
 
 /**
- * The mounted file system as a warmup sees it. What is looked at stays known to the mount for its
- * timeouts. Thread-safe; every call ends within the bound of a metadata operation.
+ * A warmup job's view of the mounted file system. Metadata that it reads stays in the mount's cache
+ * for the usual timeouts. Thread-safe; every call is bounded by the metadata operation timeout.
  */
 interface FileTree {
-  /** The directory that the mount shows as its root. */
+  /** Returns the mount's root directory. */
   Attributes root() throws RefusedException;
 
-  /** Whatever a name stands for; ENOENT when there is none. */
+  /** Looks up a name; fails with ENOENT if it does not exist. */
   Attributes child(InodeId parent, ByteString name) throws RefusedException;
 
-  /** The names behind {@code after} (empty: from the first). */
+  /** Lists a page of entries following {@code after}, or from the start if that is empty. */
   WholePage list(InodeId directory, ByteString after) throws RefusedException;
 
-  /** The first part of each of the files that still exist, as far as they are in the share. */
+  /**
+   * Returns the first part of each file that still exists, restricted to the chunks in the share.
+   */
   List<FilePart> firstParts(Collection<InodeId> files, Share share) throws RefusedException;
 
-  /** The part of a long file that begins with a chunk; ENOENT when it is gone. */
+  /**
+   * Returns the part of a large file that starts at a chunk; fails with ENOENT if the file is gone.
+   */
   FilePart partFrom(InodeId file, int chunk, Share share) throws RefusedException;
 }

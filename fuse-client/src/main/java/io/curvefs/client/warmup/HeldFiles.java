@@ -6,7 +6,10 @@ import io.curvefs.cache.LastingTiers;
 import io.curvefs.cache.WholeFile;
 import io.curvefs.client.data.BlockLists.FilePart;
 
-/** Adds up what is held or pinned of files on disk, each file once. For one thread. */
+/**
+ * Sums the held or pinned data of files in the disk cache, counting each file once. Not
+ * thread-safe.
+ */
 final class HeldFiles implements Parts.Sink {
   private final LastingTiers tiers;
   private final Share share;
@@ -20,7 +23,7 @@ final class HeldFiles implements Parts.Sink {
     this.stop = stop;
   }
 
-  /** What there was so far. */
+  /** Returns the total so far. */
   Need held() {
     return held;
   }

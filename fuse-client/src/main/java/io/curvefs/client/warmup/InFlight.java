@@ -3,8 +3,8 @@ package io.curvefs.client.warmup;
 import java.util.concurrent.Semaphore;
 
 /**
- * Bytes that all jobs of a mount together have on their way, so that readers find pages too.
- * Thread-safe.
+ * Limits the bytes in flight across all warmup jobs of a mount, so that pages remain available for
+ * readers. Thread-safe.
  */
 final class InFlight {
   private static final int UNIT_BYTES = 64 << 10;
@@ -12,7 +12,9 @@ final class InFlight {
   private final Semaphore units;
 
   /**
-   * @param bytesMax at least the longest block
+   * Creates a limiter.
+   *
+   * @param bytesMax the limit; at least the size of the largest block
    */
   InFlight(long bytesMax) {
     this.units = new Semaphore(Math.toIntExact(bytesMax / UNIT_BYTES), true);

@@ -5,11 +5,11 @@ import java.util.HashMap;
 import java.util.Map;
 
 /**
- * Inodes that were met, a bit each: the files of a set were created together, as a rule, and so
- * their numbers follow each other. For one thread.
+ * A sparse bitmap of visited inodes. Compact because the files of a dataset are usually created
+ * together and have consecutive ids. Not thread-safe.
  */
 final class InodeSet {
-  /** Some 9 MiB, enough for six million files that were created together. */
+  /** About 9 MiB, enough for six million files that were created together. */
   static final int WORDS_MAX = 100_000;
 
   private final Map<Long, Long> words = new HashMap<>();
@@ -17,7 +17,7 @@ final class InodeSet {
   /**
    * Adds an inode.
    *
-   * @return whether it is new, as is every time one that there was no room for
+   * @return whether it is new; always true for an inode that does not fit in the set
    */
   boolean add(InodeId inode) {
     long place = inode.value() / Long.SIZE;

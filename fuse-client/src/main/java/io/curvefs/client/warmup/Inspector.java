@@ -12,19 +12,22 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
-/** Counts what tiers have of files, or takes it out of them. One thread adds, others may ask. */
+/**
+ * Counts how much of each file the cache tiers hold, or evicts the files from them. One thread adds
+ * files; other threads may read the counts.
+ */
 final class Inspector implements Parts.Sink {
   private final LastingTiers tiers;
   private final List<CacheTier> wanted;
 
-  /** Whether the blocks that are counted are taken out. */
+  /** Whether the counted blocks are evicted. */
   private final boolean evicts;
 
   private final Outcomes outcomes;
   private final Stop stop;
   private final Map<CacheTier, TierCount> counts = new EnumMap<>(CacheTier.class);
 
-  /** Tiers of a mount that has none of them are left out. */
+  /** Creates an instance, ignoring tiers that the mount does not have. */
   Inspector(
       LastingTiers tiers, List<CacheTier> wanted, boolean evicts, Outcomes outcomes, Stop stop) {
     this.tiers = tiers;
@@ -62,7 +65,7 @@ final class Inspector implements Parts.Sink {
     private final Set<CacheTier> incomplete = EnumSet.noneOf(CacheTier.class);
     private long all;
 
-    /** Of tiers that did not answer. */
+    /** Errors of tiers that did not respond. */
     private final Map<CacheTier, String> failures = new EnumMap<>(CacheTier.class);
 
     OneFile(Parts.Target target) {

@@ -1,16 +1,16 @@
 package io.curvefs.client.warmup;
 
-/** What a job does with the files that it is given. */
+/** The action that a warmup job performs on its files. */
 public enum JobKind {
-  /** Fills the tiers. Survives the mount's end. */
+  /** Fills the cache tiers. Resumes after a remount. */
   ADD,
 
-  /** Counts what the tiers have. */
+  /** Counts how much the tiers hold. */
   CHECK,
 
-  /** Takes files out of the tiers. */
+  /** Evicts files from the tiers. */
   EVICT,
 
-  /** Ends all pins; is given no files. */
+  /** Removes all pins; takes no files. */
   UNPIN
 }

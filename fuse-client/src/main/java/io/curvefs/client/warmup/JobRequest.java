@@ -3,15 +3,15 @@ package io.curvefs.client.warmup;
 import io.curvefs.cache.CacheTier;
 
 /**
- * What is asked of a job, besides its paths.
+ * The parameters of a warmup job, apart from its paths.
  *
- * @param title for lists: the first path, or the name of the list
- * @param threads that move blocks at once, 1 to {@link #THREADS_MAX}
- * @param bytesPerSecond most bytes that are moved; 0: no limit
- * @param pin keep the blocks until they are evicted by name
- * @param force begin although it does not fit
- * @param windowBytes run ahead of a reader that goes through the list in its order, by at most so
- *     many bytes, and evict what has been read; 0: the order means nothing
+ * @param title the label in job listings: the first path, or the name of the list file
+ * @param threads the number of threads that transfer blocks, 1 to {@link #THREADS_MAX}
+ * @param bytesPerSecond the transfer rate limit; 0 for none
+ * @param pin whether to keep the blocks until they are explicitly evicted
+ * @param force whether to start even if the data does not fit
+ * @param windowBytes the maximum distance to prefetch ahead of a reader that follows the list's
+ *     order, evicting files once they are read; 0 if the order is irrelevant
  */
 public record JobRequest(
     JobKind kind,
@@ -26,7 +26,7 @@ public record JobRequest(
   public static final int THREADS_DEFAULT = 128;
   public static final int THREADS_MAX = 1024;
 
-  /** Characters of a title. */
+  /** Maximum length of a title, in characters. */
   public static final int TITLE_MAX = 200;
 
   public JobRequest {
@@ -49,7 +49,7 @@ public record JobRequest(
     title = title.length() <= TITLE_MAX ? title : title.substring(0, TITLE_MAX);
   }
 
-  /** A request with nothing special about it. */
+  /** Creates a request with default options. */
   public static JobRequest of(JobKind kind, String title, Storage storage) {
     return new JobRequest(kind, title, storage, THREADS_DEFAULT, 0, false, false, Share.ALL, 0);
   }

@@ -1,19 +1,19 @@
 package io.curvefs.client.warmup;
 
-/** How far a job has come. */
+/** The lifecycle state of a warmup job. */
 public enum JobState {
   WAITING,
-  /** Adds up files and bytes from metadata. */
+  /** Counting files and bytes from metadata. */
   COUNTING,
   RUNNING,
-  /** Once more, what has failed. */
+  /** Retrying the files that failed. */
   RETRYING,
   /** Every file is cached, failed or skipped. */
   DONE,
-  /** It was not begun, because what it needs does not fit. */
+  /** Not started, because the data does not fit in the cache. */
   REFUSED,
   CANCELLED,
-  /** Stopped by a defect or a full disk; the message says which. */
+  /** Stopped by an internal error or a full disk; the message says which. */
   BROKEN;
 
   public boolean isEnd() {

@@ -3,18 +3,19 @@ package io.curvefs.client.warmup;
 import java.util.List;
 
 /**
- * A job as it is now; its figures may stem from slightly different moments.
+ * A snapshot of a warmup job. Its counters may be read at slightly different times.
  *
- * @param createdSeconds when it was asked for, seconds since 1970
- * @param endedSeconds when it ended; 0: it has not
- * @param runningMillis how long it has been moving blocks, since the mount began or it resumed
- * @param filesTotal files in the tree, as counted before it began
- * @param bytesTotal their bytes
- * @param filesCached (of a check or an eviction: files looked at)
- * @param bytesDone bytes of blocks that are where they belong now
- * @param bytesMoved bytes that had to be moved for that
- * @param message why it was refused or broke, or what it waits for; else empty
- * @param tiers of a check or an eviction
+ * @param createdSeconds the submission time, in seconds since the epoch
+ * @param endedSeconds the end time, or 0 if the job has not ended
+ * @param runningMillis the time spent transferring blocks since the mount started or the job
+ *     resumed
+ * @param filesTotal the number of files in the tree, counted before the transfer started
+ * @param bytesTotal the total size of those files
+ * @param filesCached the number of files cached or, for a check or eviction, examined
+ * @param bytesDone the size of the blocks that are now in their target tiers
+ * @param bytesMoved the bytes that had to be transferred
+ * @param message why the job was rejected or failed, or what it is waiting for; otherwise empty
+ * @param tiers the per-tier results of a check or eviction
  */
 public record JobStatus(
     int id,
@@ -36,12 +37,12 @@ public record JobStatus(
     tiers = List.copyOf(tiers);
   }
 
-  /** Files whose outcome is known. */
+  /** Returns the number of files whose outcome is known. */
   public long filesEnded() {
     return filesCached + filesFailed + filesSkipped;
   }
 
-  /** As far as the total counts them: names that stand for no regular file are in neither. */
+  /** Returns the number of finished files, capped at the total, which counts only regular files. */
   public long filesEndedOfTotal() {
     return Math.min(filesTotal, filesEnded());
   }

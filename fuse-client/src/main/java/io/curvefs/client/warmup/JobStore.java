@@ -25,10 +25,10 @@ import tools.jackson.core.JacksonException;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * The jobs of one mount point on disk: {@code <id>.job} says what and how far, {@code <id>.list}
- * which paths; both are forced to the disk before a job is acknowledged. What became of files stays
- * for those who ask once the job has ended; a job that is resumed begins these files anew. One
- * process at a time.
+ * Persists the warmup jobs of one mount point. {@code <id>.job} holds the request and progress,
+ * {@code <id>.list} the paths; both are fsynced before a job is acknowledged. Per-file results are
+ * kept for queries after the job has ended; a resumed job rewrites them. Only one process may use
+ * the store at a time.
  */
 final class JobStore implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(JobStore.class);
@@ -43,18 +43,18 @@ final class JobStore implements AutoCloseable {
   private final FileChannel lockFile;
   private final Forcer forcer;
 
-  /** What is kept of a job besides its state. */
+  /** The files stored for a job besides its state. */
   enum Part {
-    /** Paths as they were given, NUL behind each. */
+    /** The paths as submitted, each terminated by NUL. */
     LIST,
-    /** The same, looked at. */
+    /** The same paths after resolution. */
     LOOKED_AT,
     FAILED,
     RETRY,
     SKIPPED
   }
 
-  /** What was written is no job, and never will be one. */
+  /** The file is not a valid job record; the error is permanent. */
   private static final class DamagedException extends IOException {
     private static final long serialVersionUID = 1;
 
@@ -63,7 +63,7 @@ final class JobStore implements AutoCloseable {
     }
   }
 
-  /** fsync(2) of a file, or of the names in a directory. */
+  /** Calls fsync(2) on a file or directory. */
   @FunctionalInterface
   interface Forcer {
     void force(Path path) throws IOException;
@@ -76,9 +76,9 @@ final class JobStore implements AutoCloseable {
   }
 
   /**
-   * Opens the store of a mount point, and makes it if need be.
+   * Opens the store of a mount point, creating it if necessary.
    *
-   * @throws IOException with a message for the user, when another process has it
+   * @throws IOException with a message for the user, if another process holds the store
    */
   static JobStore open(Path directory) throws IOException {
     return open(directory, JobStore::force);
@@ -95,7 +95,7 @@ final class JobStore implements AutoCloseable {
     try {
       lock = lockFile.tryLock();
     } catch (OverlappingFileLockException e) {
-      // Another mount of this process: the same.
+      // Held by another mount in this process; handled like another process.
     } finally {
       if (lock == null) {
         lockFile.close();
@@ -123,7 +123,7 @@ final class JobStore implements AutoCloseable {
     }
   }
 
-  /** Deletes lists that were never asked for, and what is of no job. */
+  /** Deletes uploaded lists that were never submitted, and files that belong to no job. */
   private void deleteLeftovers() throws IOException {
     try (DirectoryStream<Path> files = Files.newDirectoryStream(directory)) {
       for (Path file : files) {
@@ -149,7 +149,7 @@ final class JobStore implements AutoCloseable {
     return directory.resolve(UPLOAD + token);
   }
 
-  /** Makes what was handed over the list of a job; on the disk once the job is saved. */
+  /** Makes an uploaded list the path list of a job. It is durable once the job is saved. */
   void take(String token, int id) throws IOException {
     forcer.force(upload(token));
     Files.move(upload(token), part(id, Part.LIST), StandardCopyOption.REPLACE_EXISTING);
@@ -163,7 +163,7 @@ final class JobStore implements AutoCloseable {
     return directory.resolve(id + ".job");
   }
 
-  /** Saves what is known of a job: whole, or as it was before. Then it is on the disk. */
+  /** Saves a job's state atomically and durably. */
   void save(SavedJob job) throws IOException {
     byte[] json = JSON.writeValueAsBytes(job);
     String header = HEADER + checksum(json) + "\n";
@@ -183,7 +183,7 @@ final class JobStore implements AutoCloseable {
     return "%08x".formatted(crc.getValue());
   }
 
-  /** All jobs that can be read, by number; what is damaged is deleted. */
+  /** Returns all readable jobs in id order, and deletes corrupt ones. */
   List<SavedJob> load() throws IOException {
     List<SavedJob> jobs = new ArrayList<>();
     try (DirectoryStream<Path> files = Files.newDirectoryStream(directory, "*.job")) {
@@ -231,14 +231,14 @@ final class JobStore implements AutoCloseable {
     return JSON.readValue(json, SavedJob.class);
   }
 
-  /** A number that no job of this mount point has had. */
+  /** Returns an id that no job of this mount point has used. */
   int nextId() throws IOException {
     Path file = directory.resolve("next");
     int next = 1;
     try {
       next = Integer.parseInt(Files.readString(file).strip());
     } catch (NoSuchFileException e) {
-      // The first.
+      // First job.
     } catch (NumberFormatException e) {
       log.warn("{} is damaged", file);
     }
@@ -256,7 +256,7 @@ final class JobStore implements AutoCloseable {
     return next;
   }
 
-  /** Deletes what only a running job needs. */
+  /** Deletes the files that only a running job needs. */
   void deleteWork(int id) throws IOException {
     Files.deleteIfExists(part(id, Part.LIST));
     Files.deleteIfExists(part(id, Part.LOOKED_AT));

@@ -13,35 +13,35 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Looks up the paths of a list, in whatever order it is. The more of them a directory has, the more
- * of it is listed: a page brings the attributes of thousands of files at the price of a few
- * lookups. At worst, with one page for so many lookups, a list costs twice what lookups alone
- * would. For one thread.
+ * Resolves the paths of a list in any order. The more paths fall in one directory, the more of that
+ * directory is listed: one page returns the attributes of thousands of files for the cost of a few
+ * lookups. A page is fetched only after lookups of equal cost, so the worst case is twice the cost
+ * of lookups alone. Not thread-safe.
  */
 final class ListedPaths {
-  /** Of a page, in lookups. */
+  /** The cost of a listing page, in lookups. */
   private static final int PAGE_PRICE = 8;
 
-  /** Names with their attributes: some 15 MiB. */
+  /** Maximum number of cached entries with attributes: about 15 MiB. */
   private static final int NAMES_MAX = 50_000;
 
   private final FileTree tree;
   private final Paths paths;
   private final int namesMax;
 
-  /** The one that was used last is the last. */
+  /** In least-recently-used order. */
   private final Map<ByteString, Directory> directories = new LinkedHashMap<>(16, 0.75f, true);
 
-  /** In all directories, and of these. */
+  /** Number of cached entries in all directories, plus the directories themselves. */
   private int names;
 
-  /** What has been listed of a directory, from its first name on. */
+  /** The part of a directory that has been listed so far, from its start. */
   private static final class Directory {
     final Map<ByteString, Attributes> children = new HashMap<>();
     ByteString end = ByteString.EMPTY;
     boolean whole;
 
-    /** Paths looked up since the last page. */
+    /** Number of lookups since the last page. */
     int lookups;
   }
 
@@ -55,7 +55,7 @@ final class ListedPaths {
     this.namesMax = namesMax;
   }
 
-  /** As {@link Paths#resolve}. */
+  /** Resolves a path like {@link Paths#resolve}. */
   Attributes resolve(ByteString path) throws IOException {
     int slash = path.size() - 1;
     while (slash > 0 && path.byteAt(slash) != '/') {
@@ -101,9 +101,10 @@ final class ListedPaths {
   }
 
   /**
-   * Forgets what was used longest ago.
+   * Evicts the least recently used directories.
    *
-   * @param listed the directory that goes on behind the names it forgets; null: none
+   * @param listed the directory being listed, which may lose its entries but keeps its cursor; null
+   *     if none
    */
   private void makeRoom(@Nullable Directory listed, int more) {
     Iterator<Directory> oldest = directories.values().iterator();

@@ -11,7 +11,7 @@ import io.curvefs.id.InodeId;
 import java.util.Collection;
 import java.util.List;
 
-/** The tree that a mount shows, through the mount's own metadata cache. */
+/** Reads the mount's directory tree through the mount's own metadata cache. */
 final class NamespaceTree implements FileTree {
   private final NamespaceClient namespace;
   private final BlockLists blocks;

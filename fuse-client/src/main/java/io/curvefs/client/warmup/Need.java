@@ -1,10 +1,10 @@
 package io.curvefs.client.warmup;
 
 /**
- * Room that files take in a tier.
+ * The space that files need in a cache tier.
  *
- * @param bytes of their content
- * @param blocks as {@link io.curvefs.cache.LastingTiers#blocksOf} counts them
+ * @param bytes the size of their content
+ * @param blocks the number of blocks, as counted by {@link io.curvefs.cache.LastingTiers#blocksOf}
  */
 record Need(long bytes, long blocks) {
   static final Need NOTHING = new Need(0, 0);
@@ -13,13 +13,15 @@ record Need(long bytes, long blocks) {
     return new Need(bytes + moreBytes, blocks + moreBlocks);
   }
 
-  /** What is left without a part of it. */
+  /** Subtracts a part, clamping at zero. */
   Need minus(Need part) {
     return new Need(Math.max(0, bytes - part.bytes), Math.max(0, blocks - part.blocks));
   }
 
   /**
-   * @param part 0 to 1
+   * Scales the estimate.
+   *
+   * @param part the factor, 0 to 1
    */
   Need times(double part) {
     return new Need(Math.round(bytes * part), (long) Math.ceil(blocks * part));

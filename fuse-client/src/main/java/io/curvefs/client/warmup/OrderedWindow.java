@@ -23,44 +23,53 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs ahead of somebody who reads files in a known order: what is warmed and not read yet, with
- * what was read and not evicted yet, is at most a window of bytes. Room is made by evicting what
- * was read, since its next turn comes last of all. How far the reader is, opens and closes tell. It
- * may have many workers, each of which reads a batch of files that follow each other, as a PyTorch
- * DataLoader's do; one open far ahead may be anybody's. Thread-safe.
+ * Prefetches ahead of a reader that reads files in a known order. Data that is prefetched but
+ * unread, plus data that is read but not yet evicted, is limited to a window of bytes. Files that
+ * were read are evicted to free space, because their next use is furthest away. The reader's
+ * position is inferred from opens and closes. The reader may have many workers that each read a
+ * batch of consecutive files, as in a PyTorch DataLoader; a single open far ahead may come from an
+ * unrelated process. Thread-safe.
  */
 final class OrderedWindow {
   /**
-   * So many opens one after the other show where each worker is: what comes before all of them is
-   * not read any more.
+   * This many consecutive opens cover every worker's position; files before all of them will not be
+   * read any more.
    */
   static final int WORKERS_OPENS = 1024;
 
-  /** The same of so many that are all ahead of the window: its readers are faster. */
+  /**
+   * After this many consecutive opens beyond the window, the reader is considered to have overtaken
+   * the prefetcher.
+   */
   static final int FASTER_OPENS = 16;
 
-  /** How near each other a lost reader's files are. */
+  /** Maximum distance in the order between files that identify a lost reader's position. */
   private static final int NEAR_FILES = 64;
 
-  /** Files ahead of the window that a reader is recognised at when it is faster. */
+  /** Number of files beyond the window at which an overtaking reader is recognized. */
   private static final int UPCOMING_MAX = 50_000;
 
-  /** So many files near each other are opened by the reader, not by somebody else. */
+  /**
+   * This many opens of nearby files are attributed to the reader rather than to another process.
+   */
   private static final int READER_FILES = 4;
 
   private static final int OPENED_MAX = 10_000;
 
   private static final int PAGE_BYTES = 1 << 20;
 
-  /** Files in the window, read ones too, whatever their size. */
+  /** Maximum number of files in the window, including those already read, regardless of size. */
   static final int FILES_MAX = 100_000;
 
   private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-  /** Who has opened nothing that is known for so long may be elsewhere in the order. */
+  /** A reader that has opened no tracked file for this long may be elsewhere in the order. */
   private static final long LOST_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-  /** Whoever has not read for so long does not come back: others need the room. */
+  /**
+   * A reader that is idle for this long is considered gone, which frees the cache space for other
+   * uses.
+   */
   static final Duration READER_MAX = Duration.ofHours(3);
 
   private final int job;
@@ -71,22 +80,22 @@ final class OrderedWindow {
   private final Stop stop;
   private final LongSupplier nanoTime;
 
-  /** Files that are warmed or being warmed, by their place in the order. */
+  /** Files that are prefetched or being prefetched, by position in the order. */
   @GuardedBy("this")
   private final Map<Long, Ahead> ahead = new LinkedHashMap<>();
 
   @GuardedBy("this")
   private final Map<InodeId, TreeSet<Long>> places = new HashMap<>();
 
-  /** Files that were read and of which no block is on its way any more: they make room. */
+  /** Files that were read and have no block in flight; candidates for eviction. */
   @GuardedBy("this")
   private final Deque<Ahead> read = new ArrayDeque<>();
 
-  /** Files in the window: ahead, read, or in between. */
+  /** Number of files in the window, in any state. */
   @GuardedBy("this")
   private int files;
 
-  /** First place of files that are not in the window yet. */
+  /** The first position of each file that is not in the window yet. */
   @GuardedBy("this")
   private final Map<InodeId, Long> upcoming = new HashMap<>();
 
@@ -99,38 +108,38 @@ final class OrderedWindow {
   @GuardedBy("this")
   private long looked;
 
-  /** Offset in the manifest; -1: its end is reached. */
+  /** The next offset to scan in the manifest; -1 at its end. */
   @GuardedBy("this")
   private long lookAt;
 
-  /** Places that were opened before they were in the window. */
+  /** Positions that were opened before they entered the window. */
   @GuardedBy("this")
   private final TreeSet<Long> opened = new TreeSet<>();
 
-  /** The last places that were opened, in a ring. */
+  /** Ring buffer of the most recently opened positions. */
   @GuardedBy("this")
   private final long[] lastOpened = new long[WORKERS_OPENS];
 
   @GuardedBy("this")
   private long opens;
 
-  /** Of the last opens, those that were ahead of the window without one within it. */
+  /** Number of consecutive recent opens beyond the window. */
   @GuardedBy("this")
   private int opensAhead;
 
-  /** What is before this place is not read any more. */
+  /** Files before this position will not be read any more. */
   @GuardedBy("this")
   private long passedTo;
 
-  /** Files that were opened lately and are not among those that are known. */
+  /** Recently opened files that are neither in the window nor upcoming. */
   @GuardedBy("this")
   private final Set<InodeId> strangers = new LinkedHashSet<>();
 
-  /** When a file that is known was last opened or closed. */
+  /** The time at which a tracked file was last opened or closed. */
   @GuardedBy("this")
   private long readAt;
 
-  /** When the whole order was last looked through. */
+  /** The time of the last search through the whole order. */
   @GuardedBy("this")
   private long soughtAt;
 
@@ -142,7 +151,7 @@ final class OrderedWindow {
     private final long length;
     private final List<BlockId> blocks = new ArrayList<>();
 
-    /** No block of it is on its way: it can be evicted without one that comes later. */
+    /** Whether no block is in flight, so that none can arrive after the file is evicted. */
     private boolean settled;
 
     private boolean passed;
@@ -154,8 +163,10 @@ final class OrderedWindow {
   }
 
   /**
-   * @param job whose holds end when a file was read
-   * @param manifest the files in their order, as an {@link EntryFile}
+   * Creates a window.
+   *
+   * @param job the job whose holds are released once a file has been read
+   * @param manifest the files in read order, as an {@link EntryFile}
    */
   OrderedWindow(
       int job,
@@ -177,10 +188,11 @@ final class OrderedWindow {
   }
 
   /**
-   * Waits until the next file of the order has room, and makes room. A file that is longer than the
-   * window comes alone.
+   * Waits until the next file fits in the window, evicting files that were read. A file larger than
+   * the window is admitted alone.
    *
-   * @return to be told of with {@link #named} and {@link #settled}; null: its reader was faster
+   * @return the entry to pass to {@link #named} and {@link #settled}, or null if the reader has
+   *     already passed the file
    */
   @Nullable Ahead admit(Parts.Target target) throws InterruptedException {
     long place;
@@ -214,7 +226,8 @@ final class OrderedWindow {
           endWhenAbandoned();
           stop.check();
           if (opensAhead >= READER_FILES && nanoTime.getAsLong() - readAt >= LOST_NANOS) {
-            passBefore(firstOfLast(Math.min(opensAhead, FASTER_OPENS))); // it has read all it wants
+            // the reader went idle beyond the window
+            passBefore(firstOfLast(Math.min(opensAhead, FASTER_OPENS)));
           }
           TimeUnit.NANOSECONDS.timedWait(this, LOOK_NANOS);
           sought = strangersToSeek();
@@ -236,12 +249,15 @@ final class OrderedWindow {
     }
   }
 
-  /** Whether the job was ended for want of a reader. */
+  /** Whether the job was cancelled because there is no reader. */
   boolean isAbandoned() {
     return abandoned;
   }
 
-  /** Files by which to find a reader that seems to be lost; none: it is not, or was just sought. */
+  /**
+   * Returns the files with which to locate a lost reader; empty if it is not lost or was searched
+   * for recently.
+   */
   @GuardedBy("this")
   private Set<InodeId> strangersToSeek() {
     long now = nanoTime.getAsLong();
@@ -254,7 +270,10 @@ final class OrderedWindow {
     return sought;
   }
 
-  /** Looks for files in the whole order. The reader is where some of them are close together. */
+  /**
+   * Searches the whole order for the given files, and assumes the reader is where several of them
+   * are close together.
+   */
   private void seek(Set<InodeId> sought) {
     List<Long> found = new ArrayList<>();
     long place = 0;
@@ -273,7 +292,7 @@ final class OrderedWindow {
         at = page.next();
       } while (at != 0);
     } catch (IOException e) {
-      return; // it may be found within the window
+      return; // the reader may still be found within the window
     }
     synchronized (this) {
       int together = 0;
@@ -290,7 +309,10 @@ final class OrderedWindow {
     }
   }
 
-  /** Learns the places of files to come. Opens wait for the lock: the disk is read without it. */
+  /**
+   * Indexes the positions of upcoming files. Reads the disk outside the lock, because opens wait
+   * for that lock.
+   */
   private void lookAhead() {
     long from;
     synchronized (this) {
@@ -303,7 +325,8 @@ final class OrderedWindow {
     try {
       page = EntryFile.page(manifest, from, PAGE_BYTES);
     } catch (IOException e) {
-      page = new EntryFile.Page(List.of(), 0); // a faster reader is recognised within the window
+      // an overtaking reader is still recognized within the window
+      page = new EntryFile.Page(List.of(), 0);
     }
     learn(from, page);
   }
@@ -323,12 +346,12 @@ final class OrderedWindow {
     lookAt = page.next() == 0 ? -1 : page.next();
   }
 
-  /** Blocks of a file, before they are moved. */
+  /** Records a file's blocks before they are transferred. */
   synchronized void named(Ahead file, List<BlockId> blocks) {
     file.blocks.addAll(blocks);
   }
 
-  /** No block of the file is on its way, and none will be. */
+  /** Records that no block of the file is, or will be, in flight. */
   synchronized void settled(Ahead file) {
     file.settled = true;
     if (file.passed) {
@@ -337,7 +360,7 @@ final class OrderedWindow {
     }
   }
 
-  /** Somebody reads a file from now on. */
+  /** Records that a file was opened. */
   synchronized void opened(InodeId inode) {
     TreeSet<Long> of = places.get(inode);
     Long place = of == null ? upcoming.get(inode) : of.first();
@@ -367,7 +390,7 @@ final class OrderedWindow {
     notifyAll();
   }
 
-  /** The first place in the order among the last opens. */
+  /** Returns the lowest position among the last {@code count} opens. */
   @GuardedBy("this")
   private long firstOfLast(int count) {
     long first = Long.MAX_VALUE;
@@ -377,7 +400,7 @@ final class OrderedWindow {
     return first;
   }
 
-  /** Nobody reads the file any more. */
+  /** Records that a file's last handle was closed. */
   synchronized void closed(InodeId inode) {
     TreeSet<Long> of = places.get(inode);
     if (of != null) {
@@ -416,7 +439,7 @@ final class OrderedWindow {
     synchronized (this) {
       TreeSet<Long> of = places.get(file.inode);
       @Nullable Ahead again = of == null ? null : ahead.get(of.first());
-      if (again != null) { // its next turn is in the window already
+      if (again != null) { // its next occurrence is already in the window
         needed = Set.copyOf(again.blocks);
       }
     }
@@ -426,7 +449,7 @@ final class OrderedWindow {
           tiers.giveUp(block, tier, job);
         }
       } catch (IOException e) {
-        break; // the tier gives it up by itself when it needs the room
+        break; // the tier evicts the block when it needs the space
       }
     }
     synchronized (this) {
@@ -435,12 +458,14 @@ final class OrderedWindow {
     }
   }
 
-  /** Files in the window: ahead of the reader, or read and not evicted yet. */
+  /**
+   * Returns the number of files in the window: ahead of the reader, or read and not yet evicted.
+   */
   synchronized int files() {
     return files;
   }
 
-  /** What the window waits for, for people. */
+  /** Returns a human-readable description of the window's state. */
   synchronized String describe() {
     return ahead.size() + " files ahead of the reader, " + admitted + " admitted";
   }

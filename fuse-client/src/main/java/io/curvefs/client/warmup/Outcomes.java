@@ -10,13 +10,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What became of each file of a job: numbers in memory, names in files, as far as they are worth
- * telling. Thread-safe.
+ * Records the outcome of each file of a warmup job: counters in memory, and the paths of failed and
+ * skipped files on disk. Thread-safe.
  */
 final class Outcomes {
   private static final Logger log = LoggerFactory.getLogger(Outcomes.class);
 
-  /** Names of failures and skips that are kept, in bytes; the numbers go on. */
+  /**
+   * Size limits for the stored paths of failed and skipped files. Counting continues beyond them.
+   */
   static final long FAILED_BYTES_MAX = 256L << 20;
 
   static final long SKIPPED_BYTES_MAX = 16L << 20;
@@ -29,7 +31,7 @@ final class Outcomes {
   final AtomicLong filesFailed = new AtomicLong();
   final AtomicLong filesSkipped = new AtomicLong();
 
-  /** Of {@link #bytesDone}, those of files that have failed. */
+  /** The part of {@link #bytesDone} that belongs to failed files. */
   private final AtomicLong bytesOfFailed = new AtomicLong();
 
   private final AtomicLong unnamed = new AtomicLong();
@@ -38,7 +40,7 @@ final class Outcomes {
   private final EntryFile skipped;
   private final Counters counters;
 
-  /** Of all jobs of a mount. */
+  /** Metrics for all jobs of a mount. */
   static final class Counters {
     final Counter cached;
     final Counter failed;
@@ -63,14 +65,16 @@ final class Outcomes {
     filesCached.incrementAndGet();
   }
 
-  /** Bytes of a block that is where it belongs. */
+  /** Counts the bytes of a block that is now in its target tiers. */
   void done(long bytes, long moved) {
     bytesDone.addAndGet(bytes);
     bytesMoved.addAndGet(moved);
     counters.bytes.increment((double) moved);
   }
 
-  /** A file has changed: bytes that were {@link #done} are counted anew. */
+  /**
+   * Subtracts bytes counted by {@link #done}, because their file changed and is processed again.
+   */
   void undone(long bytes) {
     bytesDone.addAndGet(-bytes);
   }
@@ -80,7 +84,9 @@ final class Outcomes {
   }
 
   /**
-   * @param bytes of it that were {@link #done}
+   * Records a failed file.
+   *
+   * @param bytes its bytes already counted by {@link #done}
    */
   void failed(Entry entry, long bytes) {
     filesFailed.incrementAndGet();
@@ -104,16 +110,16 @@ final class Outcomes {
     try {
       file.append(entry);
     } catch (IOException e) {
-      if (!told.getAndSet(true)) { // the file counts what it lacks
+      if (!told.getAndSet(true)) { // the file counts the entries it drops
         log.error("cannot record the warmup result of {}", entry.path().toStringUtf8(), e);
       }
     }
   }
 
   /**
-   * What has failed is tried once more, and counted anew.
+   * Resets the failure counts before failed files are retried.
    *
-   * @param files of which no names are kept: they stay failures
+   * @param files the number of failed files whose paths were not stored; they remain failures
    */
   void again(long files) {
     unnamed.addAndGet(files);
@@ -121,7 +127,7 @@ final class Outcomes {
     undone(bytesOfFailed.getAndSet(0));
   }
 
-  /** All files are gone through again, and counted anew. */
+  /** Resets the results before all files are processed again. */
   void restart() throws IOException {
     failed.clear();
     skipped.clear();
@@ -133,12 +139,12 @@ final class Outcomes {
     bytesOfFailed.set(0);
   }
 
-  /** Files that were counted but could not be named. */
+  /** Returns the number of files that were counted but whose paths could not be stored. */
   long unnoted() {
     return unnamed.get() + failed.left() + skipped.left();
   }
 
-  /** The job has ended: what it came to is final. */
+  /** Adds the final counts to the mount's metrics when the job has ended. */
   void count() {
     counters.cached.increment((double) filesCached.get());
     counters.failed.increment((double) filesFailed.get());

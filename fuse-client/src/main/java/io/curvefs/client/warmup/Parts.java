@@ -13,11 +13,11 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Asks what files consist of, many at a time: small files share a request, a long one comes part by
- * part. For one thread.
+ * Fetches the block lists of files in batches: small files share a request, and a large file is
+ * fetched part by part. Not thread-safe.
  */
 final class Parts {
-  /** How often a long file is begun anew because it has changed between two of its parts. */
+  /** Maximum attempts for a large file that changes between two of its parts. */
   private static final int ATTEMPTS = 3;
 
   private final FileTree tree;
@@ -26,17 +26,17 @@ final class Parts {
   private final Sink sink;
   private final List<Target> waiting = new ArrayList<>();
 
-  /** A file that a job is to look after. */
+  /** A file for a job to process. */
   record Target(ByteString path, InodeId inode, long length) {}
 
-  /** Who does something with the blocks of a file. */
+  /** Processes the blocks of one file. */
   interface FileWork {
     void part(FilePart part) throws InterruptedException;
 
-    /** The file has changed: what comes now is all of it once more. */
+    /** The file has changed; all of its parts follow again. */
     void again();
 
-    /** That was all of it. */
+    /** All parts have been delivered. */
     void end() throws InterruptedException;
 
     void failed(String reason);
@@ -44,10 +44,10 @@ final class Parts {
     void skipped(String reason);
   }
 
-  /** Where files go. */
+  /** Receives the files and their blocks. */
   @FunctionalInterface
   interface Sink {
-    /** Tells of blocks that are likely to come next, in this order. */
+    /** Announces the blocks that are likely to come next, in order. */
     default void expect(List<BlockId> blocks) {}
 
     FileWork begin(Target target) throws InterruptedException;
@@ -67,7 +67,7 @@ final class Parts {
     }
   }
 
-  /** Works off what waits for others to share a request with. */
+  /** Processes the files in the pending batch. */
   void flush() throws InterruptedException {
     if (waiting.isEmpty()) {
       return;

@@ -10,14 +10,14 @@ import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The paths that a job was given, in a file: each with a NUL behind it. A path of the mount begins
- * with '/'; one that is not in the mount is as it was given, with {@link #OUTSIDE} before it.
+ * Reads a job's paths from a file, in which each is terminated by NUL. A path within the mount
+ * starts with '/'. Any other path is stored as submitted, prefixed with {@link #OUTSIDE}.
  */
 public final class PathList implements AutoCloseable {
-  /** Stands before what is not a path of the mount. */
+  /** Prefix of a path that is outside the mount. */
   public static final char OUTSIDE = '!';
 
-  /** Of one path: beyond what any kernel takes. */
+  /** Maximum length of one path; more than any kernel accepts. */
   private static final int PATH_BYTES_MAX = 64 << 10;
 
   private final InputStream in;
@@ -26,7 +26,7 @@ public final class PathList implements AutoCloseable {
     this.in = new BufferedInputStream(Files.newInputStream(file), 1 << 16);
   }
 
-  /** The next one; null: that was all. */
+  /** Returns the next path, or null at the end. */
   @Nullable ByteString next() throws IOException {
     ByteArrayOutputStream path = new ByteArrayOutputStream();
     for (int b = in.read(); b > 0 || (b == 0 && path.size() == 0); b = in.read()) {

@@ -12,11 +12,11 @@ import java.util.Deque;
 import java.util.List;
 
 /**
- * Finds what a path of the mount stands for. Paths are bytes and begin with '/', which is the
- * mount's root. Thread-safe.
+ * Resolves paths within the mount. Paths are byte strings and start with '/', the mount's root.
+ * Thread-safe.
  */
 final class Paths {
-  /** Symbolic links on the way of one path. */
+  /** Maximum number of symbolic links followed for one path. */
   static final int LINKS_MAX = 4;
 
   static final ByteString ROOT = ByteString.copyFromUtf8("/");
@@ -26,7 +26,7 @@ final class Paths {
   private final FileTree tree;
   private final ByteString mountPoint;
 
-  /** A path that cannot be followed within the mount, however well everything works. */
+  /** The path cannot be resolved within the mount; this is not a transient error. */
   static final class NotFollowedException extends IOException {
     private static final long serialVersionUID = 1;
 
@@ -36,7 +36,9 @@ final class Paths {
   }
 
   /**
-   * @param mountPoint where absolute symbolic links lead into the mount
+   * Creates a resolver.
+   *
+   * @param mountPoint the prefix of absolute symbolic links that point into the mount
    */
   Paths(FileTree tree, ByteString mountPoint) {
     this.tree = tree;
@@ -48,10 +50,10 @@ final class Paths {
   }
 
   /**
-   * What is at a path, behind at most {@link #LINKS_MAX} symbolic links.
+   * Resolves a path, following at most {@link #LINKS_MAX} symbolic links.
    *
-   * @throws NotFollowedException when there are more links, or one leads out of the mount
-   * @throws RefusedException ENOENT or ENOTDIR; others when it could not be looked at
+   * @throws NotFollowedException if there are more links, or one leads out of the mount
+   * @throws RefusedException ENOENT or ENOTDIR; other errors if a lookup failed
    */
   Attributes resolve(ByteString path) throws IOException {
     Deque<Attributes> way = new ArrayDeque<>(List.of(tree.root()));

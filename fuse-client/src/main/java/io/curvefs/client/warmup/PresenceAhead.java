@@ -13,29 +13,29 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * Asks a tier that is far away which blocks it has, many at a time and shortly before it matters.
- * For one thread, which names all blocks in the order in which they are expected, as a rule: where
- * it does not, some are asked for twice.
+ * Queries a remote cache tier for the presence of blocks, in batches and shortly before each result
+ * is needed. Not thread-safe. The caller should request blocks in the announced order; otherwise
+ * some are queried twice.
  */
 final class PresenceAhead {
-  /** Blocks asked for at once, whose answers may be so much older than the use of them. */
+  /** Number of blocks per query, which also bounds how stale a result can be when it is used. */
   static final int BATCH_MAX = 256;
 
-  /** What is known of a block. */
+  /** Whether the tier has a block. */
   enum Presence {
     THERE,
     ABSENT,
-    /** The tier did not answer, or was not asked. */
+    /** The tier did not respond or was not queried. */
     UNKNOWN
   }
 
   private final LastingTiers tiers;
   private final CacheTier tier;
 
-  /** Blocks that come next, and were not asked for yet. */
+  /** Upcoming blocks that have not been queried yet. */
   private final Deque<BlockId> expected = new ArrayDeque<>();
 
-  /** The last batch. */
+  /** Results of the last batch. */
   private final Map<BlockId, Presence> known = new HashMap<>();
 
   PresenceAhead(LastingTiers tiers, CacheTier tier) {
@@ -43,18 +43,18 @@ final class PresenceAhead {
     this.tier = tier;
   }
 
-  /** What was asked counts no more. */
+  /** Discards the cached results. */
   void forget() {
     known.clear();
   }
 
-  /** From now on these blocks are likely to come, in this order. */
+  /** Sets the blocks that are likely to come next, in order. */
   void expect(List<BlockId> blocks) {
     expected.clear();
     expected.addAll(blocks);
   }
 
-  /** These blocks come now, expected or not. */
+  /** Announces the blocks that come now, whether or not they were expected. */
   void next(List<BlockId> blocks) {
     if (blocks.isEmpty()
         || known.containsKey(blocks.get(0))
@@ -66,7 +66,7 @@ final class PresenceAhead {
     }
   }
 
-  /** What is known of a block of those that come now. */
+  /** Returns the presence of one of the current blocks. */
   Presence of(BlockId block) {
     Presence answer = known.get(block);
     if (answer == null) {
@@ -89,7 +89,7 @@ final class PresenceAhead {
       Set<BlockId> there = tiers.present(tier, batch);
       batch.forEach(
           block -> known.put(block, there.contains(block) ? Presence.THERE : Presence.ABSENT));
-    } catch (IOException e) { // whoever moves a block finds out what is wrong with its server
+    } catch (IOException e) { // the block transfer will report the server's error
       batch.forEach(block -> known.put(block, Presence.UNKNOWN));
     }
   }

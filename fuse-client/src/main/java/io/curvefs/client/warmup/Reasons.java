@@ -4,12 +4,15 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 
-/** Why a file was not cached, or a job has not come to its end: in one line. */
+/** One-line explanations of why a file was not cached or a job did not complete. */
 final class Reasons {
   static final String VANISHED = "vanished meanwhile";
   static final String CHANGED = "changed meanwhile, again and again";
 
-  /** Characters: several of them must go into one attribute, whatever a program has to say. */
+  /**
+   * Maximum length in characters. Several reasons must fit in one xattr, however long an error
+   * message is.
+   */
   private static final int LENGTH_MAX = 1000;
 
   private Reasons() {}
@@ -20,16 +23,16 @@ final class Reasons {
     return line.length() <= LENGTH_MAX ? line : line.substring(0, LENGTH_MAX);
   }
 
-  /** Whether it says that there is nothing at a path. */
+  /** Whether the error means that the path does not exist. */
   static boolean isAbsence(IOException failure) {
     return failure instanceof RefusedException refused
         && switch (refused.refusal()) {
-          case ENOENT, ENOTDIR, ESTALE -> true; // the last: the directory is gone
+          case ENOENT, ENOTDIR, ESTALE -> true; // ESTALE: the directory is gone
           default -> false;
         };
   }
 
-  /** Why what is no regular file is skipped. */
+  /** Returns the reason for skipping an inode that is not a regular file. */
   static String ofIrregular(FileType type) {
     return switch (type) {
       case FIFO -> "a pipe";

@@ -7,10 +7,10 @@ import io.curvefs.cache.WholeFile;
 import java.util.Locale;
 
 /**
- * What a tier can take.
+ * The capacity of a cache tier.
  *
- * @param blocksMax most blocks, however small
- * @param blocksHeld of these, blocks that make room for nothing
+ * @param blocksMax the maximum number of blocks, regardless of their size
+ * @param blocksHeld the number of blocks that cannot be evicted
  */
 record Room(CacheTier tier, TierRoom room, long blocksMax, long blocksHeld) {
   private static final long DISK_BLOCK_BYTES = 4096;
@@ -18,11 +18,12 @@ record Room(CacheTier tier, TierRoom room, long blocksMax, long blocksHeld) {
   private static final int STEP = 1024;
 
   static Room of(CacheTier tier, LastingTiers tiers) {
-    TierRoom room = tiers.room(tier); // first: it waits until the tier knows what it has
+    // first, because it waits until the tier has indexed its content
+    TierRoom room = tiers.room(tier);
     return new Room(tier, room, tiers.blocksMax(tier), tiers.blocksHeld(tier));
   }
 
-  /** Whether there is room, once all that is not held has made some. */
+  /** Whether the data fits once everything that is not held has been evicted. */
   boolean takes(Need need) {
     return charge(need) <= room.bytesObtainable() && need.blocks() <= blocksObtainable();
   }
@@ -31,7 +32,10 @@ record Room(CacheTier tier, TierRoom room, long blocksMax, long blocksHeld) {
     return Math.max(0, blocksMax - blocksHeld);
   }
 
-  /** Room that blocks take: on disk, whole disk blocks and what is kept beside the content. */
+  /**
+   * Estimates the space that blocks occupy, including metadata and, on disk, rounding to whole disk
+   * blocks.
+   */
   private long charge(Need need) {
     long content = need.bytes() + need.bytes() / STEP;
     return switch (tier) {
@@ -43,7 +47,7 @@ record Room(CacheTier tier, TierRoom room, long blocksMax, long blocksHeld) {
     };
   }
 
-  /** Why it does not take what it does not {@link #takes}, and what helps. */
+  /** Explains why data for which {@link #takes} is false does not fit, and how to fix that. */
   String refusal(Need need) {
     return room.bytesMax() == 0
         ? none()

@@ -7,8 +7,8 @@ import java.io.IOException;
 import java.util.StringJoiner;
 
 /**
- * Adds up what the files of a job need, each file once however many names it has, and compares it
- * with the room that tiers have. For one thread.
+ * Sums the space that a job's files need, counting hard-linked files once, and compares it with the
+ * capacity of the tiers. Not thread-safe.
  */
 final class RoomCheck {
   private final JobRequest request;
@@ -16,13 +16,13 @@ final class RoomCheck {
   private final InodeSet counted = new InodeSet();
   private long files;
 
-  /** Of this host's share: the disks are its own. */
+  /** Only this host's share, because the disks are local. */
   private Need onDisk = Need.NOTHING;
 
-  /** Of all, whosever share it is: hosts that share the work share the servers too. */
+  /** All shares, because hosts that split the work use the same servers. */
   private Need inMemcached = Need.NOTHING;
 
-  /** Who looks what of the job's files is held or pinned on disk. */
+  /** Determines how much of the job's data is already held or pinned on disk. */
   @FunctionalInterface
   interface HeldLook {
     Need held() throws IOException, InterruptedException;
@@ -36,8 +36,9 @@ final class RoomCheck {
   /**
    * Adds a file.
    *
-   * @param stored its bytes, without holes
-   * @param shared of these, bytes in this host's share; below 0: it has none of the file
+   * @param stored its size in bytes, excluding holes
+   * @param shared the part of those bytes in this host's share; negative if no chunk of the file is
+   *     in it
    */
   void add(Attributes file, long stored, long shared) {
     if (!counted.add(file.id())) {
@@ -52,9 +53,9 @@ final class RoomCheck {
   }
 
   /**
-   * Why the job cannot come to a good end; empty: nothing is known against it.
+   * Returns why the job would not fit, or an empty string if there is no known problem.
    *
-   * @param look is asked only if that may make the difference
+   * @param look called only if its result could change the decision
    */
   String refusal(HeldLook look) throws IOException, InterruptedException {
     StringJoiner why = new StringJoiner("; ");
@@ -62,7 +63,7 @@ final class RoomCheck {
       Room room = Room.of(tier, tiers);
       Need need = tier == CacheTier.DISK ? onDisk.times(partAtOnce()) : inMemcached;
       if (tier == CacheTier.DISK && !room.takes(need) && room.blocksHeld() > 0) {
-        need = onDisk.minus(look.held()).times(partAtOnce()); // what is held needs no more room
+        need = onDisk.minus(look.held()).times(partAtOnce()); // held data needs no additional space
       }
       if (!room.takes(need)) {
         why.add(room.refusal(need));
@@ -71,7 +72,10 @@ final class RoomCheck {
     return why.toString();
   }
 
-  /** Of the files, the part that is there at the same time: within a window, on average. */
+  /**
+   * Returns the average fraction of the files that is cached at once, which is less than 1 with a
+   * window.
+   */
   private double partAtOnce() {
     double ofBytes = (double) request.windowBytes() / onDisk.bytes();
     double ofFiles = (double) OrderedWindow.FILES_MAX / files;

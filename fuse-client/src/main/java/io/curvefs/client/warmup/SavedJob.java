@@ -1,8 +1,8 @@
 package io.curvefs.client.warmup;
 
 /**
- * What outlives the mount's process of a job.
+ * The persistent state of a warmup job, which survives the mount process.
  *
- * @param origin inode whose attribute asked for it; 0: a command did
+ * @param origin the inode whose xattr started the job, or 0 if a command started it
  */
 record SavedJob(JobStatus status, long origin) {}

@@ -4,14 +4,14 @@ import io.curvefs.id.InodeId;
 import io.curvefs.slice.Layout;
 
 /**
- * The part of all chunks that one of several hosts takes, so that each chunk has exactly one host.
- * Long files are spread over all of them.
+ * One host's share of the chunks in a distributed warmup. Each chunk belongs to exactly one host,
+ * and large files are spread over all hosts.
  *
- * @param host 1 to {@code hosts}
- * @param hosts 1 to 10,000
+ * @param host this host's number, 1 to {@code hosts}
+ * @param hosts the number of hosts, 1 to 10,000
  */
 public record Share(int host, int hosts) {
-  /** Everything. */
+  /** The share that contains all chunks. */
   public static final Share ALL = new Share(1, 1);
 
   private static final int HOSTS_MAX = 10_000;
@@ -28,7 +28,7 @@ public record Share(int host, int hosts) {
     }
   }
 
-  /** Reads {@code I/N}. */
+  /** Parses {@code I/N}. */
   public static Share parse(String text) {
     int slash = text.indexOf('/');
     try {
@@ -40,12 +40,15 @@ public record Share(int host, int hosts) {
     }
   }
 
-  /** Whether this host takes the chunk. The same on every host, for ever. */
+  /**
+   * Whether the chunk belongs to this host. The mapping must be identical on all hosts and in all
+   * versions.
+   */
   public boolean has(InodeId inode, int chunk) {
     return hosts == 1 || Math.floorMod(mixed(inode.value() * 31 + chunk), hosts) == host - 1;
   }
 
-  /** The finalizer of MurmurHash3: neighbours land far apart. */
+  /** Applies the MurmurHash3 finalizer, which scatters consecutive values. */
   private static long mixed(long value) {
     long h = value;
     h = (h ^ (h >>> 33)) * 0xff51afd7ed558ccdL;
@@ -53,7 +56,10 @@ public record Share(int host, int hosts) {
     return h ^ (h >>> 33);
   }
 
-  /** Bytes of a file of this length in this share; -1 when no chunk of it is. */
+  /**
+   * Returns how many bytes of a file of this length are in this share, or -1 if none of its chunks
+   * is.
+   */
   public long bytesOf(InodeId inode, long length) {
     if (hosts == 1) {
       return length;

@@ -4,13 +4,16 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
-/** Whether a job is to end early. Whoever waits within a job waits here. Thread-safe. */
+/**
+ * Signals that a job is cancelled. All waits within a job go through this class, so that they can
+ * be cancelled. Thread-safe.
+ */
 final class Stop {
   private static final long LOOK_MILLIS = 100;
 
   private final CountDownLatch asked = new CountDownLatch(1);
 
-  /** Thrown where a job notices that it is to end. */
+  /** Thrown when a job detects its cancellation. */
   static final class StoppedException extends InterruptedException {
     private static final long serialVersionUID = 1;
   }

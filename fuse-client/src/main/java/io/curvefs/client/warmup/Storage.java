@@ -3,7 +3,7 @@ package io.curvefs.client.warmup;
 import io.curvefs.cache.CacheTier;
 import java.util.List;
 
-/** Where a job puts, or looks for, what it is given. */
+/** The cache tiers that a warmup job fills, checks or evicts from. */
 public enum Storage {
   DISK,
   MEMCACHED,

@@ -4,14 +4,14 @@ import io.curvefs.cache.CacheTier;
 import java.util.Objects;
 
 /**
- * What a tier has of the files that were looked at, or what was taken out of it.
+ * The amount of a job's data that a tier holds, or that was evicted from it.
  *
- * @param files that it has wholly (evicted: of which it had something)
- * @param bytes of blocks
- * @param problem why some of it is not known; empty: all is
+ * @param files the number of fully cached files; for an eviction, of files with any cached block
+ * @param bytes the total size of the blocks
+ * @param problem why the counts are incomplete; empty if they are complete
  */
 public record TierCount(CacheTier tier, long files, long bytes, String problem) {
-  /** A mount that runs since before an upgrade tells of no problem. */
+  /** Defaults {@code problem} to empty, because a mount running an older version omits it. */
   public TierCount {
     problem = Objects.requireNonNullElse(problem, "");
   }

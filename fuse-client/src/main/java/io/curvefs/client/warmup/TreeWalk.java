@@ -18,15 +18,17 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Goes through trees, page by page: however large a directory is, one page of each level is in
- * memory. Every name is reported once, as a file, a directory that is walked, a skip or a failure.
- * For one thread.
+ * Walks directory trees page by page, holding one page per level in memory regardless of directory
+ * size. Each entry is handled once: as a file, a directory to descend into, a skip or a failure.
+ * Not thread-safe.
  */
 final class TreeWalk {
-  /** Directories one within the other: more than a path of PATH_MAX can name. */
+  /** Maximum directory depth; more than a path of PATH_MAX can have. */
   private static final int DEPTH_MAX = 2048;
 
-  /** Directories that were reached through symbolic links; later ones are not followed. */
+  /**
+   * Maximum number of directories entered through symbolic links; further links are not followed.
+   */
   private static final int LINKED_MAX = 100_000;
 
   private final FileTree tree;
@@ -34,18 +36,18 @@ final class TreeWalk {
   private final Visitor visitor;
   private final Set<InodeId> linked = new HashSet<>();
 
-  /** What becomes of the names; of all but files nothing, unless it is said. */
+  /** Receives the entries of a walk. By default, everything except files is ignored. */
   @FunctionalInterface
   interface Visitor {
-    /** A regular file, perhaps behind a symbolic link. */
+    /** Receives a regular file, possibly reached through a symbolic link. */
     void file(ByteString path, Attributes attributes) throws InterruptedException;
 
     default void skipped(ByteString path, String reason) {}
 
-    /** What is at the path could not be looked at. */
+    /** The path could not be examined. */
     default void failed(ByteString path, String reason) {}
 
-    /** The names of a directory behind {@code after} could not be listed. */
+    /** The entries of a directory following {@code after} could not be listed. */
     default void unlisted(ByteString path, ByteString after, String reason) {}
   }
 
@@ -70,7 +72,7 @@ final class TreeWalk {
     this.visitor = visitor;
   }
 
-  /** Walks what is at a path and has been looked at. */
+  /** Walks a path that has already been resolved. */
   void walk(ByteString path, Attributes attributes) throws InterruptedException {
     if (attributes.isDirectory()) {
       walkDirectory(path, attributes.id(), ByteString.EMPTY);
@@ -79,7 +81,7 @@ final class TreeWalk {
     }
   }
 
-  /** Walks a directory, from the names behind {@code after} on. */
+  /** Walks a directory, starting with the entries following {@code after}. */
   void walkDirectory(ByteString path, InodeId directory, ByteString after)
       throws InterruptedException {
     PagedTreeWalker<Directory> walker =

@@ -20,9 +20,9 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Moves blocks into tiers with some threads, as they are named by one. A file is cached when every
- * block of it is in every tier. Blocks that wait are bounded in number, those on their way in bytes
- * over all jobs.
+ * Transfers blocks into cache tiers on a thread pool; a single thread submits them. A file counts
+ * as cached when all its blocks are in every target tier. Queued blocks are limited in number, and
+ * blocks in flight are limited in bytes across all jobs.
  */
 final class Warmer implements Parts.Sink, AutoCloseable {
   private static final int WAITING_PER_THREAD = 4;
@@ -32,7 +32,10 @@ final class Warmer implements Parts.Sink, AutoCloseable {
   private final List<CacheTier> wanted;
   private final Share share;
 
-  /** Whether readers may fetch whole what the job is about to: not if its pace is limited. */
+  /**
+   * Whether readers may fetch whole blocks that the job is about to fetch. False if the job is
+   * rate-limited.
+   */
   private final boolean helpedByReaders;
 
   private final Hold hold;
@@ -46,10 +49,10 @@ final class Warmer implements Parts.Sink, AutoCloseable {
   private final Semaphore waiting;
   private final int waitingMax;
 
-  /** The job does not wait any longer. */
+  /** Whether the job has stopped waiting for transfers. */
   private volatile boolean over;
 
-  /** What has failed is tried once more: what of it is there was counted before. */
+  /** Whether failed files are being retried; their cached blocks have already been counted. */
   private volatile boolean retrying;
 
   @GuardedBy("this")
@@ -85,7 +88,10 @@ final class Warmer implements Parts.Sink, AutoCloseable {
             request.threads(), new DefaultThreadFactory("warmup-" + job, true));
   }
 
-  /** A file that waits for its reader is asked for when its turn has come. */
+  /**
+   * Announces upcoming blocks. With an ordered window, a file's blocks are announced only once it
+   * is admitted.
+   */
   @Override
   public void expect(List<BlockId> blocks) {
     if (window == null) {
@@ -110,14 +116,14 @@ final class Warmer implements Parts.Sink, AutoCloseable {
     return ahead == null ? new Overtaken(target) : new OneFile(target, ahead);
   }
 
-  /** From now on files come that have failed before. */
+  /** Starts the pass that retries failed files. */
   synchronized void retry() {
     retrying = true;
     failedFiles = new InodeSet();
     memcached.forget();
   }
 
-  /** From now on all files come once more. */
+  /** Starts another pass over all files. */
   synchronized void repeat() {
     failedFiles = new InodeSet();
     skippedFiles = new InodeSet();
@@ -135,16 +141,16 @@ final class Warmer implements Parts.Sink, AutoCloseable {
     (failed ? failedFiles : skippedFiles).add(file);
   }
 
-  /** Waits until every block that was named is where it belongs, or has failed. */
+  /** Waits until every submitted block is cached or has failed. */
   void finish() throws InterruptedException {
     stop.acquire(waiting, waitingMax);
     waiting.release(waitingMax);
-    stop.check(); // blocks that came after it was asked were passed over
+    stop.check(); // blocks were skipped if the job was cancelled
   }
 
   /**
-   * Ends the threads; what they are moving now is awaited for a while. What comes later than that
-   * is not held.
+   * Stops the threads, waiting a limited time for transfers in flight. Blocks that arrive later are
+   * not held.
    */
   @Override
   public void close() {
@@ -166,7 +172,7 @@ final class Warmer implements Parts.Sink, AutoCloseable {
     }
   }
 
-  /** Its reader was faster. */
+  /** Skips a file that the reader has already passed. */
   private final class Overtaken implements Parts.FileWork {
     private final Parts.Target target;
 
@@ -196,18 +202,20 @@ final class Warmer implements Parts.Sink, AutoCloseable {
     }
   }
 
-  /** A file of which blocks are on their way. */
+  /** A file whose blocks are being transferred. */
   private final class OneFile implements Parts.FileWork {
     private final Parts.Target target;
 
-    /** Its turn in the window; null: there is no window. */
+    /** The file's entry in the window, or null if there is no window. */
     private final OrderedWindow.@Nullable Ahead ahead;
 
-    /** Blocks on their way, and one for as long as more may be named. */
+    /** Number of blocks in flight, plus one while more may be submitted. */
     @GuardedBy("this")
     private int left = 1;
 
-    /** How often it has changed: what was named before that is not counted as done. */
+    /**
+     * Number of times the file has changed. Blocks submitted before a change do not count as done.
+     */
     @GuardedBy("this")
     private int changes;
 
@@ -236,7 +244,7 @@ final class Warmer implements Parts.Sink, AutoCloseable {
         window.named(ahead, blocks);
       }
       memcached.next(blocks);
-      if (window != null || part.offset() > 0) { // else it was told with its neighbours'
+      if (window != null || part.offset() > 0) { // otherwise already announced with its batch
         tellReaders(blocks);
       }
       for (BlockId block : blocks) {
@@ -271,9 +279,9 @@ final class Warmer implements Parts.Sink, AutoCloseable {
           ended(failed, null);
         } finally {
           if (over) {
-            tiers.release(hold.job()); // the job's own release came before this block
+            tiers.release(hold.job()); // this block arrived after the job released its holds
           }
-          waiting.release(); // last: who waits for all blocks reads what was counted
+          waiting.release(); // last, because finish() callers then read the counters
         }
       }
     }
@@ -324,7 +332,7 @@ final class Warmer implements Parts.Sink, AutoCloseable {
         window.settled(ahead);
       }
       if (stop.isAsked()) {
-        return; // nobody knows what became of it
+        return; // the outcome is unknown
       }
       if (why != null || whyNot != null) {
         noteUncached(target.inode(), why != null);
@@ -348,8 +356,8 @@ final class Warmer implements Parts.Sink, AutoCloseable {
   }
 
   /**
-   * Brings a block where it belongs; returns the bytes that had to be moved. A tier that does not
-   * take it keeps it from no other.
+   * Caches a block in all target tiers and returns the number of bytes transferred. A failure in
+   * one tier does not affect the others.
    */
   private int bring(BlockId block, Presence inMemcached) throws IOException, InterruptedException {
     int moved = 0;

@@ -12,11 +12,11 @@ import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** The mount's side of {@link WarmupMessages}. Thread-safe. */
+/** The mount's side of the {@link WarmupMessages} protocol. Thread-safe. */
 public final class WarmupAttributes {
   private static final int ANSWERS_MAX = 256;
 
-  /** An attribute's 64 KiB, less what the kernel may want. */
+  /** The 64 KiB xattr limit, minus a margin for the kernel. */
   private static final int JOBS_BYTES_MAX = 63 << 10;
 
   private final WarmupJobs jobs;
@@ -24,7 +24,7 @@ public final class WarmupAttributes {
   private final Cache<String, Answer> answers =
       Caffeine.newBuilder().maximumSize(ANSWERS_MAX).build();
 
-  /** The request of each list that is being handed over: what comes before its first NUL. */
+  /** The request of each list being uploaded, parsed from the bytes before its first NUL. */
   private final Cache<String, JobRequest> requests =
       Caffeine.newBuilder().maximumSize(ANSWERS_MAX).build();
 
@@ -32,7 +32,10 @@ public final class WarmupAttributes {
       Caffeine.newBuilder().maximumSize(ANSWERS_MAX).build();
 
   /**
-   * @param readOnly nothing can be set: it is said by getting
+   * Creates the handler.
+   *
+   * @param readOnly whether the mount is read-only, so that commands arrive as getxattr instead of
+   *     setxattr
    */
   public WarmupAttributes(WarmupJobs jobs, boolean readOnly) {
     this.jobs = jobs;
@@ -40,9 +43,9 @@ public final class WarmupAttributes {
   }
 
   /**
-   * The value of an attribute of the root; null: there is none.
+   * Returns the value of an xattr of the root, or null if it does not exist.
    *
-   * @param name behind {@link WarmupMessages#PREFIX}
+   * @param name the name without {@link WarmupMessages#PREFIX}
    */
   public @Nullable ByteString get(String name) throws IOException {
     if (name.equals(WarmupMessages.JOBS)) {
@@ -93,7 +96,7 @@ public final class WarmupAttributes {
     }
   }
 
-  /** Of the jobs with smaller numbers the latest, as many as an attribute holds. */
+  /** Returns the most recent jobs with an id below the given one, as many as fit in an xattr. */
   private ByteString jobsBefore(int id) {
     List<JobStatus> before = jobs.list().stream().filter(job -> job.id() < id).toList();
     int first = before.size();
@@ -109,9 +112,10 @@ public final class WarmupAttributes {
   }
 
   /**
-   * Carries out what setting an attribute of the root stands for; false: there is none.
+   * Executes the command encoded by setting an xattr of the root; returns false if the name is
+   * unknown.
    *
-   * @param name behind {@link WarmupMessages#PREFIX}
+   * @param name the name without {@link WarmupMessages#PREFIX}
    */
   public boolean set(String name, ByteString value) throws IOException {
     switch (name) {

@@ -21,20 +21,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One job from its list of paths to its end: counts, compares with the room there is, works, and
- * tries once more what has failed. {@link #run} is called once; the rest is thread-safe.
+ * Runs one warmup job: counts the files, checks cache capacity, processes the files, and retries
+ * failures once. {@link #run} is called once; all other methods are thread-safe.
  */
 final class WarmupJob {
   private static final Logger log = LoggerFactory.getLogger(WarmupJob.class);
   private static final int FILES_PER_REQUEST = 256;
 
-  /** In a known order files wait for their reader: what is asked too early is old by then. */
+  /**
+   * Smaller for ordered jobs: their files wait for the reader, so block lists fetched early would
+   * become stale.
+   */
   private static final int ORDERED_FILES_PER_REQUEST = 16;
 
-  /** So often a job goes through all files again because a server that had some was lost. */
+  /** Maximum number of extra passes after the loss of a server that held some of the files. */
   private static final int REPEATS_MAX = 3;
 
-  /** So long a disk cache of millions of files may take to be looked through. */
+  /** Maximum wait for the startup scan of a disk cache, which may hold millions of files. */
   private static final Duration KNOWN_MAX = Duration.ofMinutes(10);
 
   private static final String UNNOTED =
@@ -60,7 +63,7 @@ final class WarmupJob {
   private volatile @Nullable OrderedWindow window;
   private volatile @Nullable Inspector inspector;
 
-  /** What all jobs of a mount share. */
+  /** The dependencies shared by all jobs of a mount. */
   record Surroundings(
       FileTree tree,
       Paths paths,
@@ -94,13 +97,13 @@ final class WarmupJob {
     return origin;
   }
 
-  /** Asks the job to end as cancelled. */
+  /** Requests cancellation of the job. */
   void cancel() {
     cancelled = true;
     stop.ask();
   }
 
-  /** Asks the job to end now, to be resumed later. */
+  /** Requests that the job stop now, to be resumed later. */
   void interrupt() {
     stop.ask();
   }
@@ -119,7 +122,7 @@ final class WarmupJob {
     }
   }
 
-  /** How far the job is; its end is told by {@link #run}. */
+  /** Returns the job's progress. The final status is returned by {@link #run}. */
   JobStatus status() {
     JobState now = state;
     OrderedWindow ordered = window;
@@ -152,9 +155,9 @@ final class WarmupJob {
   }
 
   /**
-   * Works until the job's end; when this returns, the job holds nothing any more.
+   * Runs the job to its end. On return, the job holds no cached blocks.
    *
-   * @return how it has ended; empty: it was interrupted, and is to be resumed
+   * @return the final status, or empty if the job was interrupted and is to be resumed
    */
   Optional<JobStatus> run() {
     try {
@@ -191,7 +194,10 @@ final class WarmupJob {
     }
   }
 
-  /** A mount that has just begun may not have heard of its memcached servers yet. */
+  /**
+   * Waits for the target tiers. A mount that has just started may not know its memcached servers
+   * yet.
+   */
   private void awaitTiers() throws IOException, InterruptedException {
     if (request.kind() != JobKind.ADD) {
       return;
@@ -222,17 +228,17 @@ final class WarmupJob {
     return status(end, around.clock.instant().getEpochSecond(), why);
   }
 
-  /** Ends, as cancelled, a job that will never {@link #run}. */
+  /** Cancels a job that will never {@link #run}. */
   JobStatus cancelUnbegun() {
     return end(JobState.CANCELLED, "");
   }
 
-  // ---- first pass: what is there ----
+  // ---- first pass: counting ----
 
   /**
-   * Looks at every path, and adds up what is below it.
+   * Resolves every path and sums the files below it.
    *
-   * @return why the job cannot come to a good end; empty: nothing is known against it
+   * @return why the job would not fit, or an empty string if there is no known problem
    */
   private String count() throws IOException, InterruptedException {
     RoomCheck room = new RoomCheck(request, around.tiers);
@@ -265,7 +271,8 @@ final class WarmupJob {
   }
 
   /**
-   * After a mount a disk is looked through for a while: a job that is resumed then may well fit.
+   * Waits for the tiers' startup scans. Until they finish, a resumed job that fits could be
+   * rejected.
    */
   private void awaitKnownTiers() throws InterruptedException {
     long began = around.nanoTime.getAsLong();
@@ -277,9 +284,10 @@ final class WarmupJob {
     }
   }
 
-  /** Adds a file to the totals; false: none of it is in this share. */
+  /** Adds a file to the totals; returns false if no part of it is in this share. */
   private boolean count(Attributes file, RoomCheck room) {
-    long stored = Math.min(file.allocated(), file.length()); // less where there are holes
+    // less than the length for a sparse file
+    long stored = Math.min(file.allocated(), file.length());
     long part = request.share().bytesOf(file.id(), file.length());
     long shared = stored == file.length() || part <= 0 ? part : partOf(stored, part, file.length());
     room.add(file, stored, shared);
@@ -291,7 +299,9 @@ final class WarmupJob {
     return true;
   }
 
-  /** Holes may be anywhere. */
+  /**
+   * Estimates a share's stored bytes proportionally, because the positions of holes are unknown.
+   */
   private static long partOf(long stored, long part, long length) {
     return Math.round((double) stored * part / length);
   }
@@ -320,7 +330,7 @@ final class WarmupJob {
     }
   }
 
-  /** What is held or pinned on disk of the files that were counted. */
+  /** Returns how much of the counted files is held or pinned in the disk cache. */
   private Need held() throws IOException, InterruptedException {
     HeldFiles files = new HeldFiles(around.tiers, request.share(), stop);
     pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, files), uncounted());
@@ -333,7 +343,7 @@ final class WarmupJob {
     return new Outcomes(nowhere, nowhere, around.counters);
   }
 
-  // ---- the work ----
+  // ---- processing ----
 
   private void work() throws IOException, InterruptedException {
     switch (request.kind()) {
@@ -356,7 +366,7 @@ final class WarmupJob {
     pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, look), outcomes);
   }
 
-  /** Another number once blocks that were brought may be gone. */
+  /** Returns a number that changes whenever cached blocks may have been lost. */
   private long generation() {
     return request.storage().tiers().stream().mapToLong(around.tiers::generation).sum();
   }
@@ -434,7 +444,7 @@ final class WarmupJob {
             case FILE -> parts.add(new Parts.Target(entry.path(), inodeOf(entry), entry.length()));
             case DIRECTORY -> walk.walkDirectory(entry.path(), inodeOf(entry), ByteString.EMPTY);
             case SKIPPED -> {
-              if (!entry.path().isEmpty()) { // else another host's
+              if (!entry.path().isEmpty()) { // an empty path marks a file in another host's share
                 into.skipped(entry.path(), entry.reason());
               }
             }
@@ -504,7 +514,7 @@ final class WarmupJob {
         return;
       }
       if (attributes.length() == 0 && request.kind() == JobKind.ADD) {
-        into.cached(); // no block, so nothing is to be asked
+        into.cached(); // an empty file has no blocks to fetch
       } else {
         parts.add(new Parts.Target(path, attributes.id(), attributes.length()));
       }

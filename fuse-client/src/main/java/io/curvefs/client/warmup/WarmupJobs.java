@@ -33,22 +33,28 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The warmup jobs of one mount: they outlive the command that asked for them, and those that fill
- * tiers outlive the mount. Thread-safe.
+ * Schedules the warmup jobs of one mount. Jobs outlive the command that submitted them, and jobs
+ * that fill tiers also survive a remount. Thread-safe.
  */
 public final class WarmupJobs implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(WarmupJobs.class);
 
-  /** Jobs that fill tiers at once, and as many others; more wait. */
+  /**
+   * Maximum concurrent jobs that fill tiers, and separately of other kinds. Further jobs are
+   * queued.
+   */
   private static final int RUNNING_MAX = 8;
 
-  /** Jobs that work or wait. */
+  /** Maximum number of running and queued jobs. */
   private static final int ACTIVE_MAX = 64;
 
-  /** Jobs that have ended and can still be asked about. */
+  /** Maximum number of finished jobs that can still be queried. */
   private static final int ENDED_MAX = 64;
 
-  /** Of these, checks and the like: somebody who looks every minute pushes no warmup out. */
+  /**
+   * Finished checks and other non-filling jobs beyond this number are evicted first, so that
+   * frequent checks do not displace warmups.
+   */
   private static final int LOOKS_MAX = 16;
 
   private static final int UPLOADS_MAX = 16;
@@ -62,29 +68,32 @@ public final class WarmupJobs implements AutoCloseable {
   private final JobStore store;
   private final ThreadPoolExecutor fillers = threads("warmup-job", RUNNING_MAX);
 
-  /** Of jobs that run ahead of a reader, and mostly wait for him: all of them run. */
+  /** Runs ordered jobs, which mostly wait for their reader and are therefore never queued. */
   private final ThreadPoolExecutor followers = threads("warmup-order", ACTIVE_MAX);
 
-  /** Of short jobs, for which a command waits: they do not queue behind those that take hours. */
+  /**
+   * Runs short jobs that a command waits for, so that they do not queue behind jobs that take
+   * hours.
+   */
   private final ThreadPoolExecutor others = threads("warmup-look", RUNNING_MAX);
 
   @GuardedBy("this")
   private final Map<Integer, WarmupJob> active = new TreeMap<>();
 
-  /** Read without the lock, which is held while a job is saved: statistics must not hang. */
+  /** Read without the lock, which is held while a job is saved, so that statistics never block. */
   private volatile int activeCount;
 
-  /** Those of the active ones that wait for their turn, which is what the threads then run. */
+  /** The executor tasks of the active jobs that are still queued. */
   @GuardedBy("this")
   private final Map<Integer, Runnable> waiting = new HashMap<>();
 
   @GuardedBy("this")
   private final Map<Integer, SavedJob> ended = new TreeMap<>();
 
-  /** Of the active ones, those that run ahead of a reader: looked at by every open. */
+  /** The active jobs that prefetch ahead of a reader. Read on every open. */
   private final List<WarmupJob> ordered = new CopyOnWriteArrayList<>();
 
-  /** When each upload was last added to. */
+  /** The time of the last append to each upload. */
   @GuardedBy("this")
   private final Map<String, Long> uploads = new HashMap<>();
 
@@ -115,20 +124,20 @@ public final class WarmupJobs implements AutoCloseable {
     try {
       resume();
     } catch (IOException | RuntimeException | Error e) {
-      close(); // another attempt is to find the directory free
+      close(); // releases the directory lock for the next attempt
       throw e;
     }
     Gauge.builder("curvefs.warmup.jobs", this, jobs -> jobs.activeCount).register(registry);
   }
 
   /**
-   * Opens the jobs of a mount, and goes on with those that were interrupted.
+   * Opens the job store of a mount and resumes interrupted jobs.
    *
-   * @param root the directory that the mount shows as its root
-   * @param mountPoint where absolute symbolic links lead into the mount
-   * @param directory the jobs are kept in; of this mount point alone
-   * @param bytesInFlightMax most bytes of blocks that jobs move at a time, at least a block
-   * @throws IOException with a message for the user, when another process holds the directory
+   * @param root the mount's root directory
+   * @param mountPoint the prefix of absolute symbolic links that point into the mount
+   * @param directory the directory that stores the jobs, exclusive to this mount point
+   * @param bytesInFlightMax the maximum bytes that all jobs transfer at once; at least one block
+   * @throws IOException with a message for the user, if another process holds the directory
    */
   public static WarmupJobs open(
       NamespaceClient namespace,
@@ -189,9 +198,9 @@ public final class WarmupJobs implements AutoCloseable {
   // ---- commands ----
 
   /**
-   * Adds to a list of paths that is being handed over; see {@link PathList}.
+   * Appends to a path list that is being uploaded; see {@link PathList}.
    *
-   * @param token chosen by who hands it over; letters and digits
+   * @param token an alphanumeric upload id chosen by the caller
    */
   public synchronized void upload(String token, ByteString bytes) throws IOException {
     requireToken(token);
@@ -222,18 +231,18 @@ public final class WarmupJobs implements AutoCloseable {
     }
   }
 
-  /** Forgets a list that was not handed over to its end. */
+  /** Discards an incomplete upload. */
   synchronized void drop(String token) throws IOException {
     uploads.remove(token);
     Files.deleteIfExists(store.upload(token));
   }
 
   /**
-   * Begins a job with the paths that were handed over.
+   * Starts a job with the uploaded paths.
    *
-   * @param origin inode whose attribute asks for it; null: a command does
-   * @return its number
-   * @throws IOException one line that says why not
+   * @param origin the inode whose xattr requested the job, or null if a command did
+   * @return the job id
+   * @throws IOException with a one-line reason if the job is rejected
    */
   public synchronized int add(JobRequest request, String token, @Nullable InodeId origin)
       throws IOException {
@@ -305,7 +314,10 @@ public final class WarmupJobs implements AutoCloseable {
     end.ifPresentOrElse(status -> ended(job, status), () -> ordered.remove(job));
   }
 
-  /** The job holds nothing any more; that it has ended is seen once it is noted. */
+  /**
+   * Records a job's final status. The job has released its holds, and appears as finished only once
+   * this is done.
+   */
   private synchronized void ended(WarmupJob job, JobStatus end) {
     SavedJob saved = new SavedJob(end, job.origin());
     ordered.remove(job);
@@ -325,7 +337,7 @@ public final class WarmupJobs implements AutoCloseable {
     ended.put(job.id(), saved);
   }
 
-  /** The job that has ended and is forgotten next. */
+  /** Returns the finished job to evict next. */
   @GuardedBy("this")
   private int leastWanted() {
     List<Integer> looks =
@@ -343,7 +355,10 @@ public final class WarmupJobs implements AutoCloseable {
     }
   }
 
-  /** Ends a job that runs or waits; one that has ended stays as it is. False: there is none. */
+  /**
+   * Cancels a running or queued job; has no effect on a finished one. Returns false if the job is
+   * unknown.
+   */
   public synchronized boolean cancel(int id) {
     WarmupJob job = active.get(id);
     if (job == null) {
@@ -359,9 +374,9 @@ public final class WarmupJobs implements AutoCloseable {
     return true;
   }
 
-  // ---- questions ----
+  // ---- queries ----
 
-  /** All jobs, the oldest first. */
+  /** Returns all jobs, oldest first. */
   public synchronized List<JobStatus> list() {
     List<JobStatus> all = new ArrayList<>();
     ended.values().forEach(saved -> all.add(saved.status()));
@@ -378,7 +393,7 @@ public final class WarmupJobs implements AutoCloseable {
         : Optional.ofNullable(saved).map(SavedJob::status);
   }
 
-  /** The latest job that an inode's attribute has asked for. */
+  /** Returns the latest job requested through an inode's xattr. */
   public synchronized Optional<JobStatus> latestOf(InodeId origin) {
     JobStatus latest = null;
     for (SavedJob saved : ended.values()) {
@@ -391,25 +406,25 @@ public final class WarmupJobs implements AutoCloseable {
   }
 
   /**
-   * Names that a job has met.
+   * A page of a job's failed or skipped paths, with reasons.
    *
-   * @param paths as {@link PathList} has them
-   * @param next offset to go on from; 0: there is no more
+   * @param paths the paths in the format of {@link PathList}
+   * @param next the offset of the next page, or 0 if this is the last
    */
   public record Records(List<ByteString> paths, List<String> reasons, long next) {}
 
-  /** Tells of the files of a job that have failed, or of those that were skipped. */
+  /** Reads pages of a job's failed or skipped files. */
   @FunctionalInterface
   public interface RecordSource {
     Records read(int job, long offset) throws IOException;
   }
 
-  /** Files that have failed so far, some at a time. */
+  /** Returns a page of the files that have failed so far. */
   public Records failed(int id, long offset) throws IOException {
     return records(store.part(id, Part.FAILED), offset);
   }
 
-  /** Files that were skipped so far, some at a time. */
+  /** Returns a page of the files that were skipped so far. */
   public Records skipped(int id, long offset) throws IOException {
     return records(store.part(id, Part.SKIPPED), offset);
   }
@@ -422,19 +437,19 @@ public final class WarmupJobs implements AutoCloseable {
         page.next());
   }
 
-  // ---- what the mount's users do ----
+  // ---- file events from applications ----
 
-  /** Somebody has opened a file: a job that runs ahead of its reader learns how far it is. */
+  /** Reports a file open to ordered jobs, which use it to track their reader's position. */
   public void opened(InodeId inode) {
     ordered.forEach(job -> job.opened(inode));
   }
 
-  /** The last handle of a file is closed. */
+  /** Reports that a file's last handle was closed. */
   public void closed(InodeId inode) {
     ordered.forEach(job -> job.closed(inode));
   }
 
-  /** Interrupts the jobs, to be resumed by the next mount. */
+  /** Interrupts the jobs; the next mount resumes them. */
   @Override
   public void close() throws IOException {
     synchronized (this) {

@@ -15,21 +15,24 @@ import tools.jackson.core.JacksonException;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * How commands and mount talk about warmups, through attributes of the mount's root (all names
- * begin with {@link #PREFIX}):
+ * The warmup protocol between commands and a mount, carried by xattrs of the mount's root. All
+ * names start with {@link #PREFIX}.
  *
  * <ul>
- *   <li>set {@code part} to a token, a newline and bytes, as often as need be: together these are
- *       the request in JSON, a NUL, and the paths with a NUL behind each ({@link PathList});
- *   <li>set {@code add} to the token, then get {@code answer.TOKEN}: the job, or why there is none;
- *   <li>set {@code cancel} to a job's number;
- *   <li>get {@code jobs}: the latest ones; {@code jobs.N}: the latest of those before job N;
- *   <li>get {@code job.N}; {@code failed.N.OFFSET} and {@code skipped.N.OFFSET};
- *   <li>get {@code problem}: why the mount can do no warmups now, empty when it can.
+ *   <li>Set {@code part} to a token, a newline and bytes, repeatedly if necessary. The concatenated
+ *       bytes are the request in JSON, a NUL, and the NUL-terminated paths ({@link PathList}).
+ *   <li>Set {@code add} to the token, then get {@code answer.TOKEN} for the job id or the reason
+ *       for rejection.
+ *   <li>Set {@code cancel} to a job id.
+ *   <li>Get {@code jobs} for the most recent jobs, and {@code jobs.N} for the most recent ones
+ *       before job N.
+ *   <li>Get {@code job.N}, {@code failed.N.OFFSET} or {@code skipped.N.OFFSET} for one job's status
+ *       and results.
+ *   <li>Get {@code problem} for the reason why warmup is unavailable; empty if it is available.
  * </ul>
  *
- * A read-only mount's kernel refuses to set. There, getting {@code say.VERB.VALUE}, the value in
- * URL-safe base 64, stands for setting VERB.
+ * The kernel rejects setxattr on a read-only mount. There, getting {@code say.VERB.VALUE}, with the
+ * value in URL-safe Base64, is equivalent to setting VERB.
  */
 public final class WarmupMessages {
   public static final String PREFIX = "curvefs.warmup.";
@@ -44,10 +47,13 @@ public final class WarmupMessages {
   public static final String SKIPPED = "skipped.";
   public static final String SAY = "say.";
 
-  /** Bytes that one setting of {@link #PART} carries: an attribute holds 64 KiB. */
+  /** Maximum payload of one {@link #PART}; an xattr value holds 64 KiB. */
   public static final int PART_BYTES = 60 << 10;
 
-  /** The same within a name, which holds 255 bytes: base 64, beside the rest. */
+  /**
+   * Maximum payload within an xattr name, whose 255 bytes must hold the prefix and the Base64
+   * encoding.
+   */
   public static final int SAID_BYTES = 150;
 
   private static final JsonMapper JSON = JsonMapper.shared();
@@ -55,10 +61,10 @@ public final class WarmupMessages {
   private WarmupMessages() {}
 
   /**
-   * What came of an {@link #ADD}.
+   * The response to an {@link #ADD}.
    *
-   * @param job 0: none
-   * @param refusal why there is none; else empty
+   * @param job the job id, or 0 if the request was rejected
+   * @param refusal the reason for the rejection; otherwise empty
    */
   public record Answer(int job, String refusal) {}
 
@@ -67,7 +73,9 @@ public final class WarmupMessages {
   }
 
   /**
-   * @throws IOException when it was not written by {@link #json}
+   * Parses a JSON message.
+   *
+   * @throws IOException if it was not written by {@link #json}
    */
   public static <T> T parse(byte[] json, Class<T> type) throws IOException {
     try {
@@ -77,24 +85,26 @@ public final class WarmupMessages {
     }
   }
 
-  /** Gets attributes of the mount's root. */
+  /** Reads xattrs of the mount's root. */
   @FunctionalInterface
   public interface Question {
     /**
-     * @param name behind {@link #PREFIX}
-     * @return null: there is no such attribute
+     * Reads one xattr.
+     *
+     * @param name the name without {@link #PREFIX}
+     * @return the value, or null if there is no such xattr
      */
     byte @Nullable [] ask(String name) throws IOException;
   }
 
-  /** All jobs that the mount knows of, the oldest first, however many attributes they take. */
+  /** Returns all of the mount's jobs, oldest first, reading as many xattrs as necessary. */
   public static List<JobStatus> jobs(Question question) throws IOException {
     List<JobStatus> all = new ArrayList<>();
     String next = JOBS;
     while (true) {
       byte[] json = question.ask(next);
       List<JobStatus> some = json == null ? List.of() : List.of(parse(json, JobStatus[].class));
-      if (some.isEmpty()) { // or the mount runs since before an upgrade, and tells no more
+      if (some.isEmpty()) { // also if the mount runs an older version without paging
         return all;
       }
       all.addAll(0, some);
@@ -102,7 +112,7 @@ public final class WarmupMessages {
     }
   }
 
-  /** The value of a {@link #PART}. */
+  /** Encodes the value of a {@link #PART}. */
   public static byte[] part(String token, byte[] bytes, int from, int to) {
     byte[] head = (token + "\n").getBytes(StandardCharsets.US_ASCII);
     byte[] value = Arrays.copyOf(head, head.length + to - from);
@@ -110,7 +120,7 @@ public final class WarmupMessages {
     return value;
   }
 
-  /** The name that says to a read-only mount what setting {@code verb} says to others. */
+  /** Returns the xattr name to get on a read-only mount instead of setting {@code verb}. */
   public static String said(String verb, byte[] value) {
     return PREFIX
         + SAY
@@ -120,9 +130,10 @@ public final class WarmupMessages {
   }
 
   /**
-   * Whether getting it commands, or tells names of files: reading the mount's root is not enough.
+   * Whether getting this xattr executes a command or reveals file names, so that read permission on
+   * the mount's root is insufficient.
    *
-   * @param name behind {@link #PREFIX}
+   * @param name the name without {@link #PREFIX}
    */
   public static boolean commandsOrNames(String name) {
     return name.startsWith(SAY) || name.startsWith(FAILED) || name.startsWith(SKIPPED);
@@ -136,7 +147,9 @@ public final class WarmupMessages {
     }
   }
 
-  /** A page of names and reasons, whose bytes may be any. */
+  /**
+   * Encodes a page of paths and reasons in a binary format, because paths may contain any bytes.
+   */
   static ByteString records(WarmupJobs.Records records) throws IOException {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     DataOutputStream out = new DataOutputStream(bytes);

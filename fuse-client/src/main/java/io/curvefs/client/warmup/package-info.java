@@ -1,7 +1,7 @@
 /**
- * Filling the tiers that last with the files that somebody names, and telling what became of each.
- * Walks through {@link io.curvefs.client.warmup.FileTree}, moves blocks through {@link
- * io.curvefs.cache.LastingTiers}. Knows neither FUSE nor commands.
+ * Warmup jobs: prefetch the requested files into the disk and memcached tiers, and report the
+ * outcome for each. Walks the tree through {@link io.curvefs.client.warmup.FileTree} and transfers
+ * blocks through {@link io.curvefs.cache.LastingTiers}. Independent of FUSE and the command line.
  */
 @NullMarked
 package io.curvefs.client.warmup;

@@ -3,37 +3,46 @@ package io.curvefs.client.writeback;
 import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.staging.StagedBlock;
 
-/** What one block has to do with the write-back journal. Its file's lock guards it. */
+/** The write-back journal state of one block. Guarded by its file's lock. */
 final class BlockInJournal implements PendingBlock.Custody {
-  /** In the journal, safe or not yet; 0: the block goes from memory to the object store. */
+  /**
+   * The journal sequence number, whether or not the record is durable yet; 0 if the block is
+   * uploaded directly from memory.
+   */
   long sequence;
 
-  /** Of the journal, see {@link StagedBlock#writer}; 0: there is none. */
+  /** The journal's id (see {@link StagedBlock#writer}), or 0 if there is none. */
   long writer;
 
   /**
-   * When this block is committed, what the journal has of the file up to this number is too, or is
-   * not wanted. Also of one that goes through from memory: a disk that failed may show the next
-   * mount what was never safe in it.
+   * Once this block is committed, all of the file's journal records up to this sequence number are
+   * committed or obsolete. Also set for a block that bypasses the journal, because after a disk
+   * failure the next mount may find records that were never reported durable.
    */
   long mark;
 
-  /** Somebody closed the file when this was the last: others may see it with all up to this. */
+  /**
+   * Whether this was the file's last block when it was closed, so that other mounts may see the
+   * file up to here.
+   */
   boolean closes;
 
-  /** Safe in the journal. */
+  /** Whether the block is durable in the journal. */
   boolean safe;
 
   /** The last attempt to upload it from the journal failed. */
   boolean uploadFailed;
 
-  /** Is sent from memory, because the journal has not taken it. */
+  /** Whether an upload from memory was started because the journal did not accept the block. */
   boolean dispatched;
 
-  /** Nothing will ever refer to its object: who uploads it just now deletes it then. */
+  /**
+   * Whether the block's object will never be referenced. An upload in flight deletes it on
+   * completion.
+   */
   boolean unwanted;
 
-  /** It is there, safe, by this number. */
+  /** Marks the block as durable in a journal under the given sequence number. */
   void isSafe(long itsWriter, long itsSequence) {
     writer = itsWriter;
     sequence = itsSequence;

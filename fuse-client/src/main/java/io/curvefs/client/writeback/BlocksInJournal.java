@@ -14,10 +14,7 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The pending blocks of one file, as the write-back journal looks at them. The file's lock guards
- * it.
- */
+/** The write-back journal's view of one file's pending blocks. Guarded by the file's lock. */
 final class BlocksInJournal {
   private final PendingBlocks pending;
   private final Deque<PendingBlock> queue;
@@ -27,12 +24,12 @@ final class BlocksInJournal {
     this.queue = pending.queue;
   }
 
-  /** When the first one was written; there must be one. */
+  /** Returns the write time of the oldest block. The queue must not be empty. */
   Timestamp oldest() {
     return queue.getFirst().changed;
   }
 
-  /** Puts others into the places of some, or nothing where there is no other. */
+  /** Replaces blocks in place, and removes those that map to null. */
   void replace(Map<PendingBlock, @Nullable PendingBlock> replacements) {
     List<PendingBlock> next = new ArrayList<>(queue.size());
     for (PendingBlock block : queue) {
@@ -51,17 +48,17 @@ final class BlocksInJournal {
     queue.addAll(next);
   }
 
-  /** Whether the next one may go to the journal. */
+  /** Whether the next block may be appended to the journal. */
   boolean mayGoOn() {
     return !pending.hasGoingThrough();
   }
 
-  /** Whether some are on their way into the journal. */
+  /** Whether any journaled block is not yet durable. */
   boolean hasUnsafe() {
     return hasUnsafe(pending.lastTurn());
   }
 
-  /** Whether some of those up to a turn are. */
+  /** Whether any journaled block up to the given turn is not yet durable. */
   boolean hasUnsafe(long turn) {
     return queue.stream()
         .anyMatch(
@@ -73,12 +70,12 @@ final class BlocksInJournal {
         .noneMatch(block -> !block.goesThrough() && BlockInJournal.of(block).sequence < sequence);
   }
 
-  /** Sequence number of the last one in the journal; 0: none is. */
+  /** Returns the sequence number of the last journaled block, or 0 if there is none. */
   long last() {
     return queue.stream().mapToLong(block -> BlockInJournal.of(block).sequence).max().orElse(0);
   }
 
-  /** Notes that somebody closes the file as it is with all of these. */
+  /** Records that the file was closed after the last of these blocks. */
   void close() {
     PendingBlock last = queue.peekLast();
     if (last != null) {
@@ -86,12 +83,15 @@ final class BlocksInJournal {
     }
   }
 
-  /** Whether the file was closed behind one of these. */
+  /** Whether the file was closed after any of these blocks. */
   boolean hasClosed() {
     return queue.stream().anyMatch(block -> BlockInJournal.of(block).closes);
   }
 
-  /** How many at the head are uploaded and make a file that was closed so; 0: none yet. */
+  /**
+   * Returns the number of leading uploaded blocks up to the last close among them, or 0 if there is
+   * no such close.
+   */
   int uploadedClosed() {
     int count = 0;
     int closed = 0;
@@ -105,7 +105,7 @@ final class BlocksInJournal {
     return closed;
   }
 
-  /** Whether the oldest waits for its turn to be uploaded from the journal. */
+  /** Whether the oldest block is queued for upload from the journal. */
   boolean waitsForItsTurn() {
     PendingBlock first = queue.peekFirst();
     return first != null
@@ -114,7 +114,10 @@ final class BlocksInJournal {
         && !BlockInJournal.of(first).uploadFailed;
   }
 
-  /** Whether something in the journal is waiting at the head, and nothing behind it will come. */
+  /**
+   * Whether the oldest block is journaled and all blocks are uploaded, so that no further upload
+   * will trigger a commit.
+   */
   boolean isWhollyUploaded() {
     return !queue.isEmpty()
         && !queue.getFirst().goesThrough()
@@ -125,7 +128,7 @@ final class BlocksInJournal {
     queue.forEach(block -> block.mtime = mtime);
   }
 
-  /** A block that is safe in the journal. */
+  /** Creates a pending block for a durable journal record. */
   static PendingBlock of(StagedBlock safe) {
     PendingBlock block =
         new PendingBlock(
@@ -136,9 +139,9 @@ final class BlocksInJournal {
   }
 
   /**
-   * The same bytes under a name that nobody has heard of, as a slice of their own.
+   * Returns the same data under a new block id, as a slice of its own.
    *
-   * @param slice never used before
+   * @param slice a slice id that was never used before
    */
   static PendingBlock renamed(PendingBlock block, long slice) {
     BlockId newId = new BlockId(slice, 0, block.id.length());
@@ -160,7 +163,10 @@ final class BlocksInJournal {
     return renamed;
   }
 
-  /** What of which journal is done when these are; the oldest journal comes first. */
+  /**
+   * Returns the sequence range of each journal that committing these blocks completes, oldest
+   * journal first.
+   */
   static List<StagedBlocks> marks(List<PendingBlock> blocks) {
     Map<Long, StagedBlocks.Builder> byWriter = new LinkedHashMap<>();
     for (PendingBlock block : blocks) {

@@ -20,8 +20,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Changes of one file other than writes, in order with what of it is in the journal. Thread-safe;
- * the file's lock is never held over a request.
+ * Orders attribute changes and truncation of one file with its journaled writes. Thread-safe; the
+ * file's lock is never held during a request.
  */
 final class OrderedChanges {
   private static final Logger log = LoggerFactory.getLogger(OrderedChanges.class);
@@ -34,20 +34,24 @@ final class OrderedChanges {
     this.journal = journal;
   }
 
-  /** Attributes have no place in the journal: they do not wait for the late commit. */
+  /**
+   * Sends deferred attribute changes now. They are not journaled, so they must not wait for the
+   * deferred commit.
+   */
   void sendAttributes() throws RefusedException {
     SetAttributes attributes;
     Timestamp changed;
     synchronized (commits.state) {
       if (!commits.state.attributes.isEmpty()) {
-        commits.awaitNotCommitting(); // who commits may bring them along
+        commits.awaitNotCommitting(); // the commit in flight may include them
       }
       if (commits.state.attributes.isEmpty()) {
         return;
       }
       attributes = commits.state.attributes.get();
       changed = commits.state.changed;
-      commits.state.committing = true; // one request at a time, lest an older one comes later
+      // one request at a time, so that an older one cannot arrive later
+      commits.state.committing = true;
     }
     boolean sent = false;
     try {
@@ -78,7 +82,7 @@ final class OrderedChanges {
   }
 
   /**
-   * What is written so far gives the file this modification time, although it may be committed
+   * Sets the modification time that the data written so far gives the file, even if it is committed
    * later.
    */
   private void setTimes(Timestamp byHand) throws IOException {
@@ -112,12 +116,12 @@ final class OrderedChanges {
   }
 
   /**
-   * Empties the file. What of it is in the journal is then dropped instead of committed; the
-   * metaserver is told so in the same request, lest the next mount commits it.
+   * Truncates the file to zero length. Its journaled blocks are dropped instead of committed; the
+   * same request records that at the metaserver, so that the next mount does not commit them.
    *
-   * @param set what is asked of the metaserver
-   * @param action asks it
-   * @return empty when that cannot be done now: drain first
+   * @param set the request for the metaserver
+   * @param action sends the request
+   * @return the new attributes, or empty if the caller must drain the file first
    */
   private Optional<Attributes> empty(SetAttributes.Builder set, FileContent.AttributeSource action)
       throws RefusedException {
@@ -127,7 +131,7 @@ final class OrderedChanges {
       if (commits.state.hasUndurable() || commits.staged.hasUnsafe()) {
         return Optional.empty();
       }
-      commits.state.committing = true; // nobody else does until this is over
+      commits.state.committing = true; // blocks other commits until this finishes
       dropped = commits.state.pending.all();
       set.addAllStaged(BlocksInJournal.marks(dropped));
     }

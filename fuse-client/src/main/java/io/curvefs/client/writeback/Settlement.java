@@ -17,47 +17,49 @@ import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Tells from a file which of the blocks that were sent to it are part of it, or have been. */
+/** Determines from a file's metadata which blocks of an in-doubt commit were applied. */
 final class Settlement {
   private Settlement() {}
 
-  /** The file as its metaserver has it now. */
+  /** Reads the file's current metadata from its metaserver. */
   @FunctionalInterface
   interface Source {
-    /** A chunk, if there is one, and the inode. */
+    /** Returns the inode and the chunk, if it exists. */
     ReadReply ask(int chunk) throws RefusedException;
   }
 
   /**
-   * What became of blocks that were sent.
+   * The outcome for the blocks that were sent.
    *
-   * @param committed how many are, from the first on
-   * @param inDoubt of the others, those that must not be committed under their names: a commit of
-   *     their slices may have been carried out, or still be, and be garbage since. Where the file's
-   *     marks say that it was not, they also refuse one that comes late
+   * @param committed the number of leading blocks that are committed
+   * @param inDoubt the remaining blocks that must not be committed under their current ids: a
+   *     commit of their slices may have been applied, or may still be, and the slices may since
+   *     have been garbage-collected. If the file's journal marks show that a commit was not
+   *     applied, they also reject it should it arrive late
    */
   record Outcome(int committed, List<PendingBlock> inDoubt) {}
 
   /**
-   * Asks the file's metaserver.
+   * Determines the outcome by querying the file's metaserver.
    *
-   * @param blocks in the order of sending
-   * @throws RefusedException ENOENT when the file is gone
+   * @param blocks the blocks in the order they were sent
+   * @throws RefusedException ENOENT if the file is gone
    */
   static Outcome of(NamespaceClient namespace, InodeId inode, List<PendingBlock> blocks)
       throws RefusedException {
     Outcome outcome = of(blocks, chunk -> namespace.meta().chunks(inode, chunk, 1));
-    // Also when none is committed: the file may be gone, and its length is news if some are.
+    // Always refresh: the file may be gone, and its length has changed if any block is committed.
     namespace.freshAttributes(inode);
     return outcome;
   }
 
   /**
-   * Commits follow the order of the blocks, so one that is committed stands for all before it. The
-   * file's mark of the block's journal says exactly whether it is; that a file has no marks at all
-   * says that nothing of any journal is. Else there is none because four others have been committed
-   * since, or the block is of an older build: then it is looked for in its chunk. Not found is also
-   * one that was truncated away since, or hidden and compacted away.
+   * Determines the outcome from the file's journal marks and chunks. Blocks are committed in order,
+   * so a committed block implies all earlier ones. The file's mark for the block's journal states
+   * exactly whether the block is committed, and a file without any marks has no committed journal
+   * blocks. Otherwise the mark is missing because four other journals have committed since, or the
+   * block was written by an older version; the block is then searched for in its chunk. That search
+   * also misses a block that has since been truncated, or overwritten and compacted away.
    */
   static Outcome of(List<PendingBlock> blocks, Source source) throws RefusedException {
     Map<Integer, List<Extent>> shown = new HashMap<>();
@@ -93,8 +95,8 @@ final class Settlement {
   }
 
   /**
-   * What is to be in the place of blocks: null, so nothing, for those that are committed; for those
-   * in doubt the same bytes under new names.
+   * Maps committed blocks to null, which removes them, and in-doubt blocks to the same data under
+   * new ids.
    */
   static Map<PendingBlock, @Nullable PendingBlock> replacements(
       List<PendingBlock> blocks, Outcome outcome, SliceIds fresh) throws RefusedException {
@@ -108,13 +110,13 @@ final class Settlement {
     return replacements;
   }
 
-  /** Whether the marks say of the block whether it is committed. */
+  /** Whether the marks determine if the block is committed. */
   private static boolean isTold(PendingBlock block, Map<Long, Long> marks, boolean unmarked) {
     return marks.containsKey(BlockInJournal.of(block).writer)
         || (unmarked && BlockInJournal.of(block).writer != 0);
   }
 
-  /** Whether some of the extents refer to the block's bytes. */
+  /** Whether any of the extents references the block's data. */
   private static boolean isReferredTo(PendingBlock block, List<Extent> committed) {
     int from = block.extents.get(0).getSliceOffset();
     int to = from + block.id.length();

@@ -42,7 +42,10 @@ import org.slf4j.LoggerFactory;
 final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Owner {
   private static final Logger log = LoggerFactory.getLogger(StagedCommits.class);
 
-  /** Uploaded blocks of a file that is being written, of which others see a part then. */
+  /**
+   * Number of uploaded blocks at which a file that is still being written is committed, making part
+   * of it visible.
+   */
   private static final int OPEN_BLOCKS = 1_000;
 
   final FileStore store;
@@ -60,29 +63,33 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
   final BlocksInJournal staged;
 
   /**
-   * A commit of blocks from the journal was sent, and whether it was carried out is unknown:
-   * nothing is committed before that is known.
+   * Whether a commit of journaled blocks is in doubt. Nothing else is committed until it is
+   * resolved.
    */
   @GuardedBy("state")
   boolean unsure;
 
   /**
-   * What an earlier mount has left may be committed, and truncated since: nothing of the file is
-   * shown before that is known.
+   * Whether blocks left by an earlier mount are unresolved. They may have been committed and then
+   * truncated, so nothing of the file is served until then.
    */
   @GuardedBy("state")
   private boolean recovering;
 
-  /** The last turn of which a commit was sent: others may see it. */
+  /** The last turn for which a commit was sent, and which other mounts may therefore see. */
   @GuardedBy("state")
   private long seenTurn;
 
-  /** Others see zeros, where the file was lengthened and what was written there is to come. */
+  /**
+   * Whether the file was extended ahead of its pending data, so that other mounts see zeros there.
+   */
   @GuardedBy("state")
   private boolean lengthened;
 
   /**
-   * @param drained hears when the file may have nothing left to commit
+   * Creates the uploader for one file.
+   *
+   * @param drained notified when the file may have nothing left to commit
    */
   StagedCommits(
       FileStore store,
@@ -103,7 +110,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     this.changes = new OrderedChanges(this, journal);
   }
 
-  // ---- into the journal, or past it ----
+  // ---- appending to the journal, or bypassing it ----
 
   @Override
   public void take(PendingBlock block) {
@@ -113,7 +120,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  /** Has the block put into the journal, if that takes it. */
+  /** Appends the block to the journal, if the journal accepts it. */
   @GuardedBy("state")
   private void stage(PendingBlock block, Window window) {
     BlockInJournal.of(block).writer = journal.writer();
@@ -138,7 +145,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  /** On the journal's thread: must not block. */
+  /** Handles the completion of an append. Runs on the journal's thread and must not block. */
   private void journaled(PendingBlock block, @Nullable IOException failure) {
     Window window;
     boolean wanted;
@@ -155,7 +162,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
       if (failure == null) {
         BlockInJournal.of(block).safe = true;
       } else {
-        BlockInJournal.of(block).sequence = 0; // from memory, then
+        BlockInJournal.of(block).sequence = 0; // fall back to uploading from memory
         BlockInJournal.of(block).dispatched |= fromMemory;
       }
       state.generation++;
@@ -174,7 +181,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  /** Sends a block from memory, unless the journal has it. */
+  /** Uploads a block from memory, unless it is in the journal. */
   @Override
   public void send(PendingBlock block) {
     boolean fromMemory;
@@ -194,7 +201,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
 
   @Override
   public void awaitDurable() throws IOException {
-    changes.sendAttributes(); // while the journal takes the bytes
+    changes.sendAttributes(); // overlaps with the journal write
     long failuresBefore = state.failures();
     long stuckAt = state.stuckAt();
     boolean goesThrough;
@@ -231,7 +238,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
         block.failedAttempt = 0;
       }
       unwanted = good && !wanted && BlockInJournal.of(block).unwanted;
-      // What is behind a block that fails is waiting for it; what is before is not.
+      // A failed block holds up the blocks after it, but not those before it.
       BlockInJournal.of(block).uploadFailed = !good;
       commitDue = good ? bucket.isCommitDue() : bucket.isCommitDue(1);
       state.notifyAll();
@@ -266,7 +273,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  /** Objects that nothing will refer to. */
+  /** Deletes objects that will never be referenced, in the background. */
   private void delete(List<BlockId> unwanted) {
     if (!unwanted.isEmpty()) {
       store.background().execute(() -> deleteNow(unwanted));
@@ -281,7 +288,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  // ---- when and what is committed ----
+  // ---- commit scheduling ----
 
   @Override
   @GuardedBy("state")
@@ -297,8 +304,8 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
   }
 
   /**
-   * Whether others may see a part of what is pending. Not of a closed file in the journal: they see
-   * it as it was, or all of it.
+   * Whether part of the pending data may become visible. Not for a closed file in the journal:
+   * other mounts see either its old content or all of the new.
    */
   @GuardedBy("state")
   private boolean mayBeSeenInPart() {
@@ -324,7 +331,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     seenTurn = Math.max(seenTurn, last.turn);
     boolean late = !last.goesThrough() && state.attributes.isEmpty();
     request
-        .setChanged(late ? last.changed : state.changed) // programs have seen it
+        .setChanged(late ? last.changed : state.changed) // applications have seen this ctime
         .addAllStaged(BlocksInJournal.marks(blocks));
   }
 
@@ -341,7 +348,9 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
   }
 
   /**
-   * @param done sequence number of the last block that is committed; 0: none
+   * Notifies the uploader and the drain listener of progress.
+   *
+   * @param done the sequence number of the last committed block, or 0 if there is none
    */
   private void told(long done) {
     if (done != 0) {
@@ -368,7 +377,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
         : before;
   }
 
-  /** Waits until no commit is under way, nor one whose outcome is unknown. */
+  /** Waits until no commit is in flight or in doubt. */
   @GuardedBy("state")
   void awaitNotCommitting() throws RefusedException {
     long stuckAt = state.stuckAt();
@@ -381,12 +390,12 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  // ---- closes and other changes, in order with what is in the journal ----
+  // ---- closes and other changes, ordered with journaled writes ----
 
   /**
-   * Others shall see the file as it was, or as a whole. If they see some of what was written, or
-   * zeros instead, returns once they see all of it; or when that has taken longer than uploads
-   * should, for it is safe.
+   * Handles a close, so that other mounts see either the old file or the complete new one. If they
+   * already see part of the written data, or zeros in its place, waits until all of it is visible.
+   * Stops waiting at the upload deadline, because the data is durable.
    */
   @Override
   public void close(long since) throws IOException {
@@ -400,7 +409,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
       while ((seenTurn >= since || lengthened)
           && state.pending.hasUpTo(last)
           && state.changesBefore(uploads.lateAt(staged.oldest()))) {
-        // Look again.
+        // Recheck the condition.
       }
     }
   }
@@ -420,7 +429,10 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  /** What is in the journal may be committed late: attributes go with none of that. */
+  /**
+   * Returns null: journaled blocks may be committed late, so attribute changes are never attached
+   * to them.
+   */
   @Override
   public boolean defersCommits() {
     return true;
@@ -442,7 +454,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     return changes.change(set, action);
   }
 
-  /** The metaserver has emptied the file, and these are not part of it any more. */
+  /** Removes the given blocks after the metaserver has truncated the file to zero length. */
   @GuardedBy("state")
   void emptiedOf(List<PendingBlock> dropped) {
     dropped.forEach(block -> BlockInJournal.of(block).unwanted = true);
@@ -468,7 +480,10 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     dropFromJournal(dropped);
   }
 
-  /** Blocks that are not pending any more, and whose objects nothing will refer to. */
+  /**
+   * Removes blocks that are no longer pending from the journal, and deletes their unreferenced
+   * objects.
+   */
   void dropFromJournal(List<PendingBlock> dropped) {
     List<BlockId> uploaded;
     long upTo;
@@ -480,14 +495,17 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     told(upTo);
   }
 
-  // ---- blocks whose commit did not come through, or an earlier mount's ----
+  // ---- recovery of failed commits and of an earlier mount's blocks ----
 
-  /** Takes over what an earlier mount has left in the journal; {@link #settle} brings it on. */
+  /**
+   * Adopts the blocks that an earlier mount left in the journal. {@link #settle} then resumes their
+   * upload.
+   */
   void recover(List<StagedBlock> blocks) {
     synchronized (state) {
       for (StagedBlock block : blocks) {
         PendingBlock pending = BlocksInJournal.of(block);
-        pending.sent = true; // perhaps
+        pending.sent = true; // a commit may have been sent
         state.pending.add(pending);
         chunks.isBorn(block.born());
         state.changed = block.staged();
@@ -501,7 +519,9 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
     }
   }
 
-  /** Waits until it is known what of an earlier mount's blocks is to be shown. */
+  /**
+   * Returns the uncommitted state, after waiting until an earlier mount's blocks are reconciled.
+   */
   @Override
   public WriteState.@Nullable Uncommitted uncommitted() throws RefusedException {
     long stuckAt = state.stuckAt();
@@ -518,7 +538,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
   public void notCommitted(@Nullable RefusedException refused) {
     unsure = true;
     if (refused == null) {
-      uploads.settleLater(this::settle); // a defect; not for ever, though
+      uploads.settleLater(this::settle); // internal error; do not stay in doubt forever
     }
   }
 
@@ -535,7 +555,8 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
       vanished();
       return;
     }
-    if (refused.refusal() != Refusal.CHANGED) { // or they are committed, as settling finds out
+    // CHANGED: already committed, as reconciliation will find
+    if (refused.refusal() != Refusal.CHANGED) {
       uploads.commitFailed(inode, refused);
       synchronized (state) {
         PendingBlock first = state.pending.queue.peekFirst();
@@ -548,9 +569,9 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
   }
 
   /**
-   * Finds out which blocks of the journal are committed. Others of which that is not certain get
-   * new names: neither may the old ones be committed (they may be garbage) nor deleted (a commit of
-   * them may still be on its way).
+   * Determines which journaled blocks are committed. Blocks that remain in doubt get new ids: the
+   * old objects can be neither committed (they may be garbage-collected) nor deleted (a commit may
+   * still be in flight).
    */
   void settle() {
     List<PendingBlock> blocks;
@@ -573,7 +594,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
       known = true;
       for (PendingBlock block : recovered ? blocks : List.<PendingBlock>of()) {
         if (!replacements.containsKey(block)) {
-          uploads.add(this, block); // uploaded or not: that died with the mount before
+          uploads.add(this, block); // the upload status was lost with the previous mount
         }
       }
     } catch (RefusedException e) {
@@ -581,7 +602,7 @@ final class StagedCommits implements BlockPlace, CommitPolicy, StagedUploads.Own
       uncertain(e);
     } finally {
       if (!known) {
-        uploads.settleLater(this::settle); // a defect; not for ever, though
+        uploads.settleLater(this::settle); // internal error; do not stay in doubt forever
       }
     }
   }

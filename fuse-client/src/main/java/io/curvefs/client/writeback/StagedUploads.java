@@ -36,18 +36,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings blocks from the journal to the object store, so many at once: those that somebody waits
- * for, then the oldest. One that fails is tried again for as long as the mount lives. Given up is
- * only what can be read no more, from nowhere: it is set aside, and its file committed with no
- * object there, so that readers get an error instead of zeros. Thread-safe.
+ * Uploads blocks from the journal to the object store with bounded concurrency: first those that a
+ * caller is waiting for, then the oldest. A failed upload is retried for the lifetime of the mount.
+ * Only a block that can no longer be read from any source is given up: it is set aside and its file
+ * is committed without the object, so that readers get an error instead of zeros. Thread-safe.
  */
 final class StagedUploads implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(StagedUploads.class);
 
-  /** What may always be in flight, however small the upload window or the budget. */
+  /** Bytes that may always be in flight, however small the upload window or the budget. */
   static final long BYTES_MIN = 24L << 20;
 
-  /** The least that a block counts for, which bounds the number of small ones. */
+  /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
   private static final long CHARGE_BYTES_MIN = BYTES_MIN / 64;
 
   private static final Duration PAGES_MAX = Duration.ofSeconds(30);
@@ -55,19 +55,19 @@ final class StagedUploads implements AutoCloseable {
   static final Duration PAUSE_MIN = Duration.ofMillis(500);
   private static final long PAUSE_MILLIS_MAX = 8_000;
 
-  /** Attempts to read a block that the disk gives with other bytes. */
+  /** Maximum attempts to read a block whose data on disk is corrupt. */
   private static final int DAMAGED_READS_MAX = 3;
 
-  /** Attempts to read a block that the disk does not give, about a minute's worth. */
+  /** Maximum attempts to read a block that fails with an I/O error; about a minute in total. */
   private static final int FAILED_READS_MAX = 12;
 
-  /** While nothing comes through the log says so again and again. */
+  /** Interval at which a persistent failure is logged again. */
   private static final Duration TELL_EVERY = Duration.ofMinutes(1);
 
-  /** For so long {@link #hurry} counts; who waits looks every second or so. */
+  /** How long {@link #hurry} stays in effect. Waiters renew it about once a second. */
   private static final Duration HURRY = Duration.ofSeconds(10);
 
-  /** Longest that one close or fsync is held up because uploads lag behind. */
+  /** Maximum delay of one close or fsync when uploads lag. */
   private static final Duration THROTTLE = Duration.ofSeconds(1);
 
   private final Journal journal;
@@ -82,14 +82,17 @@ final class StagedUploads implements AutoCloseable {
   private final ScheduledExecutorService timer;
   private final Thread thread;
 
-  /** Of their own: in the background all threads may be waiting for what is settled here. */
+  /**
+   * Dedicated threads, because all background threads may be waiting for a reconciliation that runs
+   * here.
+   */
   private final ExecutorService settling =
       Executors.newFixedThreadPool(
           SETTLING_THREADS, new DefaultThreadFactory("writeback-settle", true));
 
   /**
-   * Those that somebody waits for, then the oldest. One that has a new name meanwhile may be here
-   * under both; who comes to the old one drops it.
+   * The upload queue: awaited blocks first, then the oldest. A block that was given a new id may be
+   * queued under both; the old entry is dropped when dequeued.
    */
   @GuardedBy("this")
   private final PriorityQueue<Item> waiting =
@@ -97,13 +100,13 @@ final class StagedUploads implements AutoCloseable {
           Comparator.comparing((Item item) -> !item.first)
               .thenComparingLong(item -> BlockInJournal.of(item.block).sequence));
 
-  /** Files that somebody waits for, and how many do. */
+  /** The number of waiters for each awaited file. */
   @GuardedBy("this")
   private final Map<Owner, Integer> awaited = new HashMap<>();
 
   /**
-   * Those that are waiting, under way, or to be tried again, by sequence number; but for those that
-   * the journal cannot read, for which no writer is held up.
+   * Blocks that are queued, in flight or awaiting a retry, by sequence number. Excludes blocks that
+   * the journal cannot read, which must not throttle writers.
    */
   @GuardedBy("this")
   private final TreeMap<Long, PendingBlock> notUploaded = new TreeMap<>();
@@ -120,13 +123,13 @@ final class StagedUploads implements AutoCloseable {
   @GuardedBy("this")
   private long throttled;
 
-  /** Why the last attempt to upload failed; null: it did not. */
+  /** The error of the last upload attempt, or null if it succeeded. */
   @GuardedBy("this")
   private @Nullable String uploadFailure;
 
   /**
-   * Why the last attempt to commit failed, of files whose did: neither an upload nor the commit of
-   * another file says anything about these.
+   * The error of each file whose last commit attempt failed. Successful uploads or commits of other
+   * files do not clear it.
    */
   @GuardedBy("this")
   private final Map<InodeId, String> commitFailures = new LinkedHashMap<>();
@@ -141,9 +144,10 @@ final class StagedUploads implements AutoCloseable {
   /**
    * A block to upload.
    *
-   * @param attempts that failed
-   * @param unread how many of them, the last ones, because the journal could not read it
-   * @param first somebody waits for its file
+   * @param attempts the number of failed attempts
+   * @param unread how many of the latest attempts failed because the journal could not read the
+   *     block
+   * @param first whether a caller is waiting for its file
    */
   private record Item(Owner owner, PendingBlock block, int attempts, int unread, boolean first) {
     Item asFirst() {
@@ -151,14 +155,14 @@ final class StagedUploads implements AutoCloseable {
     }
   }
 
-  /** Whose blocks these are; told without a lock. */
+  /** The file that owns a block. Called without any lock held. */
   interface Owner {
-    /** Whether the block is still to be committed. */
+    /** Whether the block still needs to be committed. */
     boolean isWanted(PendingBlock block);
 
     /**
-     * A block is in the object store, or could not be put there yet. May be on a thread of the
-     * object store: must not block.
+     * Reports that an upload attempt succeeded or failed. May run on an object store thread, so it
+     * must not block.
      */
     void uploadedFromJournal(PendingBlock block, boolean good);
 
@@ -166,27 +170,32 @@ final class StagedUploads implements AutoCloseable {
     default void uploadFailed(PendingBlock block, Throwable cause) {}
 
     /**
-     * A block cannot be read from the journal. Perhaps nobody needs it any more, which would else
-     * come out with the commit.
+     * Checks whether the file still exists after one of its blocks could not be read from the
+     * journal. Otherwise a deletion would be noticed only at the commit.
      */
     void lookForFile();
   }
 
-  /** Where else on this host a block may be. */
+  /** Other sources of a block on this host. */
   @FunctionalInterface
   interface Copies {
     /**
-     * @return with a reference for the caller
+     * Reads a block.
+     *
+     * @return the data, with a reference that the caller must release
      */
     PagedBytes read(BlockId id) throws IOException;
   }
 
   /**
-   * @param budgetBytes of the pool that blocks in flight may take
-   * @param copies asked for what the journal cannot read; may ask the journal once more
-   * @param deadline age of the oldest block from which on writers are held up
-   * @param pauseMin before what has failed is tried again; each time it doubles
-   * @param timer for pauses; runs nothing that blocks
+   * Creates the uploader and starts its thread.
+   *
+   * @param budgetBytes the pool memory that blocks in flight may use
+   * @param copies the fallback for blocks that the journal cannot read; it may read the journal
+   *     again
+   * @param deadline the age of the oldest block at which writers are throttled
+   * @param pauseMin the initial retry delay, doubled on each retry
+   * @param timer schedules retries; runs nothing that blocks
    */
   StagedUploads(
       Journal journal,
@@ -217,12 +226,15 @@ final class StagedUploads implements AutoCloseable {
     return journal;
   }
 
-  /** Somebody waits for all of it: for some seconds, files that stay open are committed at once. */
+  /**
+   * Commits files that are still open immediately for the next few seconds, because a caller is
+   * waiting for the journal to drain.
+   */
   void hurry() {
     hurriedUntil = System.nanoTime() + HURRY.toNanos();
   }
 
-  /** The block is safe in the journal. */
+  /** Queues a block that is durable in the journal. */
   void add(Owner owner, PendingBlock block) {
     synchronized (this) {
       notUploaded.put(BlockInJournal.of(block).sequence, block);
@@ -231,8 +243,8 @@ final class StagedUploads implements AutoCloseable {
   }
 
   /**
-   * Somebody waits for what was written to this file, perhaps with a directory locked: until {@link
-   * #putBack} the rest of the journal waits for it.
+   * Uploads this file's blocks before all others until {@link #putBack} is called. A caller is
+   * waiting for them, possibly with a directory locked.
    */
   synchronized void putFirst(Owner owner) {
     awaited.merge(owner, 1, Integer::sum);
@@ -241,7 +253,7 @@ final class StagedUploads implements AutoCloseable {
     found.forEach(item -> waiting.add(item.asFirst()));
   }
 
-  /** One who waited does not any more. */
+  /** Undoes one call of {@link #putFirst}. */
   synchronized void putBack(Owner owner) {
     awaited.computeIfPresent(owner, (same, count) -> count == 1 ? null : count - 1);
   }
@@ -275,7 +287,7 @@ final class StagedUploads implements AutoCloseable {
 
   @GuardedBy("this")
   private boolean fits(@Nullable Item item) {
-    // The store's window grows only while more is offered than it sends.
+    // The store's upload window grows only while more is offered than it sends.
     long bytesMax = Math.max(BYTES_MIN, Math.min(budgetBytes, 2 * objects.uploadWindowBytes()));
     return item != null && bytesUnderWay + charge(item) <= bytesMax;
   }
@@ -337,7 +349,7 @@ final class StagedUploads implements AutoCloseable {
     }
   }
 
-  /** The disk may give it later, or never. */
+  /** Handles a block that the journal cannot read; the error may be transient or permanent. */
   private void unreadable(Item item, Journal.UnreadableException why) {
     settled(item.block);
     int readsMax = why.isFinal() ? DAMAGED_READS_MAX : FAILED_READS_MAX;
@@ -359,7 +371,7 @@ final class StagedUploads implements AutoCloseable {
       return false;
     }
     synchronized (this) {
-      uploadFailure = null; // what there is to say of it, the journal says
+      uploadFailure = null; // the journal itself reports the damage
     }
     return true;
   }
@@ -369,13 +381,18 @@ final class StagedUploads implements AutoCloseable {
     notifyAll();
   }
 
-  /** What has its name by now may be another one, and is still to come. */
+  /**
+   * Stops tracking a block. A replacement with the same sequence number stays, because it still has
+   * to be uploaded.
+   */
   private synchronized void settled(PendingBlock block) {
     notUploaded.remove(BlockInJournal.of(block).sequence, block);
     notifyAll();
   }
 
-  /** May be on a thread of the object store: must not block. */
+  /**
+   * Handles the completion of an upload. May run on an object store thread, so it must not block.
+   */
   private void ended(Item item, @Nullable Throwable problem) {
     if (problem == null) {
       settled(item.block);
@@ -401,7 +418,7 @@ final class StagedUploads implements AutoCloseable {
     }
   }
 
-  /** A commit did not come through, and will be tried again. */
+  /** Records a failed commit, which will be retried. */
   void commitFailed(InodeId inode, Throwable problem) {
     failed(inode, "committing inode " + inode + ": " + cause(problem).getMessage());
   }
@@ -413,9 +430,9 @@ final class StagedUploads implements AutoCloseable {
   }
 
   /**
-   * Counts and notes a failure; the log tells of the first, and then now and again.
+   * Counts and records a failure. Logs the first one, and then one per interval.
    *
-   * @param committed the file whose commit has failed; null: an upload has
+   * @param committed the file whose commit failed, or null if an upload failed
    */
   private void failed(@Nullable InodeId committed, String told) {
     boolean telling;
@@ -447,12 +464,12 @@ final class StagedUploads implements AutoCloseable {
     return commitFailures.values().iterator().next();
   }
 
-  /** Runs what finds out whether commits were carried out; it waits for metaservers alone. */
+  /** Runs a task that reconciles in-doubt commits. The task may block only on metaservers. */
   void settle(Runnable task) {
     settling.execute(task);
   }
 
-  /** The same after a pause. */
+  /** Runs a reconciliation task after a delay. */
   void settleLater(Runnable task) {
     schedule(() -> settle(task), backoffMillis.first() * 4);
   }
@@ -461,11 +478,11 @@ final class StagedUploads implements AutoCloseable {
     try {
       timer.schedule(task, millis, TimeUnit.MILLISECONDS);
     } catch (RejectedExecutionException e) {
-      // The mount has ended; the next one goes on.
+      // The mount is shutting down; the next mount resumes the work.
     }
   }
 
-  /** Blocks of a file up to this one are committed, or not wanted any more. */
+  /** Records that a file's blocks up to this sequence number are committed or obsolete. */
   void done(InodeId inode, long upTo) {
     journal.done(inode, upTo, ignored -> {});
     synchronized (this) {
@@ -476,12 +493,15 @@ final class StagedUploads implements AutoCloseable {
     }
   }
 
-  /** When the last upload came through; before any, when this was made. Takes no lock. */
+  /**
+   * Returns the time of the last successful upload or, before the first, of construction. Takes no
+   * lock.
+   */
   long lastUploadNanos() {
     return lastUploadNanos;
   }
 
-  /** Holds a writer up while uploads lag behind the deadline, for a bounded time. */
+  /** Delays a writer for a bounded time while uploads lag behind the deadline. */
   void throttle() {
     long until = System.nanoTime() + THROTTLE.toNanos();
     boolean counted = false;
@@ -505,13 +525,16 @@ final class StagedUploads implements AutoCloseable {
     }
   }
 
-  /** Whether what was written then should be with the others soon. */
+  /** Whether data written at the given time should become visible to other mounts soon. */
   boolean isLate(Timestamp written) {
     return hurriedUntil - System.nanoTime() > 0
         || age(written).compareTo(deadline.dividedBy(2)) > 0;
   }
 
-  /** By {@link System#nanoTime}, when what was written then is older than the deadline. */
+  /**
+   * Returns the {@link System#nanoTime} at which data written at the given time exceeds the
+   * deadline.
+   */
   long lateAt(Timestamp written) {
     return System.nanoTime() + deadline.minus(age(written)).toNanos();
   }
@@ -534,9 +557,9 @@ final class StagedUploads implements AutoCloseable {
   }
 
   /**
-   * Waits until everything is committed.
+   * Waits until all blocks are committed.
    *
-   * @return whether it is
+   * @return false on timeout
    */
   boolean awaitEmpty(Duration bound) throws InterruptedException {
     long until = System.nanoTime() + bound.toNanos();
@@ -571,7 +594,7 @@ final class StagedUploads implements AutoCloseable {
     }
   }
 
-  /** What is not uploaded by now stays in the journal, which stays the caller's. */
+  /** Stops uploading. Remaining blocks stay in the journal, which the caller still owns. */
   @Override
   public void close() {
     synchronized (this) {
@@ -579,7 +602,7 @@ final class StagedUploads implements AutoCloseable {
       notifyAll();
     }
     try {
-      // Not interrupted: that would close the segment it may be reading.
+      // Do not interrupt the thread: that would close the segment it may be reading.
       thread.join(TimeUnit.SECONDS.toMillis(10));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

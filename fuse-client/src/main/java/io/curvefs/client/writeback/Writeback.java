@@ -25,8 +25,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The write-back journal in front of the bucket, for a mount: a {@link StagedCommits} for each file
- * over the same {@link StagedUploads}. Thread-safe.
+ * Write-back for a mount: creates a {@link StagedCommits} for each file, all sharing one {@link
+ * StagedUploads}. Thread-safe.
  */
 public final class Writeback implements BlockPlaces {
   private static final Logger log = LoggerFactory.getLogger(Writeback.class);
@@ -35,7 +35,7 @@ public final class Writeback implements BlockPlaces {
   private final Consumer<InodeId> drained;
   private final StagedUploads uploads;
 
-  /** What an earlier mount has left, until its file takes it over. */
+  /** Blocks left by an earlier mount, until their file adopts them. */
   @GuardedBy("this")
   private final Map<InodeId, List<StagedBlock>> left = new LinkedHashMap<>();
 
@@ -74,18 +74,20 @@ public final class Writeback implements BlockPlaces {
   }
 
   /**
-   * Has blocks wait in a journal.
+   * Returns an opener that stages blocks in a journal.
    *
-   * @param journal stays the caller's
-   * @param deadline age of what waits there from which on writers are held up
-   * @param uploadBytesMax memory for blocks that are being uploaded; at least 24 MiB are used
+   * @param journal the journal, which the caller still owns
+   * @param deadline the age of staged data at which writers are throttled
+   * @param uploadBytesMax the memory for blocks being uploaded; at least 24 MiB is used
    */
   public static Opener over(Journal journal, Duration deadline, long uploadBytesMax) {
     return over(journal, deadline, uploadBytesMax, StagedUploads.PAUSE_MIN);
   }
 
   /**
-   * @param pauseMin before what could not be uploaded is tried again; each time it doubles
+   * Returns an opener with a custom retry delay.
+   *
+   * @param pauseMin the initial delay before a failed upload is retried, doubled on each retry
    */
   public static Opener over(
       Journal journal, Duration deadline, long uploadBytesMax, Duration pauseMin) {
@@ -94,8 +96,8 @@ public final class Writeback implements BlockPlaces {
   }
 
   /**
-   * Blocks as the journal has them, or the object store behind it. What the journal cannot read may
-   * have been uploaded before the last mount was killed.
+   * Returns a source that reads blocks from the journal and falls back to the object store. A block
+   * that the journal cannot read may have been uploaded before the previous mount was killed.
    */
   public static BlockSource source(Journal journal, BlockSource objects) {
     return (id, offset, length, into) -> {

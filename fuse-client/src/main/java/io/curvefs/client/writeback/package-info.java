@@ -1,7 +1,8 @@
 /**
- * {@code -o writeback}: the journal in front of the bucket. {@link StagedCommits} puts the frozen
- * blocks of a file there and commits them late, {@link StagedUploads} brings them to the bucket.
- * Works on a file's {@code WriteState} under its lock; the default write path does not know it.
+ * {@code -o writeback}: a local journal in front of the bucket. {@link StagedCommits} appends a
+ * file's sealed blocks to it and commits them later; {@link StagedUploads} uploads them to the
+ * bucket. Operates on a file's {@code WriteState} under its lock. The default write path does not
+ * depend on this package.
  */
 @NullMarked
 package io.curvefs.client.writeback;

@@ -5,13 +5,14 @@ import java.nio.charset.StandardCharsets;
 import java.util.zip.CRC32C;
 
 /**
- * The bytes of a backup, frozen by a golden test: {@code CURVEFSB}, the version, then frames of
- * length, CRC32C and a {@link io.curvefs.proto.BackupRecord}. Numbers are 4 bytes, big-endian.
+ * The backup file format, fixed by a golden test: {@code CURVEFSB}, the version, then frames that
+ * consist of a length, a CRC32C and a {@link io.curvefs.proto.BackupRecord}. Numbers are 4 bytes,
+ * big-endian.
  */
 final class BackupFormat {
   static final int VERSION = 1;
 
-  /** Of a frame: a reply of a metaserver fits. */
+  /** Maximum frame size; large enough for a metaserver response. */
   static final int FRAME_BYTES_MAX = 64 << 20;
 
   static final int FRAME_HEADER_BYTES = 8;

@@ -9,7 +9,7 @@ import java.io.InputStream;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
-/** Reads a backup and checks it. One thread. Closing the stream is the caller's. */
+/** Reads and verifies a backup. Not thread-safe. The caller closes the stream. */
 public final class BackupReader {
   private final InputStream in;
   private final String name;
@@ -18,8 +18,11 @@ public final class BackupReader {
   private long position;
 
   /**
-   * @param name of the file, for messages
-   * @throws IOException when it is no backup, or not one that this version reads
+   * Reads the backup's header.
+   *
+   * @param name the file name, for error messages
+   * @throws IOException if the stream is not a backup, or has a format that this version cannot
+   *     read
    */
   public BackupReader(InputStream in, String name) throws IOException {
     this.in = in;
@@ -57,9 +60,9 @@ public final class BackupReader {
   }
 
   /**
-   * The next rows; null: these were all, and none is missing.
+   * Returns the next batch of rows, or null after the last one if the backup is complete.
    *
-   * @throws IOException when the file is damaged or cut off; what was read before is right
+   * @throws IOException if the file is corrupt or truncated; the rows read earlier are valid
    */
   public @Nullable BackupRows next() throws IOException {
     BackupRecord record = read();

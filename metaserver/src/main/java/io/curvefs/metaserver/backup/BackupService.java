@@ -29,16 +29,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Freezes the rows of groups that this server leads and hands them out. A group's rows do not
- * change from the answer to HOLD until GO_ON is answered; so when every group has answered HOLD
- * before one is asked to go on, what is frozen is one state of the whole cluster. Whoever asks may
- * die: a group is not held for longer than {@link #HELD_MAX}. Thread-safe.
+ * Takes snapshots of the Raft groups that this server leads and serves their rows. A group's rows
+ * do not change between the responses to HOLD and GO_ON. If every group has responded to HOLD
+ * before any receives GO_ON, the snapshots therefore form one consistent state of the cluster.
+ * Because the client may crash, a group is paused for at most {@link #HELD_MAX}. Thread-safe.
  */
 public final class BackupService implements AutoCloseable {
-  /** Changes of clients wait meanwhile. */
+  /** Maximum time that a group is paused, during which client writes wait. */
   public static final Duration HELD_MAX = Duration.ofSeconds(10);
 
-  /** Frozen rows that nobody reads for so long are let go. */
+  /** A snapshot that is not read for this long is released. */
   private static final Duration IDLE_MAX = Duration.ofMinutes(2);
 
   private static final int ROWS_PER_SCAN = 100;
@@ -54,9 +54,11 @@ public final class BackupService implements AutoCloseable {
   private final Map<GroupId, Cut> cuts = new ConcurrentHashMap<>();
 
   /**
-   * @param readers for what reads many rows
+   * Creates the service.
+   *
+   * @param readers runs row scans
    * @param nanoTime the monotonic clock
-   * @param timer closed with this
+   * @param timer shut down when this service is closed
    */
   public BackupService(
       ServerInfo self,
@@ -112,7 +114,7 @@ public final class BackupService implements AutoCloseable {
           Refusal.IN_USE,
           "another 'curvefs backup' is running, or was killed less than two minutes ago");
     }
-    return present; // asked again
+    return present; // retried request
   }
 
   private Cut find(GroupId group, long number) throws RefusedException {
@@ -130,9 +132,10 @@ public final class BackupService implements AutoCloseable {
   }
 
   private void end(Cut cut) {
-    cut.free(); // first: the next one holds the same group
+    cut.free(); // first, because the next backup pauses the same group
     cuts.remove(cut.group, cut);
-    cut.frozen.completeExceptionally(gone(cut.group)); // if it has not come to that yet
+    // no effect if the snapshot was already taken
+    cut.frozen.completeExceptionally(gone(cut.group));
   }
 
   private void look() {
@@ -150,7 +153,7 @@ public final class BackupService implements AutoCloseable {
     cuts.values().forEach(this::end);
   }
 
-  /** One group in one backup. */
+  /** The snapshot of one Raft group for one backup. */
   private final class Cut {
     final GroupId group;
     final long number;
@@ -166,7 +169,7 @@ public final class BackupService implements AutoCloseable {
     @GuardedBy("this")
     private long askedAt = nanoTime.getAsLong();
 
-    /** In which the rows were frozen. */
+    /** The Raft term in which the snapshot was taken. */
     @GuardedBy("this")
     private long term;
 
@@ -208,7 +211,10 @@ public final class BackupService implements AutoCloseable {
           .build();
     }
 
-    /** Fails when another server may have led, and changed rows, before all groups were held. */
+    /**
+     * Resumes the group. Fails if another server may have become leader, and changed rows, before
+     * all groups were paused.
+     */
     CompletableFuture<BackupReply> goOn() {
       return raft.readBarrier()
           .thenCompose(

@@ -10,7 +10,7 @@ import java.io.OutputStream;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/** Writes a backup. One thread. Closing the stream is the caller's. */
+/** Writes a backup. Not thread-safe. The caller closes the stream. */
 public final class BackupWriter {
   private final OutputStream out;
   private long rows;
@@ -22,7 +22,7 @@ public final class BackupWriter {
     write(BackupRecord.newBuilder().setHeader(header));
   }
 
-  /** Adds rows of a group, which come in the order of their keys. */
+  /** Adds rows of a group, which must be in key order. */
   public void add(int group, List<BackupRow> some) throws IOException {
     rows += some.size();
     write(
@@ -30,7 +30,7 @@ public final class BackupWriter {
             .setRows(BackupRows.newBuilder().setGroup(group).addAllRows(some)));
   }
 
-  /** Says that this is all. */
+  /** Writes the end record and flushes the stream. */
   public void end() throws IOException {
     write(BackupRecord.newBuilder().setEnd(BackupEnd.newBuilder().setRows(rows)));
     out.flush();

@@ -34,17 +34,17 @@ import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The data directory of a metaserver that begins from a backup. {@link #write} puts the rows of
- * each group into {@code restored/N}. What depends on who the metaservers are is made when the
- * server first starts, which is told that anyway: {@link #adopt}.
+ * Builds a metaserver's data directory from a backup. {@link #write} stores the rows of each group
+ * in {@code restored/N}. State that depends on the cluster's membership is created by {@link
+ * #adopt} at the server's first start, when the membership is known.
  */
 public final class RestoredDirectory {
   private static final String RESTORED = "restored";
 
-  /** Not whole yet. */
+  /** Directory name while the restore is incomplete. */
   private static final String PARTIAL = "restored.part";
 
-  /** Not needed any more. */
+  /** Directory name once the restored data is no longer needed. */
   private static final String ADOPTED = "restored.done";
 
   private static final String PROPERTIES = "restored.properties";
@@ -53,7 +53,7 @@ public final class RestoredDirectory {
   private static final String CLUSTER = "cluster.uuid";
   private static final String TERM = "term";
 
-  /** What a new ext4 has. */
+  /** Present in a new ext4 file system. */
   private static final String LOST_AND_FOUND = "lost+found";
 
   private static final long MEMORY_BYTES = 64L << 20;
@@ -62,10 +62,10 @@ public final class RestoredDirectory {
   private RestoredDirectory() {}
 
   /**
-   * Makes a data directory; when it fails, the directory is left as it was.
+   * Creates a data directory from a backup. On failure the directory is left unchanged.
    *
-   * @param progress hears how many bytes of the backup are read
-   * @throws IOException one line that names what is wrong and the remedy
+   * @param progress receives the number of backup bytes read so far
+   * @throws IOException with a one-line message that names the problem and the fix
    */
   public static void write(BackupReader backup, Path root, LongConsumer progress)
       throws IOException {
@@ -136,12 +136,12 @@ public final class RestoredDirectory {
   }
 
   /**
-   * Makes what the groups start from, if the directory was restored and the server has not run
-   * since. Interrupted, it begins anew at the next start.
+   * Creates the groups' initial snapshots, if the directory was restored and the server has not run
+   * since. If interrupted, starts over at the next start.
    *
-   * @param groups the directory of each
-   * @param servers all metaservers' raft addresses, by id
-   * @return the cluster's uuid; null: the directory was not restored
+   * @param groups maps each group to its directory
+   * @param servers the Raft addresses of all metaservers, by id
+   * @return the cluster's UUID, or null if the directory was not restored
    */
   public static @Nullable String adopt(
       Path root, Function<GroupId, Path> groups, SortedMap<Integer, HostPort> servers)
@@ -178,7 +178,7 @@ public final class RestoredDirectory {
     return properties.getProperty(CLUSTER);
   }
 
-  /** The key of the cluster that was restored to the directory; empty: it was open. */
+  /** Returns the key of the restored cluster, or empty if it had authentication disabled. */
   public static Optional<KeyMaterial> key(Path root) throws IOException {
     Path rows = root.resolve(RESTORED).resolve(GroupId.COORDINATOR.toString());
     try (StoreResources resources = new StoreResources(MEMORY_BYTES, MEMORY_BYTES);
@@ -187,7 +187,7 @@ public final class RestoredDirectory {
     }
   }
 
-  /** What was restored is the groups' from now on. */
+  /** Removes the restored data once the groups have taken it over. */
   public static void adopted(Path root) throws IOException {
     Path restored = root.resolve(RESTORED);
     if (Files.exists(restored)) {
@@ -197,15 +197,16 @@ public final class RestoredDirectory {
     }
   }
 
-  /** Whether the next start on the directory begins from a backup. */
+  /** Whether the next start in this directory uses a restored backup. */
   public static boolean isIn(Path root) {
     return Files.exists(root.resolve(RESTORED));
   }
 
   /**
-   * Every group has a replica on each server; only the coordinator has rows of groups. The servers
-   * are known at once, for their groups must not wait for the last of them to use what all of this
-   * version understand: that keeps versions and sessions from coming twice.
+   * Gives every group a replica on each server; only the coordinator has rows that describe groups.
+   * The servers are registered immediately, so that groups can use this version's features without
+   * waiting for the last server to start. Those features prevent version numbers and session ids
+   * from being reused.
    */
   private static void setMembers(StateStore store, SortedMap<Integer, HostPort> servers) {
     WriteSet changes = new WriteSet(store);

@@ -6,9 +6,12 @@ import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.Cluster;
 import org.jspecify.annotations.Nullable;
 
-/** What is different in a cluster that begins again from a backup. Pure. */
+/** Transforms the rows of a backup for a restored cluster. Has no side effects. */
 final class RestoredRows {
-  /** More than there can have been since, so that mounts which live on ask where everything is. */
+  /**
+   * Added to the routing epoch. Exceeds any increase since the backup, so that surviving mounts
+   * refresh their routing.
+   */
   private static final long ROUTING_EPOCHS = 1L << 20;
 
   private static final byte CLUSTER = Keys.cluster()[0];
@@ -19,7 +22,7 @@ final class RestoredRows {
 
   private RestoredRows() {}
 
-  /** A row of a backup as it is restored; null: not at all. */
+  /** Returns a backup row as it is restored, or null if it is omitted. */
   static @Nullable Row of(Row row) {
     byte table = row.key()[0];
     if (table == CLUSTER) {
@@ -35,12 +38,13 @@ final class RestoredRows {
               .toByteArray());
     }
     if (table == SERVER || table == REPLICA_MOVE) {
-      return null; // each server says where it is when it starts, and has a replica of each group
+      return null; // each server registers its address at startup and has a replica of every group
     }
     if (table == FILE_LOCKS) {
       return null; // a mount must not reclaim the locks that it held at the time of the backup
     }
-    if (table == LIVE_SESSION) { // a mount that lives on has blocks which are free here
+    // end the session: a surviving mount may hold blocks that are free in the restored state
+    if (table == LIVE_SESSION) {
       return new Row(Keys.endedSession(Keys.numberOf(row.key())), row.value());
     }
     return row;

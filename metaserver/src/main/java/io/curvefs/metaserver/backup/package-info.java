@@ -1,6 +1,7 @@
 /**
- * Backups of the metaservers: a cut through all raft groups while they run, the file, and the data
- * directories that are made of it. Knows rows by their tables alone, no clients and no network.
+ * Metaserver backups: a consistent online snapshot of all Raft groups, the backup file format, and
+ * data directories restored from it. Distinguishes rows only by table; independent of clients and
+ * the network.
  */
 @NullMarked
 package io.curvefs.metaserver.backup;

@@ -5,21 +5,22 @@ import io.curvefs.id.ServerId;
 import java.util.ArrayList;
 import java.util.List;
 
-/** What to do next, so that a cluster is whole and evenly loaded. */
+/** Plans the next steps towards a fully replicated and evenly loaded cluster. */
 public final class Balancer {
-  /** Steps one after the other that a {@link #forecast} looks ahead at most. */
+  /** Maximum number of planning rounds that a {@link #forecast} simulates. */
   private static final int ROUNDS_MAX = 1000;
 
   private Balancer() {}
 
   /**
-   * Steps that can be begun now, beside those under way. Nothing when the cluster is as it should
-   * be, or when what is under way must be waited for.
+   * Returns the steps that can start now, in addition to those in flight. Empty if the cluster is
+   * balanced, or if steps in flight must finish first.
    */
   public static List<Step> plan(ClusterPicture picture, Limits limits) {
     Cluster cluster = new Cluster(picture, limits);
     UnderWay underWay = new UnderWay(cluster, picture);
-    new LeaderSpread(cluster, underWay).begin(); // that takes a moment, and needs the group at rest
+    // first: leader transfers are quick and need a group with no other change in flight
+    new LeaderSpread(cluster, underWay).begin();
     if (limits.movesReplicas()) {
       ReplicaLoads loads = new ReplicaLoads(cluster);
       if (new ReplicaNeeds(cluster, loads, underWay).begin()) {
@@ -29,7 +30,7 @@ public final class Balancer {
     return List.copyOf(underWay.begun());
   }
 
-  /** All steps until nothing is left to do, if nothing else changes. */
+  /** Simulates all steps until the cluster is balanced, assuming that nothing else changes. */
   public static Forecast forecast(ClusterPicture picture, Limits limits) {
     List<Step> steps = new ArrayList<>();
     ClusterPicture last = picture.after(List.of());
@@ -44,15 +45,15 @@ public final class Balancer {
     return new Forecast(steps, leaders(picture, limits), leaders(last, limits));
   }
 
-  /** How evenly the servers lead, by operations/s. */
+  /** Returns how evenly leader load, in operations/s, is spread over the servers. */
   public static Spread leaders(ClusterPicture picture, Limits limits) {
     Cluster cluster = new Cluster(picture, limits);
     return new LeaderSpread(cluster, new UnderWay(cluster, List.of())).spread();
   }
 
   /**
-   * Groups whose replica on a server would have no other place if that were to leave; while there
-   * are any, it must not.
+   * Returns the groups whose replica on a leaving server has no replacement server. The server must
+   * not leave while there are any.
    */
   public static List<GroupId> withoutHome(ClusterPicture picture, Limits limits, ServerId leaving) {
     Cluster cluster = new Cluster(picture, limits);
@@ -61,11 +62,11 @@ public final class Balancer {
   }
 
   /**
-   * What comes of a cluster that is left to itself.
+   * The simulated result of automatic balancing.
    *
-   * @param steps in the order in which they are begun
-   * @param before how evenly the servers lead now
-   * @param after the same when all steps are done
+   * @param steps the steps in the order in which they start
+   * @param before the current spread of leader load
+   * @param after the spread once all steps are done
    */
   public record Forecast(List<Step> steps, Spread before, Spread after) {
     public Forecast {

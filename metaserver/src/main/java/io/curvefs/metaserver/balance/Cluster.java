@@ -11,12 +11,18 @@ import java.util.Map;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** A picture of a cluster as the limits see it, with all steps under way done. */
+/**
+ * Evaluates a cluster state against the balancing limits, assuming that all steps in flight have
+ * completed.
+ */
 final class Cluster {
-  /** Its leader asks for the steps, and mounts look for it: it moves only when it must. */
+  /**
+   * The coordinator group. Its leader drives balancing and mounts have to locate it, so it moves
+   * only when necessary.
+   */
   static final GroupId COORDINATOR = new GroupId(0);
 
-  /** Below half of that a server refuses to create files. */
+  /** Free disk space to keep. Below half of this, a server rejects file creation. */
   private static final long RESERVE_BYTES = 2L << 30;
 
   private final ClusterPicture picture;
@@ -49,7 +55,7 @@ final class Cluster {
     return servers.get(id);
   }
 
-  /** Whether it must be taken for gone. */
+  /** Whether the server must be considered permanently failed. */
   boolean isLost(ServerId id) {
     Server server = servers.get(id);
     return server == null || server.silentFor().compareTo(limits.lostAfter()) >= 0;
@@ -60,18 +66,18 @@ final class Cluster {
     return server != null && server.leaving();
   }
 
-  /** Whether what it has may stay there. */
+  /** Whether replicas may remain on the server. */
   boolean isHome(ServerId id) {
     return !isLost(id) && !isLeaving(id);
   }
 
-  /** Whether it was heard of a moment ago. */
+  /** Whether the server has sent a heartbeat recently. */
   boolean answers(ServerId id) {
     Server server = servers.get(id);
     return server != null && server.silentFor().compareTo(limits.silentAfter()) < 0;
   }
 
-  /** Whether it answers, and neither has just started nor is leaving. */
+  /** Whether the server is responsive, has not just started, and is not leaving. */
   boolean isSettled(ServerId id) {
     Server server = servers.get(id);
     return server != null
@@ -80,7 +86,7 @@ final class Cluster {
         && server.upFor().compareTo(limits.settledAfter()) >= 0;
   }
 
-  /** Whether these could decide something now. */
+  /** Whether a majority of these members is responsive. */
   boolean hasMajority(Collection<ServerId> members) {
     return members.stream().filter(this::answers).count() > members.size() / 2;
   }
@@ -89,24 +95,27 @@ final class Cluster {
     return group.leader() != null && answers(group.leader());
   }
 
-  /** Whether no member is missing anything. */
+  /** Whether the group has a leader and all members are responsive and caught up. */
   boolean isWhole(Group group) {
     return isLed(group)
         && group.behind().isEmpty()
         && group.members().stream().allMatch(this::answers);
   }
 
-  /** Whether a replica can move: a leader is moved first, unless nobody else is there to lead. */
+  /**
+   * Whether a replica can be moved. Leadership must be transferred first, unless it is the only
+   * member.
+   */
   static boolean mayGo(Group group, ServerId member) {
     return group.members().size() == 1 || !member.equals(group.leader());
   }
 
-  /** Whether its disk could take so many bytes, if it must. */
+  /** Whether the server's disk could store this many more bytes if necessary. */
   static boolean canTake(Server server, long bytes) {
     return server.diskBytes() == 0 || server.diskFreeBytes() - bytes >= RESERVE_BYTES;
   }
 
-  /** Whether its disk is not too full when it has so many bytes more. */
+  /** Whether the server's disk stays within the usage limit with this many more bytes. */
   boolean hasRoom(Server server, long bytes) {
     return server.diskBytes() == 0 || usedPart(server, bytes) <= limits.diskUsedMax();
   }
@@ -118,8 +127,8 @@ final class Cluster {
   }
 
   /**
-   * How well these are kept apart: by the number of their zones, then by that of their hosts. Only
-   * for comparing sets of one size.
+   * Scores how well the members are spread over failure domains: by the number of distinct zones,
+   * then of hosts. Comparable only between sets of equal size.
    */
   int apart(List<ServerId> members) {
     int zones = 0;
@@ -139,17 +148,17 @@ final class Cluster {
     return zones * (members.size() + 1) + hosts;
   }
 
-  /** The same with one more. */
+  /** Returns the score with one additional member. */
   int apart(List<ServerId> members, ServerId more) {
     return apart(Stream.concat(members.stream(), Stream.of(more)).toList());
   }
 
-  /** What {@link #apart} is at most, as far as there are zones and hosts. */
+  /** Returns the highest {@link #apart} score possible with the cluster's zones and hosts. */
   int apartMax(int members) {
     return Math.min(members, zones) * (members + 1) + Math.min(members, hosts);
   }
 
-  /** Operations/s; idle groups count a little, so that they are spread too. */
+  /** Returns the group's operations/s, with a minimum so that idle groups are spread too. */
   double operations(Group group) {
     return Math.max(group.load().operationsPerSecond(), limits.idleOperationsPerSecond());
   }

@@ -16,13 +16,12 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the coordinator knows of its cluster at one moment.
+ * The coordinator's view of the cluster at one point in time.
  *
- * @param servers that belong to the cluster; a member of a group that is not among them is lost
- * @param groups the coordinator's own included
- * @param underWay steps that were begun and are neither done nor given up; {@code groups} shows
- *     their groups as they were before
- * @param resting groups that are to stay as they are for now
+ * @param servers the cluster's servers; a group member that is not among them is lost
+ * @param groups all Raft groups, including the coordinator
+ * @param underWay the steps in flight; {@code groups} shows the state before them
+ * @param resting the groups that must not be changed for now
  */
 public record ClusterPicture(
     List<Server> servers, List<Group> groups, List<Step> underWay, Set<GroupId> resting) {
@@ -37,12 +36,12 @@ public record ClusterPicture(
     this(servers, groups, underWay, Set.of());
   }
 
-  /** The same, where these groups stay as they are. */
+  /** Returns a copy in which the given groups must not be changed. */
   public ClusterPicture with(Set<GroupId> newResting) {
     return new ClusterPicture(servers, groups, underWay, newResting);
   }
 
-  /** As it will be when these steps and those under way are done. */
+  /** Returns the state after these steps and those in flight have completed. */
   public ClusterPicture after(List<Step> steps) {
     List<Step> all = new ArrayList<>(underWay);
     all.addAll(steps);
@@ -74,14 +73,14 @@ public record ClusterPicture(
   /**
    * A metaserver.
    *
-   * @param host replicas of a group are kept on different ones where that is possible
-   * @param zone the same for zones; empty: it has none
-   * @param leaving it is being removed from the cluster: all that it has goes elsewhere
-   * @param upFor how long ago its process was started
-   * @param silentFor how long ago it was heard of last; for a server that the coordinator's leader
-   *     has not heard of yet, how long that has been leading
-   * @param diskBytes size of the disk with its data; 0: unknown
-   * @param diskFreeBytes what is free of that
+   * @param host replicas of a group are placed on different hosts where possible
+   * @param zone replicas are likewise placed in different zones; empty if the server has none
+   * @param leaving whether it is being drained and removed from the cluster
+   * @param upFor the uptime of its process
+   * @param silentFor the time since its last heartbeat or, if the coordinator's leader has received
+   *     none yet, since that leader was elected
+   * @param diskBytes the size of its data disk; 0 if unknown
+   * @param diskFreeBytes the free space on that disk
    */
   public record Server(
       ServerId id,
@@ -101,11 +100,11 @@ public record ClusterPicture(
   }
 
   /**
-   * A raft group.
+   * A Raft group.
    *
-   * @param members each once
-   * @param leader null: nobody knows one
-   * @param behind members that lack a part of the log, or of which that is not known
+   * @param members the members, without duplicates
+   * @param leader the leader, or null if none is known
+   * @param behind the members whose log is lagging or whose progress is unknown
    */
   public record Group(
       GroupId id,
@@ -123,7 +122,8 @@ public record ClusterPicture(
         return new Group(id, members, move.to(), behind, load);
       } else if (step instanceof MoveReplica move) {
         Group moved = with(move.to()).without(move.from());
-        return move.from().equals(leader) // the only member, or else another one would lead by now
+        // the only member; otherwise leadership would have moved first
+        return move.from().equals(leader)
             ? new Group(id, moved.members(), move.to(), behind, load)
             : moved;
       } else if (step instanceof AddReplica add) {
@@ -150,10 +150,10 @@ public record ClusterPicture(
   }
 
   /**
-   * What a group costs the servers that have it.
+   * The load that a group puts on each server with a replica.
    *
-   * @param operationsPerSecond averaged over minutes, so that a burst moves nothing
-   * @param bytes that a replica takes on its server's disk; 0: unknown
+   * @param operationsPerSecond averaged over minutes, so that a burst triggers no move
+   * @param bytes the disk space of one replica; 0 if unknown
    */
   public record Load(double operationsPerSecond, long inodes, long bytes) {}
 }

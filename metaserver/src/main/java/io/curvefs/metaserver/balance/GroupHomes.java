@@ -9,20 +9,21 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Where raft groups for data are formed in a cluster that has grown. */
+/** Chooses the servers for new data Raft groups in a cluster that has grown. */
 public final class GroupHomes {
-  /** So many can be spread evenly, and few enough are there when a server is lost. */
+  /** Enough groups to spread evenly, and few enough to limit the impact of losing a server. */
   static final int GROUPS_PER_SERVER = 4;
 
-  /** A cluster of so many has the groups that it was formed with. */
+  /** Up to this size, a cluster keeps the groups that it was formed with. */
   private static final int FIRST_SERVERS = 3;
 
   private GroupHomes() {}
 
   /**
-   * The members of groups that can be formed now, one for each server at most. None when there are
-   * enough, or while one has no leader: it may be new, and its members busy with it. A server
-   * counts once it is settled: a fourth one may have come to take another one's place.
+   * Returns the members of the groups to create now, at most one group per server. Empty if there
+   * are enough groups, or while any group has no leader, because it may be new and still keep its
+   * members busy. A server counts only once it is stable: a fourth server may just be replacing
+   * another.
    */
   public static List<List<ServerId>> choose(ClusterPicture picture, Limits limits) {
     Cluster cluster = new Cluster(picture, limits);
@@ -40,7 +41,8 @@ public final class GroupHomes {
     }
     List<ServerId> homes =
         servers.stream().filter(server -> cluster.hasRoom(server, 0)).map(Server::id).toList();
-    int size = Math.min(limits.replicas(), (servers.size() - 1) | 1); // odd, as far as there are
+    // odd, and limited by the number of servers
+    int size = Math.min(limits.replicas(), (servers.size() - 1) | 1);
     List<List<ServerId>> chosen = new ArrayList<>();
     while (chosen.size() < Math.min(missing, servers.size()) && homes.size() >= size) {
       List<ServerId> members = members(size, cluster, homes, replicas);
@@ -50,7 +52,7 @@ public final class GroupHomes {
     return chosen;
   }
 
-  /** One after the other: the farthest from those before it, then the one with the fewest. */
+  /** Picks members greedily: by failure-domain diversity, then by fewest replicas. */
   private static List<ServerId> members(
       int size, Cluster cluster, List<ServerId> homes, Map<ServerId, Integer> replicas) {
     List<ServerId> members = new ArrayList<>();

@@ -15,18 +15,18 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which members should lead: all servers should lead groups of about the same operations/s.
+ * Plans leader transfers so that all servers lead about the same number of operations/s.
  *
- * <p>Servers close to the mean are left alone. A leader moves when the server that gets it has then
- * still less than the other one had before, by {@link Limits#leaderGainMin}. Where no such move is
- * left and a server leads too much all the same, two moves may do together what neither does alone:
- * the second server passes on another group.
+ * <p>Servers close to the mean are ignored. A leader moves if the target's new load is still below
+ * the source's old load by {@link Limits#leaderGainMin}. If no such move exists and a server is
+ * still overloaded, a pair of moves may help where neither does alone: the target passes another
+ * group on.
  *
- * <p>Each move, or pair of moves, makes the sum of the squares of the loads smaller. So under
- * constant load they come to an end.
+ * <p>Each move, or pair of moves, reduces the sum of the squared loads, so the process terminates
+ * under constant load.
  */
 final class LeaderSpread {
-  /** Close to the mean is what differs from it by at most so many least gains. */
+  /** A load is close to the mean if it differs by at most this multiple of the minimum gain. */
   private static final int UNEVEN_GAINS = 2;
 
   private final Cluster cluster;
@@ -35,7 +35,7 @@ final class LeaderSpread {
   private final double mean;
   private final double gainMin;
 
-  /** Moves that are possible, by the server that leads. */
+  /** Candidate moves, by current leader. */
   private final Map<ServerId, List<Move>> moves = new HashMap<>();
 
   private record Move(GroupId group, ServerId from, ServerId to, double operations) {}
@@ -102,7 +102,7 @@ final class LeaderSpread {
     underWay.begin(new MoveLeader(move.group(), move.from(), move.to(), leads + reason));
   }
 
-  /** Members that could lead instead. */
+  /** Returns the members that could take over leadership. */
   private Stream<ServerId> able(Group group) {
     return group.members().stream()
         .filter(member -> !member.equals(group.leader()))
@@ -110,7 +110,7 @@ final class LeaderSpread {
         .filter(loads::containsKey);
   }
 
-  /** Here a server that has just started is better than none. */
+  /** Moves leadership off a leaving server, if necessary to a server that has just started. */
   private void leave(Group group, ServerId from) {
     String reason = "server " + from + " is leaving the cluster";
     able(group)
@@ -125,12 +125,12 @@ final class LeaderSpread {
         && (from > mean + UNEVEN_GAINS * gainMin || to < mean - UNEVEN_GAINS * gainMin);
   }
 
-  /** By how much half the sum of the squares of both loads gets smaller. */
+  /** Returns the reduction in half the sum of the two squared loads. */
   private static double gain(Move move, double from, double to) {
     return move.operations() * (from - to - move.operations());
   }
 
-  /** Begins the first move of the best pair; the second is then a good move by itself. */
+  /** Starts the first move of the best pair. The second then qualifies as a single move. */
   private void beginPair() {
     Move first = null;
     Move second = null;
@@ -166,7 +166,10 @@ final class LeaderSpread {
         .orElse(null);
   }
 
-  /** Whether the most that one of the servers leads is less in the end, by the least gain. */
+  /**
+   * Whether the pair lowers the highest load among the servers involved by at least the minimum
+   * gain.
+   */
   private boolean isEvener(Move first, Move second) {
     double most = load(first.from()) - gainMin;
     double passed = second.operations();

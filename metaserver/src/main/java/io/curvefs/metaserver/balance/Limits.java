@@ -3,22 +3,22 @@ package io.curvefs.metaserver.balance;
 import java.time.Duration;
 
 /**
- * When the policy acts.
+ * The thresholds of the balancing policy.
  *
- * @param replicas how many members a group should have, 1 or more
- * @param sheds whether groups with more members lose them; false: only a last one that makes their
- *     number even
- * @param lostAfter a server that is silent for so long is replaced
- * @param silentAfter a server that is silent for so long gets nothing
- * @param settledAfter a server that was started longer ago may lead
- * @param idleOperationsPerSecond a group counts as if it had at least so many, more than 0
- * @param leaderGainMin what moving a leader must improve, as a part of the mean load of a server,
- *     more than 0; servers that differ from the mean by less than twice that are left alone
- * @param replicaGainMin what moving a replica must improve; servers that differ from the mean by
- *     less than that are left alone
- * @param diskUsedMax part of its disk that a server uses at most, 0 to 1; one that uses more is
- *     emptied
- * @param movesReplicas false: only leaders move
+ * @param replicas the desired number of members per group, 1 or more
+ * @param sheds whether groups with more members are shrunk; if false, only a member that makes the
+ *     count even is removed
+ * @param lostAfter a server without a heartbeat for this long is replaced
+ * @param silentAfter a server without a heartbeat for this long receives no leaders or replicas
+ * @param settledAfter the uptime after which a server may receive leaders
+ * @param idleOperationsPerSecond the minimum load assumed for a group, greater than 0
+ * @param leaderGainMin the minimum improvement of a leader transfer as a fraction of the mean
+ *     server load, greater than 0; servers within twice this of the mean are ignored
+ * @param replicaGainMin the minimum improvement of a replica move; servers within this of the mean
+ *     are ignored
+ * @param diskUsedMax the maximum used fraction of a server's disk, 0 to 1; replicas are moved off a
+ *     server above it
+ * @param movesReplicas if false, only leaders are moved
  */
 public record Limits(
     int replicas,
@@ -63,7 +63,7 @@ public record Limits(
     }
   }
 
-  /** The same with what admins may set. */
+  /** Returns a copy with the settings that administrators can change. */
   public Limits with(
       int newReplicas, boolean newSheds, Duration newLostAfter, double newDiskUsedMax) {
     return new Limits(
@@ -79,12 +79,12 @@ public record Limits(
         movesReplicas);
   }
 
-  /** The same for a cluster that cannot move replicas, or must not now. */
+  /** Returns a copy for a cluster that cannot, or currently must not, move replicas. */
   public Limits leadersOnly() {
     return with(settledAfter, false);
   }
 
-  /** The same with leaders for servers that have just been started, too. */
+  /** Returns a copy that also gives leaders to servers that have just started. */
   public Limits atOnce() {
     return with(Duration.ZERO, movesReplicas);
   }

@@ -7,11 +7,11 @@ import java.util.HashMap;
 import java.util.Map;
 
 /**
- * What replicas cost their servers, in each measure as a part of what a server has on the average.
- * Small groups count as if they had something, so that many of them are spread too.
+ * The load that replicas put on their servers, in each measure as a fraction of the mean per
+ * server. Small groups are given a minimum load, so that large numbers of them are spread too.
  */
 final class ReplicaLoads {
-  /** What is spread, as people call it. */
+  /** Display names of the balanced measures. */
   static final String[] MEASURES = {"operations/s", "inodes", "bytes"};
 
   private static final long INODES_MIN = 100_000;
@@ -56,14 +56,14 @@ final class ReplicaLoads {
     }
   }
 
-  /** Of one replica. */
+  /** Returns the load of one replica. */
   double[] of(Group group) {
     double[] load = absolute(group);
     divideByMeans(load);
     return load;
   }
 
-  /** Of all replicas that a server has; nothing when they may not stay there. */
+  /** Returns the load of all replicas on a server, or zero if they cannot remain there. */
   double[] of(ServerId server) {
     return servers.getOrDefault(server, NOTHING);
   }

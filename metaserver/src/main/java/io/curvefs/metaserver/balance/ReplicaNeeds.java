@@ -13,15 +13,15 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Replicas that must be elsewhere whatever the load is: members are lost or leaving, there are too
- * few or too many of them, they are too close together, or a disk is too full.
+ * Plans the replica changes that are required regardless of load: members are lost or leaving, a
+ * group has too few or too many, they share a failure domain, or a disk is too full.
  */
 final class ReplicaNeeds {
   /**
-   * A server that could have a replica.
+   * A candidate server for a replica.
    *
-   * @param apart see {@link Cluster#apart}, with the other members
-   * @param hasRoom whether its disk is below the limit then
+   * @param apart the {@link Cluster#apart} score together with the other members
+   * @param hasRoom whether its disk would stay within the usage limit
    */
   private record Target(
       ServerId server,
@@ -42,7 +42,7 @@ final class ReplicaNeeds {
   private final ReplicaLoads loads;
   private final UnderWay underWay;
 
-  /** Whether a missing replica waits for a server that is busy. */
+  /** Whether a missing replica is waiting for a busy server. */
   private boolean isWaiting;
 
   ReplicaNeeds(Cluster cluster, ReplicaLoads loads, UnderWay underWay) {
@@ -52,15 +52,17 @@ final class ReplicaNeeds {
   }
 
   /**
-   * Begins what can be begun; first the groups that can least afford to lose another member.
+   * Starts all possible steps, beginning with the groups that can least afford to lose another
+   * member.
    *
-   * @return whether servers are free for what is less urgent
+   * @return whether less urgent moves may be started
    */
   boolean begin() {
     List<Group> groups = new ArrayList<>(cluster.groups());
     groups.sort(
         Comparator.comparingLong(this::spareMembers)
-            .thenComparing(group -> group.members().size() % 2) // two are less safe than one
+            // two members are less available than one
+            .thenComparing(group -> group.members().size() % 2)
             .thenComparing(group -> group.id().value()));
     for (Group group : groups) {
       if (!underWay.changes(group.id())
@@ -75,7 +77,7 @@ final class ReplicaNeeds {
     return !isWaiting;
   }
 
-  /** Groups that could not do without this server, because no other one is there for them. */
+  /** Returns the groups for which no other server can replace this one. */
   List<GroupId> withoutHome(ServerId leaving) {
     return cluster.groups().stream()
         .filter(group -> group.members().contains(leaving))
@@ -117,7 +119,10 @@ final class ReplicaNeeds {
     return apart == null ? moveFromFullDisk(group) : apart;
   }
 
-  /** Whether the group can have an odd number of members again: one more outlives no failure. */
+  /**
+   * Whether the group can reach an odd number of members; growing to an even number tolerates no
+   * additional failure.
+   */
   private boolean canBeOdd(Group group) {
     return group.members().size() % 2 == 0
         || cluster.servers().stream()
@@ -143,7 +148,10 @@ final class ReplicaNeeds {
     return to == null ? null : new MoveReplica(group.id(), from, to, reason);
   }
 
-  /** An even number outlives no more failures than one fewer. */
+  /**
+   * Removes the least valuable member. An even number of members tolerates no more failures than
+   * one fewer.
+   */
   private Step removeOne(Group group) {
     ServerId worst =
         group.members().stream()
@@ -193,7 +201,10 @@ final class ReplicaNeeds {
     return null;
   }
 
-  /** Whether its disk would have room without its replicas; else something else fills it. */
+  /**
+   * Whether the disk would be within the limit without its replicas; otherwise other data is
+   * filling it.
+   */
   private boolean isFullOfReplicas(Server server) {
     long bytes =
         cluster.groups().stream()
@@ -209,13 +220,16 @@ final class ReplicaNeeds {
     return target == null || !target.isFree() ? null : target.server();
   }
 
-  /** For a replica that could as well stay where it is. */
+  /** Returns a target for an optional move, or null if the best one is busy or too full. */
   private @Nullable ServerId betterTarget(Group group, List<ServerId> rest) {
     Target target = target(group, rest);
     return target == null || !target.isFree() || !target.hasRoom() ? null : target.server();
   }
 
-  /** The best server for another replica beside the rest; null when there is none. */
+  /**
+   * Returns the best server for a replica alongside the remaining members, or null if there is
+   * none.
+   */
   private @Nullable Target target(Group group, List<ServerId> rest) {
     long bytes = group.load().bytes();
     return cluster.servers().stream()

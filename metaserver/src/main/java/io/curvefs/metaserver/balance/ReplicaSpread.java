@@ -13,21 +13,22 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * Moves replicas so that all servers have about the same operations/s, inodes and bytes. That also
- * gives {@link LeaderSpread} the members it needs: where replicas are spread, leaders can be.
+ * Plans replica moves so that all servers have about the same operations/s, inodes and bytes. This
+ * also gives {@link LeaderSpread} the members it needs: leaders can be spread only where replicas
+ * are.
  *
- * <p>Servers close to the mean are left alone. A step must make the sum of the squares of all loads
- * smaller by a part of what it moves, {@link Limits#replicaGainMin}; so under constant load the
- * steps come to an end.
+ * <p>Servers close to the mean are ignored. A step must reduce the sum of the squared loads by a
+ * fraction, {@link Limits#replicaGainMin}, of the load it moves, so the process terminates under
+ * constant load.
  */
 record ReplicaSpread(Cluster cluster, ReplicaLoads loads, UnderWay underWay) {
-  /** Of how many servers of a zone replicas are offered to: those that have least, ... */
+  /** Minimum number of the least loaded servers per zone that are considered as targets. */
   private static final int TARGETS_MIN = 4;
 
-  /** ... or one of so many, in a large zone. */
+  /** In a large zone, one in this many servers is considered instead. */
   private static final int TARGETS_PART = 8;
 
-  /** So many members outlive the loss of one. */
+  /** Number of members needed to tolerate one failure. */
   private static final int SAFE = 3;
 
   private record Move(Group group, ServerId from, ServerId to, double gain) {}
@@ -59,7 +60,10 @@ record ReplicaSpread(Cluster cluster, ReplicaLoads loads, UnderWay underWay) {
     }
   }
 
-  /** A lone replica stays with the others: on more servers it is lost with any of them. */
+  /**
+   * Whether the group has enough replicas to be moved. Spreading single replicas over more servers
+   * would make the failure of any of them lose data.
+   */
   private boolean isSafe(Group group) {
     return group.members().size() >= Math.min(SAFE, cluster.limits().replicas());
   }
@@ -114,7 +118,7 @@ record ReplicaSpread(Cluster cluster, ReplicaLoads loads, UnderWay underWay) {
             >= cluster.apart(group.members());
   }
 
-  /** Names the measure in which both differ most. */
+  /** Describes a move by the measure in which the two servers differ most. */
   private String reason(ServerId from, ServerId to) {
     double[] much = loads.of(from);
     double[] little = loads.of(to);

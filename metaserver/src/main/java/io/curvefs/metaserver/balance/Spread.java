@@ -1,13 +1,16 @@
 package io.curvefs.metaserver.balance;
 
 /**
- * How evenly a load lies on servers.
+ * How evenly a load is distributed over the servers.
  *
- * @param max of the server that has most
- * @param mean of all
+ * @param max the load of the most loaded server
+ * @param mean the mean load of all servers
  */
 public record Spread(double max, double mean) {
-  /** 1: even; 2: one server has twice its part. */
+  /**
+   * Returns max divided by mean: 1 is perfectly even, and 2 means that one server has twice its
+   * share.
+   */
   public double ratio() {
     return mean == 0 ? 1 : max / mean;
   }

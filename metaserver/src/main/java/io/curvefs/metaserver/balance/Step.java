@@ -3,22 +3,22 @@ package io.curvefs.metaserver.balance;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 
-/** One change of where a raft group is, or is led. */
+/** One change to a Raft group's membership or leader. */
 public sealed interface Step {
   GroupId group();
 
-  /** Why, in words for people: "server 3 leads 2.1 times the mean load". */
+  /** Returns a human-readable reason, such as "server 3 leads 2.1 times the mean load". */
   String reason();
 
-  /** {@code to} is a member already, and becomes the leader. */
+  /** Transfers leadership to {@code to}, which is already a member. */
   record MoveLeader(GroupId group, ServerId from, ServerId to, String reason) implements Step {}
 
-  /** {@code to} becomes a member instead of {@code from}, which may be lost. */
+  /** Replaces the member {@code from}, which may be lost, with {@code to}. */
   record MoveReplica(GroupId group, ServerId from, ServerId to, String reason) implements Step {}
 
-  /** {@code to} becomes a member too. */
+  /** Adds {@code to} as a member. */
   record AddReplica(GroupId group, ServerId to, String reason) implements Step {}
 
-  /** {@code from}, which may be lost, is no member any more. */
+  /** Removes the member {@code from}, which may be lost. */
   record RemoveReplica(GroupId group, ServerId from, String reason) implements Step {}
 }

@@ -12,8 +12,9 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * What is being done. A group changes in one way at a time; a server gives or gets one replica at a
- * time and, since that may take long and the other does not, one leader.
+ * Tracks the steps in flight. A group has at most one change at a time. A server takes part in at
+ * most one replica move and, independently, one leader transfer, because replica moves are slow and
+ * transfers are not.
  */
 final class UnderWay {
   private final Cluster cluster;
@@ -44,7 +45,7 @@ final class UnderWay {
     return replicas.contains(server);
   }
 
-  /** Begins a step unless its group or servers are busy. */
+  /** Starts a step unless its group or servers are busy. */
   void begin(Step step) {
     Set<ServerId> busy = step instanceof MoveLeader ? leaders : replicas;
     if (!groups.contains(step.group()) && servers(step).stream().noneMatch(busy::contains)) {
@@ -53,7 +54,7 @@ final class UnderWay {
     }
   }
 
-  /** Steps that were begun, without those that were under way before. */
+  /** Returns the newly started steps, excluding those that were already in flight. */
   List<Step> begun() {
     return begun;
   }
@@ -63,7 +64,7 @@ final class UnderWay {
     (step instanceof MoveLeader ? leaders : replicas).addAll(servers(step));
   }
 
-  /** Those that have work with it; one that does not answer has none. */
+  /** Returns the servers that a step keeps busy, which excludes an unresponsive replica source. */
   private List<ServerId> servers(Step step) {
     if (step instanceof MoveLeader move) {
       return List.of(move.from(), move.to());

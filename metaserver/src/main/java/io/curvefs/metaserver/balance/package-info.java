@@ -1,6 +1,7 @@
 /**
- * Where leaders and replicas of raft groups should be: from a picture of the cluster to the next
- * steps. Pure: no clock, thread, file, socket or chance; knows neither the coordinator nor raft.
+ * The placement policy for Raft leaders and replicas: computes the next steps from a view of the
+ * cluster. Pure: uses no clock, thread, file, socket or randomness, and depends on neither the
+ * coordinator nor Raft.
  */
 @NullMarked
 package io.curvefs.metaserver.balance;

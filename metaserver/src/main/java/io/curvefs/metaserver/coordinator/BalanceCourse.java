@@ -27,17 +27,17 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which steps of balancing are under way and which have ended. A step stays under way until the
- * servers' reports show it: else the next plan would be made for a cluster of a moment ago. Of one
- * term. Thread-safe.
+ * Tracks the running and finished balancing steps of one coordinator term. A step counts as in
+ * flight until the servers' reports reflect it; otherwise the next plan would be based on outdated
+ * state. Thread-safe.
  */
 final class BalanceCourse {
   private static final int HISTORY_MAX = 100;
 
-  /** Reports show by then what was done. */
+  /** Maximum time for the servers' reports to reflect a finished step. */
   private static final Duration SHOWN_MAX = Duration.ofSeconds(5);
 
-  /** A group whose step failed is let be for so long, unless somebody asks for it. */
+  /** A group whose step failed is skipped for this long, unless a command requests balancing. */
   static final Duration REST = Duration.ofMinutes(5);
 
   /**
@@ -69,7 +69,7 @@ final class BalanceCourse {
   /** A failed step, and how long its retry is delayed if the group is urgent. */
   private record Failure(long at, BalanceStep step, Duration urgentRetry) {}
 
-  /** A step that was begun, and when it ended. */
+  /** A started step and the time at which it ended. */
   private static final class Begun {
     final Step step;
     final long at;
@@ -86,6 +86,8 @@ final class BalanceCourse {
   }
 
   /**
+   * Creates an empty tracker.
+   *
    * @param nanoTime the monotonic clock
    */
   BalanceCourse(LongSupplier nanoTime) {
@@ -108,6 +110,8 @@ final class BalanceCourse {
   }
 
   /**
+   * Records the start of a step.
+   *
    * @param outcome completes when the step has ended
    */
   void begin(Step step, Timestamp time, CompletableFuture<?> outcome) {
@@ -137,7 +141,8 @@ final class BalanceCourse {
     } else {
       failures.remove(step.step.group());
     }
-    if (step.step instanceof MoveLeader) { // of replicas the coordinator's rows tell
+    // the history of replica moves is in the coordinator's rows
+    if (step.step instanceof MoveLeader) {
       history.add(step.told.build());
     }
     if (history.size() > HISTORY_MAX) {
@@ -145,7 +150,7 @@ final class BalanceCourse {
     }
   }
 
-  /** Lets go of the steps that a picture shows done. */
+  /** Stops tracking finished steps that the cluster state reflects. */
   synchronized void see(ClusterPicture picture) {
     long now = nanoTime.getAsLong();
     for (ClusterPicture.Group group : picture.groups()) {
@@ -190,7 +195,7 @@ final class BalanceCourse {
     return begun.values().stream().map(step -> step.step).toList();
   }
 
-  /** The same, for people. */
+  /** Returns the running steps, for display. */
   synchronized List<BalanceStep> told() {
     return begun.values().stream()
         .filter(step -> step.endedAt == null)
@@ -198,7 +203,10 @@ final class BalanceCourse {
         .toList();
   }
 
-  /** How a leader that is being moved there arrives; null: none is. */
+  /**
+   * Returns the outcome of a leader transfer of the group to this server, or null if none is in
+   * flight.
+   */
   synchronized @Nullable CompletableFuture<?> leading(GroupId group, ServerId to) {
     Begun same = begun.get(group);
     return same != null && same.step instanceof MoveLeader move && move.to().equals(to)
@@ -210,7 +218,7 @@ final class BalanceCourse {
     return begun.containsKey(group);
   }
 
-  /** Somebody wants all steps taken now. */
+  /** Starts a run in which all steps are taken immediately, as requested by a command. */
   synchronized void run() {
     if (!running) {
       running = true;
@@ -231,7 +239,7 @@ final class BalanceCourse {
     return List.copyOf(history);
   }
 
-  /** Steps of the run that is under way, or of the last one, that could not be taken. */
+  /** Returns the failed steps of the current or last run. */
   synchronized List<BalanceStep> failed() {
     return List.copyOf(failed);
   }

@@ -33,18 +33,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the metaservers evenly loaded: has the steps taken that the policy finds, by itself and on
- * command. All of it begins on one thread. What a leader of the coordinator knows of steps is gone
- * with its term: the next one sees in the servers' reports what was done.
+ * Keeps the metaservers evenly loaded by executing the steps that the policy plans, automatically
+ * and on command. All steps are started on one thread. A coordinator leader's record of steps is
+ * lost with its term; the next leader learns the results from the servers' reports.
  */
 public final class BalanceJobs extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(BalanceJobs.class);
   private static final Duration STEP_MAX = Duration.ofSeconds(10);
 
-  /** A new leader only looks on for so long: what the groups have to do it learns from then on. */
+  /** A new leader only observes for this long, because it has to measure the groups' load first. */
   static final Duration WATCHED_MIN = Duration.ofMinutes(1);
 
-  /** By then all servers have said what they lead. */
+  /** Time by which all servers have reported the groups that they lead. */
   private static final Duration HEARD_MIN = Duration.ofSeconds(3);
 
   private final Coordinator coordinator;
@@ -106,8 +106,8 @@ public final class BalanceJobs extends Jobs {
   }
 
   /**
-   * What all servers must understand does not wait for one that is lost: whoever starts it again
-   * takes the version of the others.
+   * Marks lost servers of an older version as upgraded, so that they do not block features that all
+   * servers must support. A lost server must be restarted with the other servers' version.
    */
   private void letBe(Coordinator.Reign reign, CoordinatorTables tables) throws IOException {
     Duration lostAfter = ClusterLimits.policy(tables).lostAfter();
@@ -130,21 +130,24 @@ public final class BalanceJobs extends Jobs {
   }
 
   /**
-   * When steps are taken. By itself nothing is moved to a server that may end again at once: {@link
-   * Limits#atOnce} is for who asks.
+   * Returns the limits for automatic balancing, which moves nothing to a server that has just
+   * started and may stop again. Commands use {@link Limits#atOnce}.
    */
   static Limits limits(CoordinatorTables tables) {
     Limits limits = ClusterLimits.policy(tables);
     return tables.without(ServerFeatures.MOVES).isEmpty() ? limits : limits.leadersOnly();
   }
 
-  /** Whether the picture is whole; after a change of the leader that takes a moment. */
+  /** Whether the cluster state is complete, which takes a moment after a leader change. */
   static boolean hasHeard(Coordinator.Reign reign, CoordinatorTables tables) {
     return reign.reports().areOfAll(tables.servers())
         || reign.reports().since().compareTo(HEARD_MIN) >= 0;
   }
 
-  /** The cluster, with all that is under way, and the groups that must not be changed now. */
+  /**
+   * Returns the cluster state, including all steps in flight and the groups that must not be
+   * changed now.
+   */
   static ClusterPicture picture(Coordinator.Reign reign, CoordinatorTables tables) {
     BalanceCourse course = reign.balance();
     course.see(reign.reports().picture(tables, List.of()));
@@ -208,9 +211,9 @@ public final class BalanceJobs extends Jobs {
         .orElseThrow(() -> new IllegalArgumentException("no server " + id));
   }
 
-  /** What 'curvefs balance' asks. */
+  /** Handles a request from 'curvefs balance'. */
   CompletableFuture<CoordinateReply> handle(Coordinator.Reign reign, BalanceRequest request) {
-    // On the thread: a plan takes a while.
+    // Run on the job thread, because planning is slow.
     return coordinator.read().thenComposeAsync(tables -> handle(reign, tables, request), thread);
   }
 
@@ -279,7 +282,7 @@ public final class BalanceJobs extends Jobs {
                   + " upgrade it")
               .formatted(from, id));
     }
-    CompletableFuture<?> outcome = reign.balance().leading(id, to); // asked again
+    CompletableFuture<?> outcome = reign.balance().leading(id, to); // set if the request is a retry
     if (outcome == null) {
       if (reign.balance().isChanging(id)) {
         return busy("group " + id + " is being moved: try again");
@@ -293,7 +296,7 @@ public final class BalanceJobs extends Jobs {
     return RefusalReply.refused(Refusal.WRONG_STATE, why);
   }
 
-  /** Clients ask again for a while. */
+  /** Fails with BUSY, which clients retry for a while. */
   private static CompletableFuture<CoordinateReply> busy(String why) {
     return RefusalReply.refused(Refusal.BUSY, why);
   }

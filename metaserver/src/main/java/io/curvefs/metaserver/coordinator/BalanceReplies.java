@@ -21,7 +21,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** What 'curvefs balance' shows of a cluster. Stateless. */
+/** Builds the cluster report that 'curvefs balance' shows. Stateless. */
 final class BalanceReplies {
   private static final int HISTORY_MAX = 100;
 
@@ -72,7 +72,7 @@ final class BalanceReplies {
               .setUnheard(!reign.reports().areOf(id))
               .setLeaving(server.leaving()));
     }
-    // Without what keeps groups where they are: it is no fact.
+    // Report the actual placement, without the planner's adjustments.
     for (ClusterPicture.Group group : reign.reports().picture(tables, List.of()).groups()) {
       reply.addGroups(
           GroupBalance.newBuilder()
@@ -93,7 +93,9 @@ final class BalanceReplies {
     return groups.stream().mapToDouble(group -> group.load().operationsPerSecond()).sum();
   }
 
-  /** Those that this leader has begun, and moves of replicas that began before or on command. */
+  /**
+   * Returns the steps that this leader started, plus replica moves started earlier or by a command.
+   */
   private static List<BalanceStep> underWay(BalanceCourse course, CoordinatorTables tables) {
     List<BalanceStep> told = course.told();
     Set<Integer> groups = told.stream().map(BalanceStep::getGroup).collect(Collectors.toSet());

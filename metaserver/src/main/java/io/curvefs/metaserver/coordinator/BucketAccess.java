@@ -4,32 +4,31 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 
-/**
- * What the coordinator does in a file system's bucket. Blocking. Concurrent: yes. Repeatable: yes.
- */
+/** The coordinator's operations on a file system's bucket. Blocking. Thread-safe. Idempotent. */
 public interface BucketAccess {
   /**
-   * Makes sure that objects can be written, read and deleted, and leaves the marker by which a
-   * mount recognises the file system.
+   * Verifies that objects can be written, read and deleted, and writes the marker by which mounts
+   * recognize the file system.
    *
-   * @return the file system's object store, with what had to be found out
-   * @throws IOException whose message names what is wrong and the remedy
+   * @return the file system's object store configuration, including auto-detected settings
+   * @throws IOException with a message that names the problem and the fix
    */
   ObjectStoreConfig claim(FileSystem fileSystem) throws IOException;
 
   /**
-   * Makes sure that the file system's objects are there too, and can be written, read and deleted.
+   * Verifies that another location has the file system's objects, and that objects there can be
+   * written, read and deleted.
    *
-   * @param next another way to them, or a copy
-   * @return as {@link #claim}
-   * @throws IOException as {@link #claim}
+   * @param next another way to reach the same bucket, or a copy of it
+   * @return the configuration, as for {@link #claim}
+   * @throws IOException as for {@link #claim}
    */
   ObjectStoreConfig recognise(FileSystem fileSystem, ObjectStoreConfig next) throws IOException;
 
   /**
    * Deletes a bounded number of the file system's objects.
    *
-   * @return whether none is left
+   * @return whether none remain
    */
   boolean deleteSome(FileSystem fileSystem) throws IOException;
 }

@@ -15,8 +15,9 @@ import io.curvefs.proto.RemoveCacheCluster;
 import java.util.List;
 
 /**
- * What the state machine of group 0 does to memcached clusters and to the file systems that use
- * them. Every change that a mount must hear of makes a new routing epoch, and may come twice.
+ * Applies changes to memcached clusters, and to the file systems that use them, in the state
+ * machine of group 0. Every change that mounts must learn of increments the routing epoch. All
+ * changes are idempotent.
  */
 final class CacheClusterChanges {
   private CacheClusterChanges() {}

@@ -20,11 +20,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
 
 /**
- * What is asked about memcached clusters. The coordinator keeps addresses and never talks to the
- * servers. Never blocks. Thread-safe.
+ * Handles requests about memcached clusters. The coordinator only stores addresses and never
+ * contacts the servers. Non-blocking. Thread-safe.
  */
 record CacheClusters(Coordinator coordinator) {
-  /** Of one cluster. */
+  /** Maximum number of servers in one cluster. */
   static final int SERVERS_MAX = 128;
 
   static final int CLUSTERS_MAX = 1000;
@@ -32,7 +32,7 @@ record CacheClusters(Coordinator coordinator) {
   /** Bounds the size of the mounts' hash rings. */
   private static final int WEIGHT_MAX = 10_000;
 
-  /** A name or numeric address, as it stands before a port. */
+  /** A host name or numeric address, without the port. */
   private static final Pattern HOST = Pattern.compile("[A-Za-z0-9._:%-]{1,253}");
 
   private static final Comparator<CacheServer> ORDER =

@@ -11,9 +11,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
-/** What admins let the cluster do when it balances itself. Thread-safe. */
+/** Reads and changes the limits that administrators set for automatic balancing. Thread-safe. */
 record ClusterLimits(Coordinator coordinator) {
-  /** What nobody has set. */
+  /** The values of limits that were never set. */
   static final BalanceLimits DEFAULT =
       BalanceLimits.newBuilder()
           .setLostAfterSeconds((int) Limits.DEFAULT.lostAfter().toSeconds())
@@ -22,36 +22,40 @@ record ClusterLimits(Coordinator coordinator) {
           .setMoveBytesPerSecond(RaftHost.COPY_BYTES_PER_SECOND)
           .build();
 
-  /** Others take a metaserver's part within seconds; a restart and a reboot end by themselves. */
+  /**
+   * Other servers take over leadership within seconds, and a restart or reboot must not trigger a
+   * replacement.
+   */
   private static final int LOST_AFTER_SECONDS_MIN = 60;
 
   private static final int LOST_AFTER_SECONDS_MAX = 3653 * 24 * 3600;
 
-  /** With an even number a group outlives no more failures than with one fewer. */
+  /** Odd counts only: an even number of replicas tolerates no more failures than one fewer. */
   private static final List<Integer> REPLICAS = List.of(1, 3, 5);
 
-  /** With less, large groups would never arrive. */
+  /** At a lower rate, moves of large groups would never finish. */
   private static final long MOVE_BYTES_MIN = 1 << 20;
 
-  /** All of them as they are. */
+  /** Returns all effective limits, with defaults filled in. */
   static BalanceLimits of(CoordinatorTables tables) {
     return DEFAULT.toBuilder().mergeFrom(tables.cluster().getLimits()).build();
   }
 
-  /** What the policy keeps to. */
+  /** Returns the limits in the form that the balancing policy uses. */
   static Limits policy(CoordinatorTables tables) {
     BalanceLimits limits = of(tables);
     return Limits.DEFAULT.with(
         limits.getReplicas(),
-        tables.cluster().getLimits().hasReplicas(), // a new version takes none away by itself
+        // only if set explicitly, so that an upgrade removes no replicas
+        tables.cluster().getLimits().hasReplicas(),
         Duration.ofSeconds(limits.getLostAfterSeconds()),
         limits.getDiskPercentMax() / 100.0);
   }
 
   /**
-   * Changes some, or none.
+   * Changes the given limits, if any, and returns all of them.
    *
-   * @param wanted has only those that are to change
+   * @param wanted only the limits to change
    */
   CompletableFuture<CoordinateReply> handle(Coordinator.Reign reign, BalanceLimits wanted) {
     return coordinator.read(

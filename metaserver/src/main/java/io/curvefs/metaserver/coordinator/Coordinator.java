@@ -25,11 +25,11 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * This server's replica of the coordinator group, if it has one, and what only its leader knows.
- * Thread-safe.
+ * This server's replica of the coordinator group, if it has one, and the in-memory state of its
+ * leader. Thread-safe.
  */
 public final class Coordinator {
-  /** A client that is not heard of for so long is fenced. */
+  /** A client that sends no heartbeat for this long is fenced. */
   public static final Duration LEASE = Duration.ofSeconds(20);
 
   private volatile @Nullable RaftGroup<CoordinatorOutcome> raft;
@@ -37,7 +37,7 @@ public final class Coordinator {
   private final LongSupplier nanoTime;
   private volatile @Nullable Reign reign;
 
-  /** One term of leadership. */
+  /** The in-memory state of one leadership term. */
   record Reign(
       long term,
       SessionLeases leases,
@@ -50,14 +50,16 @@ public final class Coordinator {
   }
 
   /**
-   * @param nanoTime the monotonic clock of what is known of the servers
+   * Creates a coordinator with a custom clock.
+   *
+   * @param nanoTime the monotonic clock for server reports and balancing steps
    */
   Coordinator(WallClock clock, LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
     this.clock = clock;
   }
 
-  /** The group has a replica here from now on. */
+  /** Attaches the local replica of the coordinator group. */
   public void host(RaftGroup<CoordinatorOutcome> group) {
     raft = group;
     group.listen(
@@ -93,7 +95,7 @@ public final class Coordinator {
     return new CoordinatorTables(raft().rows());
   }
 
-  /** Called by who has seen that this server leads. */
+  /** Returns the local replica. The caller must have checked that this server is the leader. */
   RaftGroup<CoordinatorOutcome> raft() {
     return Objects.requireNonNull(raft, "this server has no replica of the coordinator");
   }
@@ -102,7 +104,7 @@ public final class Coordinator {
     return reign;
   }
 
-  /** Sessions that have a lease; 0 while this server does not lead. */
+  /** Returns the number of sessions with a lease; 0 if this server is not the leader. */
   public int sessions() {
     Reign current = reign;
     return current == null ? 0 : current.leases().count();
@@ -117,7 +119,7 @@ public final class Coordinator {
     return clock.idSeconds();
   }
 
-  /** Proposes a change of the tables. */
+  /** Proposes a change to the tables. */
   CompletableFuture<CoordinatorOutcome> propose(Reign current, CoordinatorChange.Builder change) {
     return raft()
         .propose(
@@ -125,13 +127,13 @@ public final class Coordinator {
             current.term());
   }
 
-  /** Proposes a change, and makes an answer of what has come of it. */
+  /** Proposes a change and maps its outcome to a response. */
   <T> CompletableFuture<T> propose(
       Reign current, CoordinatorChange.Builder change, Next<CoordinatorOutcome, T> answer) {
     return propose(current, change).thenApply(stage(answer));
   }
 
-  /** Proposes a change whose answer says nothing but that it is done. */
+  /** Proposes a change whose response is empty on success. */
   CompletableFuture<CoordinateReply> change(
       Reign current,
       CoordinatorChange.Builder change,
@@ -147,7 +149,10 @@ public final class Coordinator {
         });
   }
 
-  /** The tables once everything acknowledged is in them and the cluster is formed. */
+  /**
+   * Returns the tables once they include all acknowledged changes. Fails with BUSY until the
+   * cluster is formed.
+   */
   CompletableFuture<CoordinatorTables> read() {
     return raft()
         .readBarrier()
@@ -160,17 +165,17 @@ public final class Coordinator {
             });
   }
 
-  /** Goes on with the tables of {@link #read()}. */
+  /** Runs an asynchronous step on the tables returned by {@link #read()}. */
   <T> CompletableFuture<T> read(Next<CoordinatorTables, CompletableFuture<T>> next) {
     return read().thenCompose(stage(next));
   }
 
-  /** Answers from the tables of {@link #read()} alone. */
+  /** Computes a response from the tables returned by {@link #read()}. */
   <T> CompletableFuture<T> answer(Next<CoordinatorTables, T> answer) {
     return read().thenApply(stage(answer));
   }
 
-  /** A stage on the way to an answer: what it throws, the answer fails with. */
+  /** A stage in computing a response. An exception that it throws fails the response. */
   @FunctionalInterface
   interface Next<A, T> {
     T after(A before) throws IOException, NotLeaderException;

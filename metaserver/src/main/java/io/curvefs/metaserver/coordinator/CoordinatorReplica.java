@@ -118,7 +118,8 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
   private static CoordinatorOutcome register(
       ServerInfo server, CoordinatorTables tables, WriteSet rows) {
     if (tables.cluster().getRemovedServersList().contains(server.getId())) {
-      return outcome(CoordinatorOutcome.Kind.NOT_FOUND); // its beat came before that
+      // the server was removed after it sent this heartbeat
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
     byte[] key = Keys.server(server.getId());
     byte[] value = server.toByteArray();
@@ -166,7 +167,10 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     return done(id);
   }
 
-  /** Mounts need not know: metaservers hear of it with their beats. */
+  /**
+   * Sets the trash retention period. The routing epoch is unchanged: mounts do not need the value,
+   * and metaservers receive it in heartbeat responses.
+   */
   private static CoordinatorOutcome setTrash(
       SetTrash set, CoordinatorTables tables, WriteSet rows) {
     FileSystem fileSystem = tables.fileSystem(set.getFileSystem());
@@ -184,7 +188,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
     put(rows, fileSystem.toBuilder().setObjectStore(set.getObjectStore()));
-    nextEpoch(tables, rows); // mounts need it
+    nextEpoch(tables, rows); // mounts need the new configuration
     return done(fileSystem.getId());
   }
 
@@ -244,7 +248,10 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     return done(0);
   }
 
-  /** Makes every mount ask for its routing anew; returns the new epoch. */
+  /**
+   * Increments the routing epoch, which makes every mount refresh its routing, and returns the new
+   * epoch.
+   */
   @CanIgnoreReturnValue
   static long nextEpoch(CoordinatorTables tables, WriteSet rows) {
     Cluster cluster = tables.cluster();

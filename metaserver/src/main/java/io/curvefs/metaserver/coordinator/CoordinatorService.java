@@ -34,7 +34,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** What clients, admins and servers ask of the coordinator. Never blocks. Thread-safe. */
+/**
+ * Handles requests to the coordinator from clients, administrators and servers. Non-blocking.
+ * Thread-safe.
+ */
 public final class CoordinatorService {
   private static final int TRASH_SECONDS_MAX = 3653 * 24 * 3600;
 
@@ -51,7 +54,9 @@ public final class CoordinatorService {
   private final Tokens tokens;
 
   /**
-   * @param key that signs tokens; null: the cluster is open
+   * Creates the service.
+   *
+   * @param key supplies the key that signs tokens, or null if authentication is disabled
    */
   public CoordinatorService(
       Coordinator coordinator,
@@ -74,7 +79,7 @@ public final class CoordinatorService {
     this.limits = new ClusterLimits(coordinator);
   }
 
-  /** Answers, when this server leads the coordinator group. */
+  /** Handles a request. Fails unless this server leads the coordinator group. */
   public CompletableFuture<CoordinateReply> handle(CoordinateRequest request) {
     Coordinator.Reign reign = coordinator.reign();
     try {
@@ -143,7 +148,7 @@ public final class CoordinatorService {
     return CoordinateReply.newBuilder().setRouting(routing).build();
   }
 
-  /** The one that is named, or all that the asker's token is for. */
+  /** Returns the named file system or, without a name, all that the caller's token covers. */
   private static List<FileSystem> named(CoordinatorTables tables, ListFsRequest list, Asker asker)
       throws RefusedException {
     return list.getName().isEmpty()
@@ -182,7 +187,7 @@ public final class CoordinatorService {
     return reply.setRouting(tables.routing()).build();
   }
 
-  /** Ten years are more than anybody waits. */
+  /** Validates a trash retention period, which may be at most ten years. */
   static void requireTrash(int seconds) throws RefusedException {
     if (seconds < 0 || seconds > TRASH_SECONDS_MAX) {
       throw new RefusedException(
@@ -226,13 +231,14 @@ public final class CoordinatorService {
       throws RefusedException {
     String name = request.getFileSystem();
     FileSystem fileSystem = tables.requireFileSystem(name);
-    String meant = request.getUuid(); // earlier builds do not say which they mean
+    String meant = request.getUuid(); // older clients send no UUID
     if (!meant.isEmpty() && !meant.equals(fileSystem.getUuid())) {
       throw tables.noSuchFileSystem(name);
     }
     ParkedBucket parked = ParkedBucket.of(fileSystem);
     if (parked != null
-        && parked.reason() == ParkedBucket.Reason.RELEASED) { // a load has one while it loads
+        // a file system being loaded may have a session: the loader's
+        && parked.reason() == ParkedBucket.Reason.RELEASED) {
       throw new RefusedException(Refusal.WRONG_STATE, parked.explain(name));
     }
     OpenSession.Builder open =
@@ -272,7 +278,7 @@ public final class CoordinatorService {
       Coordinator.Reign reign, CoordinatorTables tables, HeartbeatRequest beat, Asker asker)
       throws RefusedException, NotLeaderException {
     boolean live = tables.isLive(beat.getSession());
-    if (!reign.equals(coordinator.reign())) { // another leader may have begun the session
+    if (!reign.equals(coordinator.reign())) { // another leader may have opened the session
       throw new NotLeaderException(null);
     }
     if (!live || !reign.leases().renew(new SessionId(beat.getSession()))) {

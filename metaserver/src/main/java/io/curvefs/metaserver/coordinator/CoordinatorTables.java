@@ -22,7 +22,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** The coordinator's rows, typed. As thread-safe as the view below it. */
+/** Typed access to the coordinator's rows. Thread-safe if the underlying view is. */
 final class CoordinatorTables {
   private static final int ROWS_MAX = 1_000_000;
 
@@ -37,6 +37,8 @@ final class CoordinatorTables {
   }
 
   /**
+   * Returns the cluster row.
+   *
    * @throws IllegalStateException before the cluster is formed
    */
   Cluster cluster() {
@@ -55,20 +57,23 @@ final class CoordinatorTables {
     return view.get(Keys.server(id), ServerInfo.parser());
   }
 
-  /** Whether the id has ever been that of a server, even if it was never heard of. */
+  /** Whether the id has ever belonged to a server, even one that never registered. */
   boolean wasMember(int server) {
     return server(server) != null
         || cluster().getRemovedServersList().contains(server)
         || groups().stream().anyMatch(group -> group.getServersList().contains(server));
   }
 
-  /** Whether the replicas of all metaservers understand {@code Mutation.era}; a lone one does. */
+  /**
+   * Whether all metaservers support {@code Mutation.era}. Always true in a single-server cluster.
+   */
   boolean haveEras() {
     return without(ServerFeatures.ERAS).isEmpty();
   }
 
   /**
-   * Metaservers that may not understand something yet; of a lone one this is the version that runs.
+   * Returns the metaservers that may not support a feature yet. Empty in a single-server cluster,
+   * whose server runs this version.
    *
    * @param feature see {@link ServerFeatures}
    */
@@ -78,7 +83,8 @@ final class CoordinatorTables {
             .flatMap(group -> group.getServersList().stream())
             .collect(Collectors.toCollection(TreeSet::new));
     members.addAll(coordinators());
-    servers().forEach(server -> members.add(server.getId())); // may get a replica at any time
+    // any server may receive a replica at any time
+    servers().forEach(server -> members.add(server.getId()));
     if (members.size() == 1) {
       return Set.of();
     }
@@ -93,7 +99,7 @@ final class CoordinatorTables {
     return all(Keys.groups(), GroupInfo.parser());
   }
 
-  /** Servers with a replica of the coordinator's own group. */
+  /** Returns the servers with a replica of the coordinator group. */
   List<Integer> coordinators() {
     List<Integer> moved = isFormed() ? cluster().getCoordinatorsList() : List.of();
     return moved.isEmpty()
@@ -105,7 +111,7 @@ final class CoordinatorTables {
         : moved;
   }
 
-  /** Servers with a replica of a group; empty: there is no such group. */
+  /** Returns the servers with a replica of a group; empty if there is no such group. */
   List<Integer> membersOf(int group) {
     if (group == 0) {
       return coordinators();
@@ -114,14 +120,14 @@ final class CoordinatorTables {
     return value == null ? List.of() : View.parse(value, GroupInfo.parser()).getServersList();
   }
 
-  /** Groups, the coordinator's too, that have a replica on a server. */
+  /** Returns the groups, including the coordinator, that have a replica on a server. */
   List<Integer> groupsOf(int server) {
     return Stream.concat(Stream.of(0), groups().stream().map(GroupInfo::getId))
         .filter(group -> membersOf(group).contains(server))
         .toList();
   }
 
-  /** The last move of each group of which a replica was ever moved. */
+  /** Returns the latest replica move of each group that has had one. */
   List<ReplicaMove> moves() {
     return all(Keys.replicaMoves(), ReplicaMove.parser());
   }
@@ -217,7 +223,7 @@ final class CoordinatorTables {
     return without(ServerFeatures.SESSION_RECOVERY).isEmpty();
   }
 
-  /** Everything a client or server needs to find the others. */
+  /** Returns the routing information that clients and servers need to locate each other. */
   Routing.Builder routing() {
     Cluster cluster = cluster();
     return Routing.newBuilder()

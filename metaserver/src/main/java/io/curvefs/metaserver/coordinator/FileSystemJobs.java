@@ -39,24 +39,24 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The coordinator's long work: forming the cluster, making and removing file systems, spreading
- * them over a cluster that grows. Every step can be repeated, and what a step has done is in the
- * tables, so a new leader goes on where the old one stopped. All of it runs on one thread.
+ * The coordinator's long-running work: forming the cluster, creating and deleting file systems, and
+ * spreading them over a growing cluster. Every step is idempotent and records its result in the
+ * tables, so a new leader resumes where the old one stopped. All work runs on one thread.
  */
 public final class FileSystemJobs extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(FileSystemJobs.class);
   private static final Duration STEP_MAX = Duration.ofSeconds(20);
 
-  /** Steps of rows that a group drops before the next file system has its turn. */
+  /** Maximum row-deletion batches in a group before yielding to the next file system. */
   private static final int DROPS_PER_TURN = 100;
 
   /**
-   * A file system whose work failed rests so many times as long as that took: a bucket that hangs
-   * gets a small part of the thread's time.
+   * After a failure, a file system is skipped for this multiple of the time that the attempt took,
+   * so that a hanging bucket uses only a small part of the thread's time.
    */
   private static final int REST_FACTOR = 10;
 
-  /** More than groups, so that they can be spread anew later. */
+  /** More partitions than groups, so that they can be redistributed later. */
   private static final int PARTITIONS_MIN = 12;
 
   /** Usable as a directory name, in a URL and in an object key. */
@@ -68,18 +68,20 @@ public final class FileSystemJobs extends Jobs {
   private final BucketAccess buckets;
   private final List<GroupInfo> firstGroups;
 
-  /** Until when, by {@link System#nanoTime}, a file system whose work failed has no turn. */
+  /** The {@link System#nanoTime} until which each file system whose work failed is skipped. */
   private final Map<Integer, Long> restsUntil = new HashMap<>();
 
   /**
-   * Creations under way, by uuid, and changes of buckets, by their requests: who waits for long
-   * asks again and again.
+   * In-flight creations by UUID, and bucket changes by request. Deduplicates the retries of clients
+   * that wait for a long time.
    */
   private final Map<Object, CompletableFuture<CoordinateReply>> underWay =
       new ConcurrentHashMap<>();
 
   /**
-   * @param firstGroups the data groups of a cluster that is yet to be formed
+   * Creates the jobs.
+   *
+   * @param firstGroups the data groups to create if the cluster is not formed yet
    */
   public FileSystemJobs(
       Coordinator coordinator,
@@ -179,7 +181,7 @@ public final class FileSystemJobs extends Jobs {
         drop.setAfter(dropped.getDropped());
       }
     }
-    // A compaction that had begun may have gone on writing until its group dropped the rows.
+    // A running compaction may have written more objects until its group dropped the rows.
     if (!isWithoutObjects(fileSystem)) {
       wake();
       return;
@@ -198,14 +200,16 @@ public final class FileSystemJobs extends Jobs {
     log.info("file system '{}' deleted", fileSystem.getName());
   }
 
-  /** Deletes some of its objects, if it owns any; returns whether none is left. */
+  /**
+   * Deletes a batch of the file system's objects, if it owns any, and returns whether none remain.
+   */
   private boolean isWithoutObjects(FileSystem fileSystem) throws IOException {
     return fileSystem.hasVolumeStorage()
         || ParkedBucket.of(fileSystem) != null
         || buckets.deleteSome(fileSystem);
   }
 
-  /** Makes a file system; completes when it can be mounted. */
+  /** Creates a file system. Completes when it can be mounted. */
   CompletableFuture<CoordinateReply> create(Coordinator.Reign reign, CreateFsRequest request) {
     return once(request.getUuid(), () -> make(reign, request));
   }
@@ -231,7 +235,7 @@ public final class FileSystemJobs extends Jobs {
       if (!existing.getUuid().equals(request.getUuid())) {
         throw nameTaken(request.getName());
       }
-      resume(reign, existing); // asked before, by the same asker
+      resume(reign, existing); // a retry of the same request
       return;
     }
     requireNewUuid(request.getUuid(), tables);
@@ -243,7 +247,8 @@ public final class FileSystemJobs extends Jobs {
     if (wanted.hasVolumeStorage()) {
       FileSystemVolumes.require(
           VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
-    } else if (ParkedBucket.of(wanted) == null) { // who loads it has looked into the bucket
+    } else if (ParkedBucket.of(wanted) == null) {
+      // if detached, the loader has already checked the bucket
       wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
     }
     CoordinatorOutcome outcome =
@@ -263,7 +268,10 @@ public final class FileSystemJobs extends Jobs {
     makePartitions(reign, wanted.toBuilder().setId(outcome.getId()).build());
   }
 
-  /** Two file systems of one prefix would delete each other's objects. */
+  /**
+   * Rejects a duplicate UUID: two file systems with the same object prefix would delete each
+   * other's objects.
+   */
   private static void requireNewUuid(String uuid, CoordinatorTables tables)
       throws RefusedException {
     for (FileSystem other : tables.fileSystems()) {
@@ -276,7 +284,7 @@ public final class FileSystemJobs extends Jobs {
     }
   }
 
-  /** Gives a file system other credentials for its bucket, once they have proved to work. */
+  /** Changes a file system's bucket credentials after verifying that they work. */
   CompletableFuture<CoordinateReply> setKeys(
       Coordinator.Reign reign, SetBucketKeysRequest request) {
     NextObjectStore next =
@@ -292,8 +300,9 @@ public final class FileSystemJobs extends Jobs {
   }
 
   /**
-   * Gives a file system another way to its objects, once they have been seen there. With the text
-   * of a {@link ParkedBucket} it releases them; called by the address of one, it owns them again.
+   * Changes a file system's bucket configuration after verifying that its objects are there. If the
+   * bucket name is the text of a {@link ParkedBucket}, the file system releases its objects. If the
+   * file system is identified by the address of one, it takes ownership of them again.
    */
   CompletableFuture<CoordinateReply> setBucket(Coordinator.Reign reign, SetBucketRequest request) {
     ParkedBucket parked = ParkedBucket.parse(request.getBucket());
@@ -310,14 +319,14 @@ public final class FileSystemJobs extends Jobs {
     return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
   }
 
-  /** Does not ask the bucket, which may be away. */
+  /** Releases a file system's objects without contacting the bucket, which may be unavailable. */
   private void release(Coordinator.Reign reign, String name, ParkedBucket parked)
       throws IOException {
     CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
     FileSystem fileSystem = tables.requireFileSystem(name);
     ObjectStoreConfig store = fileSystem.getObjectStore();
     if (parked.equals(ParkedBucket.of(fileSystem))) {
-      return; // asked before
+      return; // retried request
     }
     requireActive(fileSystem);
     if (!store.getBucket().equals(parked.bucket())) {
@@ -333,7 +342,7 @@ public final class FileSystemJobs extends Jobs {
         log.info("file system '{}' has released its objects", name);
         return;
       }
-      propose(reign, fileSystem, store); // a mount has come in between
+      propose(reign, fileSystem, store); // roll back: a mount opened a session in the meantime
     }
     throw mounted(name, sessions);
   }
@@ -347,6 +356,8 @@ public final class FileSystemJobs extends Jobs {
   }
 
   /**
+   * Resolves a file system by name or address.
+   *
    * @param address a name, or a {@link ParkedBucket#address}
    */
   private static FileSystem addressed(CoordinatorTables tables, String address)
@@ -376,7 +387,7 @@ public final class FileSystemJobs extends Jobs {
     return next.build();
   }
 
-  /** What the bucket is to be; fails when it cannot be used. */
+  /** Computes and verifies a new bucket configuration; fails if it is unusable. */
   @FunctionalInterface
   private interface NextObjectStore {
     ObjectStoreConfig of(FileSystem fileSystem) throws IOException;
@@ -393,7 +404,7 @@ public final class FileSystemJobs extends Jobs {
     }
     ParkedBucket parked = ParkedBucket.of(fileSystem);
     if (parked != null) {
-      requireActive(fileSystem); // else the rest of its deletion would take the objects
+      requireActive(fileSystem); // otherwise its ongoing deletion would delete the objects
       if (address.equals(fileSystem.getName())) {
         throw new RefusedException(Refusal.WRONG_STATE, parked.explain(address));
       }
@@ -453,10 +464,10 @@ public final class FileSystemJobs extends Jobs {
   }
 
   /**
-   * Begins to remove a file system; what it holds goes in the background, but for objects that it
-   * does not own.
+   * Starts deleting a file system. Its contents are deleted in the background, except objects that
+   * it does not own.
    *
-   * @param name or a {@link ParkedBucket#address}
+   * @param name a name, or a {@link ParkedBucket#address}
    */
   CompletableFuture<CoordinateReply> delete(Coordinator.Reign reign, String name) {
     return onThread(() -> beginDelete(reign, name));
@@ -497,7 +508,7 @@ public final class FileSystemJobs extends Jobs {
             .formatted(name, String.join(", ", where), Coordinator.LEASE.toSeconds()));
   }
 
-  /** Asked for again while it goes on, it is done once. */
+  /** Runs a job, or joins the one already in flight under the same key. */
   private CompletableFuture<CoordinateReply> once(Object key, Steps.Work job) {
     Answer done =
         () -> {

@@ -28,14 +28,14 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What is asked about volumes and their block groups. The coordinator never opens a volume. Never
- * blocks. Thread-safe.
+ * Handles requests about volumes and their block groups. The coordinator never opens a volume.
+ * Non-blocking. Thread-safe.
  */
 record FileSystemVolumes(Coordinator coordinator) {
-  /** Rows that one answer is made of. */
+  /** Maximum number of rows scanned for one response. */
   static final int LISTED_MAX = 1 << 16;
 
-  /** Throws what {@link VolumeRules} say, when they say something. */
+  /** Throws if {@link VolumeRules} reported a problem. */
   static void require(@Nullable String problem) throws RefusedException {
     if (problem != null) {
       throw new RefusedException(Refusal.BAD_VOLUME, problem);
@@ -57,8 +57,8 @@ record FileSystemVolumes(Coordinator coordinator) {
   }
 
   /**
-   * Gives block groups to a raft group. When there are none to give, it is not even proposed: a
-   * file system that is full asks often.
+   * Assigns block groups to a Raft group. Nothing is proposed if none are available, because a full
+   * file system sends this request often.
    */
   CompletableFuture<CoordinateReply> assign(Coordinator.Reign reign, AssignBlockGroups ask) {
     return coordinator.read(
@@ -147,7 +147,7 @@ record FileSystemVolumes(Coordinator coordinator) {
                 BlockGroup.newBuilder()
                     .setAddress(address)
                     .setBlocks(
-                        volume == null // the last one of a volume grows with it
+                        volume == null // a volume's last block group grows with the volume
                             ? assigned.getBlocks()
                             : VolumeRules.groupBlocks(volume, VolumeRules.groupOf(address)))
                     .setPoolSet(volume == null ? "" : volume.getPoolSet())

@@ -21,15 +21,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What a cluster gets that has more metaservers than at first: raft groups for them, and in each
- * group a partition of every file system, so that new directories lie there too. Interrupted, the
- * next leader goes on from the tables. For one thread.
+ * Expands a cluster that has gained metaservers: creates Raft groups for them, and a partition of
+ * every file system in each group, so that new directories are placed there too. If interrupted,
+ * the next leader resumes from the tables. Not thread-safe.
  */
 record Growth(Coordinator coordinator, Steps steps) {
   private static final Logger log = LoggerFactory.getLogger(Growth.class);
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
-  /** Forms some of the groups that are missing. */
+  /** Creates some of the missing groups. */
   void formGroups(Coordinator.Reign reign) throws IOException {
     CoordinatorTables tables = coordinator.tables();
     if (!mayGrow(reign, tables)) {
@@ -61,7 +61,10 @@ record Growth(Coordinator coordinator, Steps steps) {
             .allMatch(server -> server.getFeatures() >= ServerFeatures.CARE);
   }
 
-  /** Gives a file system partitions in groups where it has none, or has directories born there. */
+  /**
+   * Adds partitions of a file system to groups that have none, or opens added partitions for new
+   * directories.
+   */
   void spread(Coordinator.Reign reign, FileSystem fileSystem) throws IOException {
     if (!addPartitions(reign, fileSystem) && fileSystem.getOpenPartitions() != 0) {
       openPartitions(reign, fileSystem);
@@ -90,7 +93,7 @@ record Growth(Coordinator coordinator, Steps steps) {
         AddPartitions.newBuilder().setFileSystem(fileSystem.getId()).setFirst(first);
     for (int group : missing) {
       if (!led.contains(new GroupId(group))) {
-        break; // none is passed over: whoever goes on gives each group the same number
+        break; // skip no group, so that a retry assigns each group the same partition number
       }
       steps.createPartition(group, fileSystem.getId(), first + add.getGroupsCount(), ANSWER_MAX);
       add.addGroups(group);
@@ -107,8 +110,9 @@ record Growth(Coordinator coordinator, Steps steps) {
   }
 
   /**
-   * A mount of an earlier version finds nothing in a partition of which it has not heard, and who
-   * asks such a metaserver has to wait.
+   * Opens added partitions once all mounts and metaservers know of them. An older mount finds
+   * nothing in a partition that it does not know, and requests to a metaserver that does not know
+   * it would block.
    */
   private void openPartitions(Coordinator.Reign reign, FileSystem fileSystem) throws IOException {
     List<SessionId> sessions =

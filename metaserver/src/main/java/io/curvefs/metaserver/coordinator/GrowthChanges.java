@@ -9,7 +9,7 @@ import io.curvefs.proto.FormGroups;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.OpenPartitions;
 
-/** What entries do to raft groups and partitions that are added. Deterministic, stateless. */
+/** Applies the log entries that add Raft groups and partitions. Deterministic and stateless. */
 final class GrowthChanges {
   private GrowthChanges() {}
 
@@ -34,7 +34,7 @@ final class GrowthChanges {
     if (fileSystem == null || fileSystem.getState() != FileSystem.State.ACTIVE) {
       return CoordinatorReplica.outcome(CoordinatorOutcome.Kind.WRONG_STATE);
     }
-    if (fileSystem.getPartitionGroupsCount() == add.getFirst()) { // else it was asked before
+    if (fileSystem.getPartitionGroupsCount() == add.getFirst()) { // otherwise this is a retry
       int open = fileSystem.getOpenPartitions();
       CoordinatorReplica.put(
           rows,
@@ -46,7 +46,10 @@ final class GrowthChanges {
     return CoordinatorReplica.done(fileSystem.getId());
   }
 
-  /** Mounts need not know: metaservers hear of it with their beats. */
+  /**
+   * Opens added partitions for new directories. The routing epoch is unchanged: mounts do not need
+   * this, and metaservers receive it in heartbeat responses.
+   */
   static CoordinatorOutcome open(OpenPartitions open, CoordinatorTables tables, WriteSet rows) {
     FileSystem fileSystem = tables.fileSystem(open.getFileSystem());
     if (fileSystem != null && fileSystem.getPartitionGroupsCount() == open.getPartitions()) {

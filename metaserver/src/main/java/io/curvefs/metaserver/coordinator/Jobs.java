@@ -5,12 +5,12 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
-/** Long work of the coordinator, taken up each second on a thread of its own. */
+/** Long-running coordinator work that runs every second on a dedicated thread. */
 abstract class Jobs implements AutoCloseable {
-  /** Closed with this. */
+  /** Shut down when this object is closed. */
   final ScheduledExecutorService thread;
 
-  /** Whether a tick is queued besides those at fixed times. */
+  /** Whether an extra tick is queued in addition to the periodic ones. */
   private final AtomicBoolean woken = new AtomicBoolean();
 
   Jobs(ScheduledExecutorService thread) {
@@ -22,15 +22,15 @@ abstract class Jobs implements AutoCloseable {
   }
 
   /**
-   * There may be work: do not wait for the next tick. One is enough, however many ask: requests
-   * have their turn on the same thread.
+   * Schedules an immediate tick. Concurrent calls queue only one, so that requests on the same
+   * thread are not starved.
    */
   final void wake() {
     if (!woken.getAndSet(true)) {
       try {
         thread.execute(this::tick);
       } catch (RejectedExecutionException e) {
-        // the server ends: the next leader goes on
+        // the server is shutting down; the next leader continues
       }
     }
   }
@@ -40,7 +40,7 @@ abstract class Jobs implements AutoCloseable {
     work();
   }
 
-  /** Does what there is to do now. */
+  /** Performs the work that is currently due. */
   abstract void work();
 
   @Override

@@ -26,8 +26,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
 /**
- * Metaservers that are to go: the policy moves their replicas elsewhere, and then the cluster
- * forgets them. Thread-safe.
+ * Drains metaservers: the balancing policy moves their replicas elsewhere, and they are then
+ * removed from the cluster. Thread-safe.
  */
 public final class LeavingServers {
   private static final Duration REMOVE_MAX = Duration.ofSeconds(20);
@@ -42,7 +42,9 @@ public final class LeavingServers {
     this.membership = new Membership(coordinator);
   }
 
-  /** A picture in which nothing is changed but what concerns such servers. */
+  /**
+   * Returns a cluster state in which only groups with a replica on a leaving server may be changed.
+   */
   static ClusterPicture only(ClusterPicture picture) {
     Set<ServerId> leaving =
         picture.servers().stream()
@@ -56,7 +58,7 @@ public final class LeavingServers {
     return picture.with(resting);
   }
 
-  /** Forgets those that have nothing any more. */
+  /** Removes the leaving servers that have no replicas left. */
   void forgetEmpty(Coordinator.Reign reign, CoordinatorTables tables) throws IOException {
     for (int server : tables.cluster().getLeavingServersList()) {
       if (replicas(tables, server) == 0) {
@@ -67,7 +69,7 @@ public final class LeavingServers {
     }
   }
 
-  /** Groups that have a replica on a server, or are getting one there. */
+  /** Counts the groups that have, or are adding, a replica on a server. */
   private static long replicas(CoordinatorTables tables, int server) {
     Set<Integer> groups = new HashSet<>(tables.groupsOf(server));
     tables.runningMoves().stream()
@@ -129,7 +131,7 @@ public final class LeavingServers {
             Refusal.WRONG_STATE, problem + ": start another metaserver with --join first");
   }
 
-  /** Why its replicas cannot go; empty: they can. */
+  /** Returns why the server's replicas cannot be moved, or an empty string if they can. */
   private static String homeless(ClusterPicture picture, Limits limits, int id) {
     List<GroupId> groups = Balancer.withoutHome(picture, limits, new ServerId(id));
     return groups.isEmpty()

@@ -7,19 +7,23 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 
 /**
- * When file systems last lost a mount that did not say good-bye: it may still write to their
- * volumes, by what it knew when its lease ended. Of one term. Thread-safe.
+ * Records when each file system last lost a mount that did not close its session. Such a mount may
+ * still write to the volumes with the block mappings it had when its lease expired. Valid for one
+ * leadership term. Thread-safe.
  */
 final class LostMounts {
-  /** On top of the quarantine, as where blocks rest: clocks go at different speeds. */
+  /** Added to the quarantine period to allow for clock drift, as for freed blocks. */
   private static final Duration MARGIN = Duration.ofSeconds(5);
 
   private final LongSupplier nanoTime;
   private final Map<Integer, Long> lost = new ConcurrentHashMap<>();
 
   /**
+   * Creates the record for a new term.
+   *
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
-   * @param fileSystems that there were before this term: they may have lost one just before it
+   * @param fileSystems the file systems that existed before this term, each of which may have just
+   *     lost a mount
    */
   LostMounts(LongSupplier nanoTime, Collection<Integer> fileSystems) {
     this.nanoTime = nanoTime;
@@ -30,7 +34,7 @@ final class LostMounts {
     lost.put(fileSystem, nanoTime.getAsLong());
   }
 
-  /** For how long something may still arrive at the volumes. */
+  /** Returns how much longer writes from a lost mount may reach the volumes. */
   Duration mayWriteFor(int fileSystem, Duration quarantine) {
     Long at = lost.get(fileSystem);
     if (at == null) {

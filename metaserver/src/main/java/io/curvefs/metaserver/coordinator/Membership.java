@@ -13,7 +13,7 @@ import io.curvefs.rpc.LeaderClient;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
-/** Which servers the cluster has. Thread-safe. */
+/** Handles metaservers joining and leaving the cluster. Thread-safe. */
 record Membership(Coordinator coordinator) {
   CompletableFuture<CoordinateReply> join(Coordinator.Reign reign, JoinServer join) {
     return change(reign, CoordinatorChange.newBuilder().setJoinServer(join), join.getServer());
@@ -43,7 +43,7 @@ record Membership(Coordinator coordinator) {
         .setRegisterServer(RegisterServer.newBuilder().setServer(server));
   }
 
-  /** Refuses what needs a feature while some server lacks it. */
+  /** Rejects an operation that needs a feature which some server lacks. */
   static void requireAll(CoordinatorTables tables, int feature, String what)
       throws RefusedException {
     String older = older(tables, feature);
@@ -54,7 +54,7 @@ record Membership(Coordinator coordinator) {
     }
   }
 
-  /** Servers that do not understand a feature, for a person; empty: none. */
+  /** Returns a human-readable list of the servers that lack a feature; empty if there are none. */
   static String older(CoordinatorTables tables, int feature) {
     return tables.servers().stream()
         .filter(server -> server.getFeatures() < feature)
@@ -98,7 +98,7 @@ record Membership(Coordinator coordinator) {
     };
   }
 
-  /** Refuses a server that may not go on, although it has been of this cluster. */
+  /** Rejects a server whose data directory is from this cluster but that is no longer a member. */
   static void requireMember(CoordinatorTables tables, ServerInfo server) throws RefusedException {
     ServerInfo known = tables.server(server.getId());
     boolean isRemoved = tables.cluster().getRemovedServersList().contains(server.getId());

@@ -13,7 +13,7 @@ import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** What entries do to the table of servers. Deterministic, stateless. */
+/** Applies the log entries that change the server table. Deterministic and stateless. */
 final class MembershipChanges {
   private MembershipChanges() {}
 
@@ -29,7 +29,7 @@ final class MembershipChanges {
     return CoordinatorReplica.done(id);
   }
 
-  /** Whether both are of one data directory. */
+  /** Whether both records refer to the same data directory. */
   static boolean isSame(ServerInfo known, ServerInfo server) {
     return known.getDirectory().equals(server.getDirectory());
   }

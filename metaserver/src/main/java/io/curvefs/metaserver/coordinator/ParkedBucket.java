@@ -8,36 +8,36 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The bucket of a file system that does not own its objects: another may, in another cluster. It is
- * stored in place of the bucket's name, as {@code REASON-TOKEN:BUCKET}. No version of CurveFS opens
- * a bucket of such a name, so none mounts the file system or deletes one of its objects; a field of
- * its own would be passed over by earlier ones.
+ * Marks the bucket of a file system that does not own its objects; a file system in another cluster
+ * may own them. Stored in place of the bucket name, as {@code REASON-TOKEN:BUCKET}. No version of
+ * CurveFS can open a bucket with such a name, so none mounts the file system or deletes its
+ * objects, whereas older versions would ignore a separate field.
  *
- * @param token tells this time from all others: 16 hex digits
- * @param bucket its real name
+ * @param token 16 hex digits that distinguish this detachment from all others
+ * @param bucket the real bucket name
  */
 public record ParkedBucket(Reason reason, String token, String bucket) {
   private static final Pattern TEXT = Pattern.compile("(released|loading)-([0-9a-f]{16}):(.+)");
 
-  /** No name of a file system has it. */
+  /** A separator that cannot occur in a file system name. */
   private static final char BEFORE_TOKEN = ':';
 
-  /** Why the objects are not its own. */
+  /** Why the file system does not own the objects. */
   public enum Reason {
-    /** It has given them up. */
+    /** The file system has released them. */
     RELEASED,
-    /** It does not have all of its files yet. */
+    /** The file system's metadata is still being loaded. */
     LOADING
   }
 
-  /** With a new token. */
+  /** Creates an instance with a new random token. */
   public static ParkedBucket draw(Reason reason, String bucket) {
     UUID random = UUID.randomUUID();
     long token = random.getMostSignificantBits() ^ random.getLeastSignificantBits();
     return new ParkedBucket(reason, "%016x".formatted(token), bucket);
   }
 
-  /** Null: it owns its objects, or has volumes. */
+  /** Returns the file system's marker, or null if it owns its objects or uses volumes. */
   public static @Nullable ParkedBucket of(FileSystem fileSystem) {
     return parse(fileSystem.getObjectStore().getBucket());
   }
@@ -50,26 +50,26 @@ public record ParkedBucket(Reason reason, String token, String bucket) {
         : null;
   }
 
-  /** As it is stored. */
+  /** Returns the stored form. */
   public String text() {
     return reason.name().toLowerCase(Locale.ROOT) + "-" + token + ":" + bucket;
   }
 
   /**
-   * What requests call the file system that are to be carried out only while it is parked so: those
-   * that delete it without its objects, or make it their owner.
+   * Returns the name to use in requests that may be executed only while this marker is in place:
+   * deleting the file system without its objects, or making it their owner.
    */
   public String address(String fileSystem) {
     return fileSystem + BEFORE_TOKEN + token;
   }
 
-  /** The name in an {@link #address}; a plain name as it is. */
+  /** Extracts the file system name from an {@link #address}; returns a plain name unchanged. */
   static String nameIn(String address) {
     int end = address.indexOf(BEFORE_TOKEN);
     return end < 0 ? address : address.substring(0, end);
   }
 
-  /** What somebody is told who takes the file system for a usable one. */
+  /** Returns the error message for an attempt to use the file system. */
   public String explain(String fileSystem) {
     return switch (reason) {
       case RELEASED ->

@@ -10,12 +10,14 @@ import io.curvefs.proto.Grant;
 import io.curvefs.proto.Session;
 import org.jspecify.annotations.Nullable;
 
-/** What a token that is not an admin's may ask of the coordinator. Pure. */
+/** Decides which coordinator requests a non-admin token may make. Has no side effects. */
 final class Permits {
   private Permits() {}
 
   /**
-   * @throws RefusedException saying what the token is for
+   * Checks that the caller's token permits a request.
+   *
+   * @throws RefusedException with a message that states the token's scope
    */
   static void require(CoordinateRequest request, CoordinatorTables tables) throws RefusedException {
     Grant grant = request.getAsker().getGrant();
@@ -67,9 +69,10 @@ final class Permits {
   }
 
   /**
-   * Not a later file system of the same name.
+   * Whether the token covers the named file system. A later file system with the same name is not
+   * covered.
    *
-   * @param name empty: none, or those that the token covers
+   * @param name the name; empty for no file system, or for all that the token covers
    */
   private static boolean covers(Grant grant, String name, CoordinatorTables tables) {
     if (grant.getFileSystem() == 0 || name.isEmpty()) {
@@ -81,7 +84,9 @@ final class Permits {
   }
 
   /**
-   * @param session null: it has ended, as the asker will hear
+   * Whether the token may use a session.
+   *
+   * @param session the session, or null if it has ended, which the request itself then reports
    */
   private static boolean mayUse(Grant grant, @Nullable Session session) {
     return session == null || Grants.mayUse(grant, session.getFileSystem(), session.getReadOnly());

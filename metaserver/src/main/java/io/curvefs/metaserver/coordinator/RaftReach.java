@@ -3,9 +3,9 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.proto.ServerInfo;
 import org.jspecify.annotations.Nullable;
 
-/** Tries whether raft groups can reach a metaserver. Waits for it, some seconds at most. */
+/** Probes whether a metaserver's Raft port is reachable. Blocks for at most a few seconds. */
 @FunctionalInterface
 public interface RaftReach {
-  /** Why not, for a person; null: they can. */
+  /** Returns a human-readable reason why the server is unreachable, or null if it is reachable. */
   @Nullable String problem(ServerInfo server);
 }

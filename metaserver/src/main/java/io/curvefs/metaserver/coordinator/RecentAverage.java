@@ -2,11 +2,9 @@ package io.curvefs.metaserver.coordinator;
 
 import java.time.Duration;
 
-/**
- * How often something happens in a second, where what is long ago counts little. For one thread.
- */
+/** An exponentially weighted moving average of events per second. Not thread-safe. */
 final class RecentAverage {
-  /** What is so old counts 1/e. */
+  /** The decay time constant: a sample of this age has weight 1/e. */
   private static final long MEMORY_NANOS = Duration.ofMinutes(2).toNanos();
 
   private double events;
@@ -14,9 +12,11 @@ final class RecentAverage {
   private long last;
 
   /**
-   * @param more events that are new
-   * @param during nanoseconds that are new
-   * @param now by the monotonic clock
+   * Adds a sample.
+   *
+   * @param more the number of new events
+   * @param during the sample's duration in nanoseconds
+   * @param now the current time on the monotonic clock
    */
   void add(long more, long during, long now) {
     double left = nanos == 0 ? 1 : Math.exp((double) (last - now) / MEMORY_NANOS);
@@ -25,7 +25,7 @@ final class RecentAverage {
     last = now;
   }
 
-  /** 0: it has not been watched yet. */
+  /** Returns the rate, or 0 if there is no sample yet. */
   double perSecond() {
     return nanos == 0 ? 0 : events * Duration.ofSeconds(1).toNanos() / nanos;
   }

@@ -13,7 +13,10 @@ import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What entries do to the moves of replicas, and to where groups are. Deterministic, stateless. */
+/**
+ * Applies the log entries that begin and end replica moves and update group membership.
+ * Deterministic and stateless.
+ */
 final class ReplicaMoveChanges {
   private ReplicaMoveChanges() {}
 
@@ -52,7 +55,7 @@ final class ReplicaMoveChanges {
             && !members.contains(begin.getRemove()));
   }
 
-  /** Why a move cannot begin, for a person; null: it can. */
+  /** Returns a user-facing reason why the move cannot begin, or null if it can. */
   private static @Nullable String problem(
       BeginMove begin, List<Integer> members, CoordinatorTables tables) {
     int add = begin.getAdd();
@@ -101,7 +104,7 @@ final class ReplicaMoveChanges {
     return String.join(", ", servers.stream().map(String::valueOf).toList());
   }
 
-  /** Repeated, or late, it changes nothing. */
+  /** Ends a move. A duplicate or stale entry has no effect. */
   static CoordinatorOutcome end(
       EndMove end, Timestamp time, CoordinatorTables tables, WriteSet rows) {
     int group = end.getGroup();
@@ -135,7 +138,10 @@ final class ReplicaMoveChanges {
     return CoordinatorReplica.done(group);
   }
 
-  /** Notes where group 0 is, before it is elsewhere than the others. */
+  /**
+   * Records the members of group 0 explicitly, before they can diverge from those of the other
+   * groups.
+   */
   static void keepCoordinators(CoordinatorTables tables, WriteSet rows) {
     if (tables.cluster().getCoordinatorsCount() == 0) {
       setCoordinators(tables.coordinators(), tables, rows);

@@ -35,17 +35,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Moves replicas of raft groups between metaservers. A move is a row: who leads the coordinator has
- * the group's leader change the members, again and again until it says that they are as wanted, and
- * then the routing follows. The servers themselves make and remove replicas as they hear of it. A
- * next leader goes on from the rows. All of it runs on one thread.
+ * Moves Raft group replicas between metaservers. Each move is stored as a row. The coordinator's
+ * leader retries the membership change on the group's leader until that leader reports the desired
+ * members, and then updates the routing. Servers create and remove their own replicas when they
+ * learn of the move. A new coordinator leader resumes from the rows. All work runs on one thread.
  */
 public final class ReplicaMoves extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(ReplicaMoves.class);
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
   private static final Duration PROPOSAL_MAX = Duration.ofSeconds(20);
 
-  /** A group that has not been seen changing for so long keeps the members that it has. */
+  /**
+   * If a move shows no progress for this long, it is abandoned and the group keeps its current
+   * members.
+   */
   static final Duration STANDSTILL_MAX = Duration.ofMinutes(2);
 
   private final Coordinator coordinator;
@@ -53,13 +56,13 @@ public final class ReplicaMoves extends Jobs {
   private final RaftReach reach;
   private final LongSupplier nanoTime;
 
-  /** By epoch of the move. */
+  /** Progress of each running move, keyed by the move's epoch. */
   private final Map<Long, Course> courses = new ConcurrentHashMap<>();
 
-  /** Who waits for the end of a move, by its epoch. */
+  /** Futures of callers waiting for a move to end, keyed by the move's epoch. */
   private final Map<Long, CompletableFuture<ReplicaMove>> waiting = new ConcurrentHashMap<>();
 
-  /** What this leader has seen of a move. */
+  /** A move's progress as observed by this leader. */
   private static final class Course {
     private long movedAt;
     private @Nullable CompletableFuture<SteerReply> answer;
@@ -71,6 +74,8 @@ public final class ReplicaMoves extends Jobs {
   }
 
   /**
+   * Creates the job.
+   *
    * @param nanoTime the monotonic clock
    */
   public ReplicaMoves(
@@ -86,7 +91,7 @@ public final class ReplicaMoves extends Jobs {
     this.nanoTime = nanoTime;
   }
 
-  /** Begins a move, or tells how one is. */
+  /** Begins a move, or returns the status of an existing one. */
   CompletableFuture<CoordinateReply> handle(Coordinator.Reign reign, MoveReplicaRequest request) {
     CompletableFuture<ReplicaMove> move =
         request.getEpoch() == 0
@@ -99,10 +104,12 @@ public final class ReplicaMoves extends Jobs {
     ReplicaMove last = tables.move(request.getGroup());
     return last != null && last.getEpoch() == request.getEpoch()
         ? last
-        : ReplicaMove.getDefaultInstance(); // another one has come after it
+        : ReplicaMove.getDefaultInstance(); // superseded by a later move
   }
 
-  /** The move, with the reason why it makes no progress if it is running and stalled. */
+  /**
+   * Returns the move, including the reason for the stall if it is running but makes no progress.
+   */
   ReplicaMove told(ReplicaMove move) {
     Course course = courses.get(move.getEpoch());
     return move.getState() == ReplicaMove.State.RUNNING && course != null
@@ -113,11 +120,11 @@ public final class ReplicaMoves extends Jobs {
   /**
    * Begins to move a replica.
    *
-   * @param from server; 0: none, the group gets one replica more
-   * @param to server; 0: none, the group gets one replica less
-   * @param reason for people
-   * @return completes when it is sure that the move will be finished or undone. Fails with
-   *     WRONG_STATE when it cannot be begun
+   * @param from the source server, or 0 to only add a replica
+   * @param to the destination server, or 0 to only remove a replica
+   * @param reason a user-facing explanation
+   * @return a future that completes once the move is guaranteed to be finished or rolled back, and
+   *     fails with WRONG_STATE if the move cannot begin
    */
   CompletableFuture<ReplicaMove> begin(
       Coordinator.Reign reign, int group, int from, int to, String reason) {
@@ -144,8 +151,8 @@ public final class ReplicaMoves extends Jobs {
   }
 
   /**
-   * Completes when a move that has begun is done. Fails, saying why, when it was undone, or when
-   * this server does not lead the coordinator any more.
+   * Returns a future that completes when a started move is done. It fails with the reason if the
+   * move was rolled back or this server no longer leads the coordinator.
    */
   CompletableFuture<ReplicaMove> end(ReplicaMove move) {
     CompletableFuture<ReplicaMove> end =
@@ -154,7 +161,10 @@ public final class ReplicaMoves extends Jobs {
     return end;
   }
 
-  /** The rows tell: an answer to the entry that ended a move may have been lost. */
+  /**
+   * Completes the waiters of ended moves. Uses the rows, because the response to the entry that
+   * ended a move may have been lost.
+   */
   private void tellEnds(CoordinatorTables tables) {
     Map<Long, ReplicaMove> moves =
         tables.moves().stream().collect(Collectors.toMap(ReplicaMove::getEpoch, move -> move));
@@ -166,7 +176,7 @@ public final class ReplicaMoves extends Jobs {
           }
           waiting.remove(epoch);
           if (move == null
-              || move.getState() == ReplicaMove.State.DONE) { // else others came after it
+              || move.getState() == ReplicaMove.State.DONE) { // null if superseded by later moves
             end.complete(move == null ? ReplicaMove.getDefaultInstance() : move);
           } else {
             end.completeExceptionally(new RefusedException(Refusal.WRONG_STATE, move.getProblem()));
@@ -181,7 +191,7 @@ public final class ReplicaMoves extends Jobs {
     waiting.clear();
   }
 
-  /** The same for the policy. */
+  /** Converts a move to the equivalent step of the balancing policy. */
   static Step step(ReplicaMove move) {
     GroupId group = new GroupId(move.getGroup());
     if (move.getRemove() == 0) {
@@ -224,14 +234,14 @@ public final class ReplicaMoves extends Jobs {
         && !reign.reports().hasReplica(move.getAdd(), move.getGroup())) {
       course.answer = null;
       course.problem = "metaserver " + move.getAdd() + " has not created the new replica yet";
-      return; // raft would wait longer than that takes
+      return; // otherwise Raft would back off for longer than creating the replica takes
     }
     CoordinatorTables tables = coordinator.tables();
     ChangeMembers.Builder change = ChangeMembers.newBuilder().setLook(isLate);
     ServerInfo added = tables.server(move.getAdd());
     if (added != null) {
       String problem = isLate ? null : reach.problem(added);
-      if (problem != null) { // the group's leader would hold up its requests while it tries
+      if (problem != null) { // the group's leader would delay its requests while trying to connect
         course.answer = null;
         course.problem = problem;
         return;
@@ -251,7 +261,7 @@ public final class ReplicaMoves extends Jobs {
   }
 
   /**
-   * Draws the consequence of the last answer.
+   * Acts on the latest response from the group's leader.
    *
    * @return whether the move has ended
    */
@@ -261,7 +271,7 @@ public final class ReplicaMoves extends Jobs {
     try {
       reply = Steps.await(Objects.requireNonNull(course.answer), Deadline.in(ANSWER_MAX));
     } catch (RefusedException e) {
-      if (e.refusal() == Refusal.BUSY) { // it is at it
+      if (e.refusal() == Refusal.BUSY) { // the membership change is in progress
         course.movedAt = nanoTime.getAsLong();
         course.problem = "";
       } else {
@@ -274,7 +284,8 @@ public final class ReplicaMoves extends Jobs {
       end(reign, move, "");
       return true;
     }
-    if (isIn && move.getAdd() != 0) { // half of it is done, and has to be followed by the other
+    // the new replica has been added, so the old one must be removed too
+    if (isIn && move.getAdd() != 0) {
       course.movedAt = nanoTime.getAsLong();
     } else if (isLate && reply.getLooked()) {
       end(

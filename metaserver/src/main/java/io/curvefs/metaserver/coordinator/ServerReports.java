@@ -22,16 +22,19 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the metaservers last said of themselves and their groups with their beats. Of one term,
- * approximate. Thread-safe.
+ * The latest server and group status from each metaserver's heartbeats. Approximate, and valid for
+ * one term. Thread-safe.
  */
 final class ServerReports {
   private static final int COORDINATOR = 0;
 
-  /** Whoever said longer ago that it leads a group may be gone. */
+  /** A leadership claim older than this is ignored, because the server may be down. */
   private static final Duration LEAD_MAX = Duration.ofSeconds(5);
 
-  /** Entries of a group that a member may lack of those that its leader had a beat ago. */
+  /**
+   * Maximum number of log entries by which a member may lag the index in its leader's previous
+   * heartbeat.
+   */
   private static final long BEHIND_MAX = 10_000;
 
   private final LongSupplier nanoTime;
@@ -47,10 +50,10 @@ final class ServerReports {
   private final Map<Integer, RecentAverage> operations = new HashMap<>();
 
   /**
-   * A beat.
+   * One received heartbeat.
    *
-   * @param groups the server's replicas
-   * @param before what it said of them the time before
+   * @param groups the status of the server's replicas
+   * @param before their status in the previous heartbeat
    */
   private record Report(
       long at,
@@ -59,6 +62,8 @@ final class ServerReports {
       Map<Integer, GroupLoad> before) {}
 
   /**
+   * Creates an empty set of reports.
+   *
    * @param nanoTime the monotonic clock
    */
   ServerReports(LongSupplier nanoTime) {
@@ -83,7 +88,7 @@ final class ServerReports {
         operations
             .computeIfAbsent(group, absent -> new RecentAverage())
             .add(
-                more >= 0 ? more : load.getRequests(), // it was started anew
+                more >= 0 ? more : load.getRequests(), // a restart has reset the counter
                 load.getLeader() ? now - last.at : 0,
                 now);
       }
@@ -91,23 +96,26 @@ final class ServerReports {
     reports.put(server, new Report(now, beat, groups, last == null ? Map.of() : last.groups));
   }
 
-  /** Whether each of them has reported. */
+  /** Returns whether every given server has reported. */
   synchronized boolean areOfAll(List<ServerInfo> servers) {
     return reports.keySet().containsAll(servers.stream().map(ServerInfo::getId).toList());
   }
 
-  /** Whether a server has reported. */
+  /** Returns whether the server has reported. */
   synchronized boolean areOf(ServerId server) {
     return reports.containsKey(server.value());
   }
 
-  /** Whether a server has last said that it has a replica of a group. */
+  /** Returns whether the server's latest report lists a replica of the group. */
   synchronized boolean hasReplica(int server, int group) {
     Report report = reports.get(server);
     return report != null && report.groups.containsKey(group);
   }
 
-  /** Whether all that have been heard of lately have the routing of an epoch, or a later one. */
+  /**
+   * Returns whether all servers that reported recently have the routing of the given epoch or a
+   * later one.
+   */
   synchronized boolean haveHeard(long epoch) {
     long now = nanoTime.getAsLong();
     return reports.values().stream()
@@ -115,18 +123,18 @@ final class ServerReports {
         .allMatch(report -> report.beat.getRoutingEpoch() >= epoch);
   }
 
-  /** For how long this server has been told. */
+  /** Returns how long this server has been collecting reports. */
   Duration since() {
     return Duration.ofNanos(nanoTime.getAsLong() - begun);
   }
 
-  /** What the leaders of the groups last said. */
+  /** Returns the latest load reported by each group's leader. */
   synchronized Collection<GroupLoad> loads() {
     return List.copyOf(loads.values());
   }
 
   /**
-   * The cluster as the policy sees it.
+   * Builds the balancing policy's view of the cluster.
    *
    * @param underWay see {@link ClusterPicture#underWay}
    */
@@ -140,7 +148,8 @@ final class ServerReports {
     }
     members.put(COORDINATOR, tables.coordinators());
     everybody.addAll(tables.coordinators());
-    if (tables.without(ServerFeatures.MOVES).isEmpty()) { // who has nothing can get something
+    // servers without replicas can be move destinations too
+    if (tables.without(ServerFeatures.MOVES).isEmpty()) {
       tables.servers().forEach(server -> everybody.add(server.getId()));
     }
     return new ClusterPicture(
@@ -193,7 +202,7 @@ final class ServerReports {
             average == null ? 0 : average.perSecond(), load.getInodes(), load.getDiskBytes()));
   }
 
-  /** The one of the newest term among those that say they lead. */
+  /** Returns the member with the highest term among those that claim leadership. */
   private synchronized @Nullable Integer leader(int group, List<Integer> members, long now) {
     Integer leader = null;
     long newest = 0;

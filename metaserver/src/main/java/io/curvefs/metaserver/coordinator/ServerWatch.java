@@ -12,8 +12,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells the log of the coordinator's leader when a metaserver is lost and when it returns, once
- * each. What it has told outlasts a term, so that a leader elected again does not say it again.
+ * Logs once on the coordinator's leader when a metaserver goes down, and once when it comes back.
+ * The state outlives a term, so a re-elected leader does not repeat the messages.
  */
 public final class ServerWatch extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(ServerWatch.class);
@@ -24,7 +24,7 @@ public final class ServerWatch extends Jobs {
   private final Consumer<String> lost;
   private final Consumer<String> returned;
 
-  /** Ids of the servers that were told as lost. Of the one thread. */
+  /** IDs of the servers that were logged as down. Confined to the job's thread. */
   private final Set<Integer> away = new HashSet<>();
 
   public ServerWatch(Coordinator coordinator, ScheduledExecutorService thread) {
@@ -58,7 +58,8 @@ public final class ServerWatch extends Jobs {
     List<ClusterPicture.Server> servers = reports.servers(tables);
     away.retainAll(servers.stream().map(server -> server.id().value()).toList());
     if (servers.stream().allMatch(ServerWatch::isSilent)) {
-      return; // this one too: it has been suspended, and knows nothing of the others
+      // includes this server: it was suspended and has no current information about the others
+      return;
     }
     for (ClusterPicture.Server server : servers) {
       int id = server.id().value();

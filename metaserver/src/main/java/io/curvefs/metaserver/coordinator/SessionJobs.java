@@ -27,19 +27,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Ends sessions whose lease has run out, and tells the groups of every session that has ended.
- * Never waits for a bucket. All of it runs on one thread; a new leader goes on from the tables.
+ * Closes sessions whose lease has expired, and notifies the groups of every ended session. Never
+ * waits for the object store. All work runs on one thread; a new leader resumes from the tables.
  */
 public final class SessionJobs extends Jobs {
   private static final Logger log = LoggerFactory.getLogger(SessionJobs.class);
 
-  /** A group that does not answer for so long is not asked again in the same round. */
+  /** A group that does not respond within this time is skipped for the rest of the round. */
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
   private final Coordinator coordinator;
   private final Steps steps;
 
-  /** Ended sessions whose lease this server saw run out: their mounts may come back. */
+  /** Ended sessions whose lease expired on this server. Their mounts may reconnect. */
   private final Set<Integer> timedOut = new HashSet<>();
 
   public SessionJobs(
@@ -76,7 +76,7 @@ public final class SessionJobs extends Jobs {
 
   private void close(Coordinator.Reign reign, SessionId session) throws IOException {
     if (!reign.leases().expire(session)) {
-      return; // heard of while others were closed
+      return; // a heartbeat arrived while other sessions were being closed
     }
     coordinator.tables().sessions().stream()
         .filter(known -> known.getId() == session.value())
@@ -91,9 +91,9 @@ public final class SessionJobs extends Jobs {
   }
 
   /**
-   * Tells all groups at once; forgets the session when all have heard.
+   * Notifies all groups in parallel, and removes the session once all have acknowledged.
    *
-   * @param silent groups that did not answer in this round; those that do not now are added
+   * @param silent the groups that have not responded in this round; this call adds to the set
    */
   private void tellGroups(
       Coordinator.Reign reign, CoordinatorTables tables, int session, Set<Integer> silent)

@@ -13,8 +13,8 @@ import java.util.Set;
 import java.util.function.LongSupplier;
 
 /**
- * When each session was last heard of, as the coordinator's leader knows it. A new leader gives
- * every session a whole lease: an expiry comes late, never early. Thread-safe.
+ * Tracks each session's last heartbeat on the coordinator's leader. A new leader gives every
+ * session a full lease, so a session may expire late but never early. Thread-safe.
  */
 final class SessionLeases {
   private final Duration lease;
@@ -23,11 +23,11 @@ final class SessionLeases {
   @GuardedBy("this")
   private final Map<SessionId, Long> heard = new HashMap<>();
 
-  /** What each session has said last in this term. */
+  /** The latest status reported by each session in this term. */
   @GuardedBy("this")
   private final Map<SessionId, Client> said = new HashMap<>();
 
-  /** Sessions that are being closed: no beat saves them. */
+  /** Sessions that are being closed. A heartbeat no longer renews them. */
   @GuardedBy("this")
   private final Set<SessionId> over = new HashSet<>();
 
@@ -35,6 +35,8 @@ final class SessionLeases {
   private long lookedAt;
 
   /**
+   * Starts a full lease for each live session.
+   *
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    */
   SessionLeases(Duration lease, LongSupplier nanoTime, Collection<SessionId> live) {
@@ -49,18 +51,19 @@ final class SessionLeases {
   }
 
   /**
-   * Gives a session that was heard of a whole lease again.
+   * Renews a session's full lease after a heartbeat.
    *
-   * @return false when it is over
+   * @return false if the session has ended or is being closed
    */
   synchronized boolean renew(SessionId session) {
     return !over.contains(session) && heard.replace(session, nanoTime.getAsLong()) != null;
   }
 
   /**
-   * The session is going to be closed, unless it has been heard of since it was {@link #expired}.
+   * Marks the session as closing, unless a heartbeat has arrived since {@link #expired} returned
+   * it.
    *
-   * @return whether it is over; {@link #renew} says so too from now on
+   * @return whether the session is closing; if so, {@link #renew} returns false from now on
    */
   synchronized boolean expire(SessionId session) {
     Long at = heard.get(session);
@@ -71,7 +74,9 @@ final class SessionLeases {
   }
 
   /**
-   * @param news its routing, journal and asker
+   * Records the status that a session has reported.
+   *
+   * @param news the session's routing epoch, journal and caller identity
    */
   synchronized void said(SessionId session, Client news) {
     if (heard.containsKey(session)) {
@@ -79,14 +84,14 @@ final class SessionLeases {
     }
   }
 
-  /** What is known of a session in this term. */
+  /** Returns the session's status as reported in this term. */
   synchronized Client.Builder describe(SessionId session) {
     long now = nanoTime.getAsLong();
     return said.getOrDefault(session, Client.getDefaultInstance()).toBuilder()
         .setSilentMillis(Duration.ofNanos(now - heard.getOrDefault(session, now)).toMillis());
   }
 
-  /** Whether all of them have the routing of an epoch, or a later one. */
+  /** Returns whether all given sessions have the routing of the given epoch or a later one. */
   synchronized boolean haveHeard(Collection<SessionId> sessions, long epoch) {
     for (SessionId session : sessions) {
       if (said.getOrDefault(session, Client.getDefaultInstance()).getRoutingEpoch() < epoch) {
@@ -96,7 +101,7 @@ final class SessionLeases {
     return true;
   }
 
-  /** The session is closed. */
+  /** Removes a closed session. */
   synchronized void end(SessionId session) {
     heard.remove(session);
     said.remove(session);
@@ -112,8 +117,9 @@ final class SessionLeases {
   }
 
   /**
-   * Those whose lease has run out. To be asked every second: when this process was stopped for
-   * long, nobody could be heard of, and that time does not count.
+   * Returns the sessions whose lease has expired. Must be called every second: a long gap between
+   * calls means that this process was paused and could not receive heartbeats, so the gap is not
+   * counted.
    */
   synchronized List<SessionId> expired() {
     long now = nanoTime.getAsLong();

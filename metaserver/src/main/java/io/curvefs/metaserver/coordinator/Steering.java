@@ -6,12 +6,17 @@ import io.curvefs.proto.SteerRequest;
 import io.curvefs.rpc.Deadline;
 import java.util.concurrent.CompletableFuture;
 
-/** Reaches the leader of any group, the coordinator's too. Concurrent: yes. Repeatable: yes. */
+/**
+ * Sends membership and leadership commands to the leader of any Raft group, including the
+ * coordinator. Thread-safe. Idempotent.
+ */
 @FunctionalInterface
 public interface Steering {
   /**
-   * @return fails with a {@link io.curvefs.error.RefusedException} that says why it was not done,
-   *     or that this is not known
+   * Sends a command to the group's leader.
+   *
+   * @return a future that fails with a {@link io.curvefs.error.RefusedException} stating why the
+   *     command was not executed, or that its outcome is unknown
    */
   CompletableFuture<SteerReply> ask(GroupId group, SteerRequest request, Deadline deadline);
 }

@@ -22,22 +22,24 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The steps that the coordinator's long work is made of. Each wait has a bound, and one piece of
- * work that fails does not end the others. Thread-safe.
+ * Runs the steps of the coordinator's background jobs. Every wait has a timeout, and one failed
+ * task does not abort the others. Thread-safe.
  */
 record Steps(Coordinator coordinator, GroupPort groups, WallClock clock) {
   private static final Logger log = LoggerFactory.getLogger(Steps.class);
   private static final Duration PROPOSAL_MAX = Duration.ofSeconds(20);
 
-  /** Part of the work, to be repeated in a later round when it fails. */
+  /** A task that is retried in a later round if it fails. */
   @FunctionalInterface
   interface Work {
     void run() throws IOException;
   }
 
   /**
-   * @param what is worked at, for the log
-   * @return whether it went well
+   * Runs a task and logs any failure.
+   *
+   * @param what a description of the task for the log
+   * @return whether the task succeeded
    */
   static boolean attempt(String what, Work work) {
     try {
@@ -51,13 +53,13 @@ record Steps(Coordinator coordinator, GroupPort groups, WallClock clock) {
     return false;
   }
 
-  /** Asks a group's leader; does not wait. */
+  /** Sends a request to a group's leader without waiting. */
   CompletableFuture<ParticipateReply> ask(
       int group, ParticipateRequest.Builder request, Deadline deadline) {
     return groups.ask(new GroupId(group), request.setTime(clock.now()).build(), deadline);
   }
 
-  /** Asks a group's leader, and waits for the answer. */
+  /** Sends a request to a group's leader and waits for the response. */
   ParticipateReply ask(int group, ParticipateRequest.Builder request, Duration bound)
       throws IOException {
     Deadline deadline = Deadline.in(bound);
@@ -71,13 +73,13 @@ record Steps(Coordinator coordinator, GroupPort groups, WallClock clock) {
     ask(group, ParticipateRequest.newBuilder().setCreatePartition(create), bound);
   }
 
-  /** Changes the coordinator's tables, and waits for it. */
+  /** Proposes a change to the coordinator's tables and waits for the outcome. */
   CoordinatorOutcome propose(Coordinator.Reign reign, CoordinatorChange.Builder change)
       throws IOException {
     return await(coordinator.propose(reign, change), Deadline.in(PROPOSAL_MAX));
   }
 
-  /** What went wrong, in words for people. */
+  /** Returns a user-facing description of the failure. */
   static String problem(Throwable failure) {
     Throwable cause = RefusalReply.unwrap(failure);
     return cause instanceof RefusedException refused

@@ -22,21 +22,26 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** Issues, lists and revokes tokens. No row has a token's proof. Never blocks. Thread-safe. */
+/**
+ * Issues, lists and revokes tokens. A token's secret proof is never stored in a row. Never blocks.
+ * Thread-safe.
+ */
 final class Tokens {
   private static final int NOTE_CHARS_MAX = 300;
   private final Coordinator coordinator;
   private final Supplier<@Nullable ClusterKey> key;
 
   /**
-   * @param key null: the cluster is open
+   * Creates the service.
+   *
+   * @param key supplies the cluster key, or null if authentication is disabled
    */
   Tokens(Coordinator coordinator, Supplier<@Nullable ClusterKey> key) {
     this.coordinator = coordinator;
     this.key = key;
   }
 
-  /** Whether the asker will be shut out unless it gets a token. */
+  /** Returns whether the caller will be locked out unless it obtains a token. */
   boolean isDueFor(Asker asker) {
     return key.get() != null && !asker.hasGrant();
   }
@@ -88,7 +93,7 @@ final class Tokens {
         });
   }
 
-  /** Lists the token that a metaserver keeps for its host, unless it is known. */
+  /** Registers the token that a metaserver keeps for its host, unless it is already registered. */
   CompletableFuture<?> hear(
       Coordinator.Reign reign, CoordinatorTables tables, ServerBeatRequest beat) {
     ClusterKey signer = key.get();
@@ -105,7 +110,10 @@ final class Tokens {
         tables -> CoordinateReply.newBuilder().addAllTokens(tables.tokens()).build());
   }
 
-  /** One that is in use may be unlisted: it was made after the backup that the cluster is of. */
+  /**
+   * Revokes a token. A token in use may be unlisted if it was issued after the backup from which
+   * the cluster was restored.
+   */
   CompletableFuture<CoordinateReply> revoke(Coordinator.Reign reign, long id)
       throws RefusedException {
     ClusterKey signer = requireKey();

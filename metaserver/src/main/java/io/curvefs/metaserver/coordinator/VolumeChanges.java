@@ -23,17 +23,17 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the state machine of group 0 does to volumes, and to the block groups that raft groups hold
- * of them. A block group belongs to one raft group at most: there is one row for it.
+ * Applies group 0's log entries that change volumes or assign their block groups to Raft groups. A
+ * block group has a single row, so it belongs to at most one Raft group.
  */
 final class VolumeChanges {
-  /** Block groups in one change. */
+  /** Maximum number of block groups in one change. */
   static final int BLOCK_GROUPS_MAX = 1024;
 
-  /** Block groups that one change looks at to find a free one. */
+  /** Maximum number of block groups that one change scans for a free one. */
   static final int LOOKED_AT_MAX = 1 << 16;
 
-  /** Rows that one change removes. */
+  /** Maximum number of rows that one change removes. */
   static final int REMOVED_MAX = 10_000;
 
   private static final int GROWN_MAX = 1_000_000;
@@ -86,8 +86,9 @@ final class VolumeChanges {
   }
 
   /**
-   * A volume's last block group, given out while it was short: its raft group hears of what is
-   * added when it asks for more. Nothing follows from a mark on one that has not grown.
+   * Marks a volume's last block group if it was assigned while partial, so that its Raft group
+   * learns of the added blocks with its next request for space. The mark is harmless if the block
+   * group has not grown.
    */
   private static void markGrown(FileSystem fileSystem, Volume before, WriteSet rows) {
     if (before.getBlocks() % VolumeRules.GROUP_BLOCKS == 0) {
@@ -111,7 +112,7 @@ final class VolumeChanges {
     return new Assignment(fileSystem, ask, index, rows).run();
   }
 
-  /** One entry that gives block groups to a raft group. */
+  /** Applies one entry that assigns block groups to a Raft group. */
   private static final class Assignment {
     private final FileSystem fileSystem;
     private final AssignBlockGroups ask;
@@ -184,7 +185,7 @@ final class VolumeChanges {
           .orElse(null);
     }
 
-    /** Returns how many block groups it has looked at. */
+    /** Assigns free block groups of the volume and returns the number scanned. */
     private int giveFree(Volume volume, int most, int lookedAtMax) {
       byte[] key = Keys.volumeAllotment(fileSystem.getId(), volume.getNumber());
       long first = freeFrom(rows, key);
@@ -245,7 +246,7 @@ final class VolumeChanges {
     return done(0);
   }
 
-  /** Removes some rows of a file system's block groups; returns whether none is left. */
+  /** Removes a batch of a file system's block group rows, and returns whether none is left. */
   static boolean removeSome(int fileSystem, WriteSet rows) {
     int left = REMOVED_MAX;
     for (byte[] table : Keys.volumeTablesOf(fileSystem)) {

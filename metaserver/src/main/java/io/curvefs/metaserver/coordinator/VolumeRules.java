@@ -13,17 +13,22 @@ import java.util.TreeMap;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** Which volumes a file system may have. Pure. Each refusal is a sentence with the remedy. */
+/**
+ * Validates a file system's volumes. Has no side effects. Each error message is a sentence that
+ * includes the fix.
+ */
 final class VolumeRules {
-  /** Blocks of a whole block group; the last one of a volume may be shorter. */
+  /** Number of blocks in a full block group. The last group of a volume may be shorter. */
   static final int GROUP_BLOCKS = 1 << 15;
 
   static final int NUMBER_MAX = Short.MAX_VALUE;
 
-  /** Of one file system: its row travels to every mount and server. */
+  /**
+   * Maximum number of volumes per file system, because its row is sent to every mount and server.
+   */
   static final int VOLUMES_MAX = 1024;
 
-  /** A quarter of it is what an operation of a device may take. */
+  /** Minimum quarantine. The timeout of a device operation is a quarter of the quarantine. */
   static final int QUARANTINE_SECONDS_MIN = 4;
 
   static final int QUARANTINE_SECONDS_MAX = 7 * 24 * 3600;
@@ -43,12 +48,12 @@ final class VolumeRules {
     return (int) (address >>> NUMBER_SHIFT);
   }
 
-  /** The index on its volume of the block group in which an address lies. */
+  /** Returns the index, within its volume, of the block group that contains the address. */
   static long groupOf(long address) {
     return (address & (1L << NUMBER_SHIFT) - 1) / GROUP_BLOCKS;
   }
 
-  /** Block groups of a volume, the last and perhaps shorter one included. */
+  /** Returns the number of block groups of a volume, including a partial last one. */
   static long groups(Volume volume) {
     return (volume.getBlocks() + GROUP_BLOCKS - 1) / GROUP_BLOCKS;
   }
@@ -58,9 +63,10 @@ final class VolumeRules {
   }
 
   /**
-   * What is wrong with the volumes of a new file system; null: nothing.
+   * Validates the volumes of a new file system, and returns an error message or null if they are
+   * valid.
    *
-   * @param others all file systems that there are
+   * @param others all existing file systems
    */
   static @Nullable String problem(VolumeStorage wanted, List<FileSystem> others) {
     if (wanted.getVolumesCount() == 0) {
@@ -88,9 +94,9 @@ final class VolumeRules {
   }
 
   /**
-   * What is wrong with another quarantine; null: nothing.
+   * Validates a change of the quarantine, and returns an error message or null if it is valid.
    *
-   * @param wanted seconds; 0: none is wanted
+   * @param wanted the new quarantine in seconds, or 0 for no change
    */
   static @Nullable String quarantineProblem(VolumeStorage storage, int wanted) {
     int before = storage.getQuarantineSeconds();
@@ -103,9 +109,9 @@ final class VolumeRules {
   }
 
   /**
-   * What is wrong with volumes that are new or changed; null: nothing.
+   * Validates new or changed volumes, and returns an error message or null if they are valid.
    *
-   * @param others all file systems that there are, this one included
+   * @param others all existing file systems, including this one
    */
   static @Nullable String problem(
       FileSystem fileSystem, List<Volume> wanted, List<FileSystem> others) {
@@ -119,7 +125,7 @@ final class VolumeRules {
         .problem(wanted);
   }
 
-  /** The volumes with those that are new or changed, in the order of their numbers. */
+  /** Merges new or changed volumes into the existing ones, sorted by volume number. */
   static List<Volume> merged(List<Volume> before, List<Volume> changed) {
     Map<Integer, Volume> byNumber = new TreeMap<>();
     before.forEach(volume -> byNumber.put(volume.getNumber(), volume));

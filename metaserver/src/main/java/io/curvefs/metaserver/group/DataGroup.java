@@ -36,7 +36,10 @@ import org.jspecify.annotations.Nullable;
 
 /** A data group as seen by this server. Thread-safe. */
 public final class DataGroup {
-  /** Others wait for what a transaction has locked; who relies on its inodes may not answer. */
+  /**
+   * Maximum wait for lease recalls in a transaction: its locks block other requests, and a lease
+   * holder may not respond.
+   */
   private static final int FREE_MILLIS_MAX = 300;
 
   private static final Outcome CONFLICT =
@@ -47,7 +50,9 @@ public final class DataGroup {
   private volatile @Nullable Leadership leadership;
 
   /**
-   * @param mayHaveLeases whether a session may have one, as far as this server knows
+   * Wraps a Raft group.
+   *
+   * @param mayHaveLeases whether a session may hold a lease, as far as this server knows
    */
   public DataGroup(RaftGroup<Outcome> raft, Predicate<SessionId> mayHaveLeases) {
     this.raft = raft;
@@ -63,19 +68,20 @@ public final class DataGroup {
             Leadership ended = leadership;
             leadership = null;
             if (ended != null) {
-              ended.space().end(); // large, and background work remembers terms for long
-              ForkJoinPool.commonPool().execute(ended.leases()::close); // answers all who wait
+              // the free-space map is large, and background tasks keep references to old terms
+              ended.space().end();
+              ForkJoinPool.commonPool().execute(ended.leases()::close); // completes all waiters
             }
           }
         });
   }
 
-  /** A request has come that this server answers as the leader. */
+  /** Counts a request that this server serves as the leader. */
   public void count() {
     requests.increment();
   }
 
-  /** How many have been counted. */
+  /** Returns the number of requests counted. */
   public long requests() {
     return requests.sum();
   }
@@ -92,14 +98,14 @@ public final class DataGroup {
     return raft.rows();
   }
 
-  /** Present while this server leads. */
+  /** Returns the leader state, or null if this server is not the leader. */
   public @Nullable Leadership leadership() {
     return leadership;
   }
 
   /**
-   * Completes as {@link RaftGroup#readBarrier}, if this server has led without a break since then:
-   * what only the leader knows is then as good as the rows.
+   * Like {@link RaftGroup#readBarrier}, but fails unless this server has led continuously since
+   * {@code since}. On success, the leader's in-memory state is as current as the rows.
    */
   public CompletableFuture<@Nullable Void> barrier(Leadership since) {
     return raft.readBarrier()
@@ -111,9 +117,10 @@ public final class DataGroup {
   }
 
   /**
-   * Proposes what a transaction changes here, and with it the decision. Answers with CONFLICT when
-   * that cannot be soon, or one of the effects is for a closed file that somebody has opened since
-   * it was planned. Fails with a {@link RefusedException} when it was not put into the log.
+   * Proposes a transaction's effects on this group together with its commit decision. Returns
+   * CONFLICT if leases cannot be recalled quickly, or if an effect requires a closed file that has
+   * been opened since planning. Fails with a {@link RefusedException} if the entry was not appended
+   * to the log.
    */
   public CompletableFuture<Outcome> decide(
       Leadership leader, Timestamp time, Mutation.Builder mutation) {
@@ -133,8 +140,9 @@ public final class DataGroup {
   }
 
   /**
-   * Proposes a part of a transaction unless somebody relies on its inodes for longer: it is to let
-   * go of what it has locked, and to come back. Meanwhile they are asked to forget.
+   * Proposes part of a transaction once the leases on its inodes are recalled. If that takes too
+   * long, returns CONFLICT so that the transaction releases its locks and retries; the recalls
+   * continue meanwhile.
    */
   private static CompletableFuture<Outcome> soon(
       LeaseTable.Change change, Supplier<CompletableFuture<Outcome>> propose) {
@@ -145,16 +153,19 @@ public final class DataGroup {
         .thenCompose(free -> free ? propose.get() : CompletableFuture.completedFuture(CONFLICT));
   }
 
-  /** What has come of a change, and what its session is to be told of the inodes. */
+  /**
+   * The outcome of a change, and the lease information about its inodes to return to the session.
+   */
   public record Changed(Outcome outcome, LeaseTable.Told told) {}
 
   /**
-   * Proposes effects that all live here, for a session that is told at once what has come of them.
-   * Answers with CONFLICT when one is for a closed file that somebody has opened since it was
-   * planned.
+   * Proposes effects that are all local to this group, for a session that receives the outcome
+   * directly. Returns CONFLICT if an effect requires a closed file that has been opened since
+   * planning.
    *
-   * @param lease of the session; 0: it has none
-   * @param deadline after which it must not begin: the session may have been told otherwise
+   * @param lease the session's lease, or 0 if it has none
+   * @param deadline the latest time to propose the change; after it, the session may have received
+   *     a different result
    */
   public CompletableFuture<Changed> propose(
       Leadership leader,
@@ -193,8 +204,8 @@ public final class DataGroup {
   }
 
   /**
-   * Changes inodes once nobody relies on what they were. What is known of those who have them open
-   * counts from then on only.
+   * Proposes a change to inodes once all leases on them are recalled. The open-file table is
+   * reliable for these inodes only from then on.
    */
   private static CompletableFuture<Changed> changing(
       LeaseTable.Change change, long lease, Supplier<CompletableFuture<Outcome>> propose) {
@@ -224,14 +235,15 @@ public final class DataGroup {
   }
 
   /**
-   * Proposes to hold effects ready for a transaction. The answer carries an inode whose id was
-   * chosen here, or where the same request arrived before.
+   * Proposes to prepare effects for a transaction. The outcome carries any inserted inode, with the
+   * ID chosen by this call or by an earlier delivery of the same request.
    */
   public CompletableFuture<Outcome> propose(
       Leadership leader, Timestamp time, PrepareTransaction.Builder prepare) {
     LeaseTable.Change change =
         begin(leader, prepare.getFileSystem(), ChangedInodes.of(prepare.getEffectsList()), null);
-    leader.prepared(prepare.getId(), change); // before it waits: the transaction may end meanwhile
+    // register before waiting: the transaction may end meanwhile
+    leader.prepared(prepare.getId(), change);
     return soon(
             change,
             () ->
@@ -243,7 +255,8 @@ public final class DataGroup {
               if (outcome == null || outcome.getKind() != Outcome.Kind.APPLIED) {
                 leader.notPrepared(prepare.getId(), change);
               } else if (!leader.isPrepared(prepare.getId())) {
-                // Its end was in the log before: its rows are locked until somebody resolves that.
+                // The transaction's finish entry came earlier in the log, so its rows stay locked
+                // until it is resolved.
                 leader.prepared(
                     prepare.getId(),
                     leader
@@ -270,7 +283,7 @@ public final class DataGroup {
             LogEntry.newBuilder().setTime(time).setPrepare(prepare).build(), leader.term()));
   }
 
-  /** Proposes an entry that needs nothing of what only the leader knows. */
+  /** Proposes an entry that does not depend on the leader's in-memory state. */
   public CompletableFuture<Outcome> propose(Leadership leader, LogEntry entry) {
     Collection<InodeId> changed = ChangedInodes.of(entry);
     if (!changed.isEmpty()) {
@@ -291,7 +304,7 @@ public final class DataGroup {
         : put(leader, entry);
   }
 
-  /** As {@link #propose(Leadership, LogEntry)}, with the time of this server. */
+  /** Like {@link #propose(Leadership, LogEntry)}, but stamps the entry with this server's time. */
   public CompletableFuture<Outcome> proposeNow(Leadership leader, LogEntry.Builder entry) {
     return propose(leader, entry.setTime(WallClock.SYSTEM.now()).build());
   }
@@ -308,7 +321,7 @@ public final class DataGroup {
     return new SpaceChanges(leader.space(), rows()).follow(entry, outcome);
   }
 
-  /** Fills in whether some session may hold the inode of a vanishing link open. */
+  /** Records in an effect that removes a link whether any session may have the inode open. */
   private static void markOpen(
       Leadership leader, int fileSystem, Effect.Builder effect, List<OpenTable.File> shut) {
     if (!effect.hasChangeLinks() || effect.getChangeLinks().getDelta() >= 0) {
@@ -324,9 +337,9 @@ public final class DataGroup {
   }
 
   /**
-   * Shuts a file whose blocks are moved.
+   * Blocks new opens of a file whose blocks are being moved.
    *
-   * @return false when it may be open
+   * @return false if the file may already be open
    */
   private static boolean shutMoved(
       Leadership leader, int fileSystem, Effect.Builder effect, List<OpenTable.File> shut) {

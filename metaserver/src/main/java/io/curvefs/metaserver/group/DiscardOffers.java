@@ -17,41 +17,47 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Rows of blocks that have rested, on their way to being free: a mount discards them on their
- * volumes first. Each row is handed to one session, once. Of one term, so that nothing has to be
- * remembered when the leader goes. Thread-safe.
+ * Offers the blocks of expired quarantine rows to mounts, which discard them on the volumes before
+ * they are freed. Each row is handed out once, to one session. The state lasts one term, so nothing
+ * has to survive a leader change. Thread-safe.
  *
- * <p>No block is discarded after it was given to somebody else. A client begins to discard within a
- * quarter of the quarantine since it asked, by its monotonic clock; what it has given up may arrive
- * within two thirds. Here a row that was handed out, after the client had asked, and is not done
- * stays for the whole quarantine, so that a client which was stopped, or whose answer was late,
- * finds its time to be over before the row is released. A leader of a later term knows nothing of
- * what was handed out; but it begins to measure the rest anew, which is longer than a quarantine,
- * and what a leader hands out after its time is held back by the barrier before.
+ * <p>A block is never discarded after it has been reallocated. A client starts a discard within a
+ * quarter of the quarantine after sending its request, measured by its monotonic clock; a discard
+ * that it has abandoned may still reach the device within two thirds. The leader hands out a row
+ * after that request was sent and, unless the discard is reported done, holds the row for a full
+ * quarantine. So a client that was paused or got a late response sees its deadline pass before the
+ * row is released. A later leader does not know which rows were handed out, but it restarts their
+ * waiting period, which is longer than a quarantine. The preceding read barrier keeps a deposed
+ * leader from handing out rows.
  */
 public final class DiscardOffers {
-  /** Mounts ask every ten seconds at least: who has not come by then does not come. */
+  /**
+   * Mounts poll at least every ten seconds, so no poll within this time means that none will come.
+   */
   private static final Duration ASKER_MAX = Duration.ofSeconds(15);
 
-  /** For who comes, but has much to do: somebody may wait for the blocks. */
+  /**
+   * Maximum time to hold an offer for mounts that poll but are busy, because an allocation may be
+   * waiting for the blocks.
+   */
   private static final Duration TURN_MAX = Duration.ofMinutes(3);
 
   private static final int OFFERS_MAX = 10_000;
 
   private final LongSupplier nanoTime;
 
-  /** By the key of the row; oldest first. */
+  /** Offers by row key, oldest first. */
   @GuardedBy("this")
   private final Map<ByteString, Offer> offers = new LinkedHashMap<>();
 
   /**
-   * When somebody last asked, by file system; before anybody has, when there was first something to
-   * ask for.
+   * Time of the last poll, by file system. Before the first poll, the time at which a row first
+   * became available.
    */
   @GuardedBy("this")
   private final Map<Integer, Long> asked = new HashMap<>();
 
-  /** Rows that {@link #mayRelease} has said yes to, until it is known what became of them. */
+  /** Rows approved by {@link #mayRelease} whose release has no known outcome yet. */
   @GuardedBy("this")
   private final Set<ByteString> releasing = new HashSet<>();
 
@@ -70,6 +76,8 @@ public final class DiscardOffers {
   }
 
   /**
+   * Creates an empty set of offers.
+   *
    * @param nanoTime the monotonic clock
    */
   public DiscardOffers(LongSupplier nanoTime) {
@@ -77,14 +85,16 @@ public final class DiscardOffers {
   }
 
   /**
-   * Whether a row may be released: nobody is handed it any more. If not, it is offered.
+   * Returns whether a row may be released. If so, it is never handed out again; if not, it is
+   * offered for discard.
    *
-   * @param key of a row whose blocks have rested
+   * @param key the key of a row whose quarantine has expired
    */
   public synchronized boolean mayRelease(
       int fileSystem, ByteString key, BlockRange range, Duration quarantine) {
     if (releasing.contains(key)) {
-      return true; // what releases it may still be on its way, and somebody have the blocks soon
+      // the release entry may still be in flight, and the blocks may soon be reallocated
+      return true;
     }
     long now = nanoTime.getAsLong();
     Offer offer = offers.get(key);
@@ -108,14 +118,17 @@ public final class DiscardOffers {
     return may;
   }
 
-  /** Every row that might be released has been, or never will be by an entry of before. */
+  /**
+   * Signals that every approved row has been released, or can no longer be released by an entry
+   * proposed earlier.
+   */
   public synchronized void released() {
     releasing.clear();
   }
 
   /**
-   * Nobody has the file system mounted: whoever does so next is offered all of its rows. Those that
-   * somebody may still be discarding stay his until then.
+   * Resets a file system that has no mounts, so that the next mount is offered all of its rows.
+   * Rows that a session may still be discarding stay assigned to it.
    */
   public synchronized void unused(int fileSystem, Duration quarantine) {
     long now = nanoTime.getAsLong();
@@ -128,7 +141,7 @@ public final class DiscardOffers {
                     && (offer.handedTo == null || now - offer.since > quarantine.toNanos()));
   }
 
-  /** Rows for a session that is going to discard their blocks, and says {@link #done} then. */
+  /** Hands out rows to a session, which discards their blocks and then calls {@link #done}. */
   public synchronized List<Discard> hand(int fileSystem, SessionId session, int rangesMax) {
     long now = nanoTime.getAsLong();
     asked.put(fileSystem, now);
@@ -154,7 +167,7 @@ public final class DiscardOffers {
     return handed;
   }
 
-  /** A session is done with rows that it was handed: nothing of it is under way any more. */
+  /** Records that a session has finished with the rows and has no discards of them in flight. */
   public synchronized void done(SessionId session, List<ByteString> keys) {
     for (ByteString key : keys) {
       Offer offer = offers.get(key);

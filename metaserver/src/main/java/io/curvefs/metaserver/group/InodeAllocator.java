@@ -8,8 +8,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Gives out inode ids, each once. Of one term: everything that earlier terms gave out and used is
- * in the rows by then, and what they gave out and did not use is refused with their term.
+ * Allocates unique inode IDs during one term. IDs that earlier terms allocated and used are already
+ * in the rows; entries that carry their unused IDs are rejected because of the stale term.
  * Thread-safe.
  */
 public final class InodeAllocator {
@@ -23,9 +23,9 @@ public final class InodeAllocator {
   }
 
   /**
-   * A new id of a partition that this group holds.
+   * Allocates an ID in a partition of this group.
    *
-   * @throws IllegalStateException when it holds no such partition
+   * @throws IllegalStateException if the group does not hold the partition
    */
   public InodeId allocate(int fileSystem, int partition) {
     AtomicLong counter = next.computeIfAbsent(new Range(fileSystem, partition), this::firstFree);

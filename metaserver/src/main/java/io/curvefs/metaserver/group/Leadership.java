@@ -25,7 +25,7 @@ import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What the leader of one term knows beyond the rows. Gone with the term. Thread-safe. */
+/** A group leader's in-memory state, which is discarded when the term ends. Thread-safe. */
 public final class Leadership {
   private static final Logger log = LoggerFactory.getLogger(Leadership.class);
   private static final int SESSIONS_MAX = 1_000_000;
@@ -39,30 +39,32 @@ public final class Leadership {
   private final OpenTable opens;
   private final LeaseTable leases;
 
-  /** Changes of inodes that transactions hold ready. */
+  /** Inode changes of prepared transactions. */
   private final Map<TransactionId, List<LeaseTable.Change>> prepared = new ConcurrentHashMap<>();
 
   private final FreeSpace space;
   private final DiscardOffers discards = new DiscardOffers(System::nanoTime);
   private final AtomicLong transactionNumbers = new AtomicLong();
 
-  /** Chunks that were written to lately and may have become worth compacting. */
+  /** Recently written chunks that may have become worth compacting. */
   private final Set<TouchedChunk> touched = ConcurrentHashMap.newKeySet();
 
   /** A chunk of a file in one of the group's file systems. */
   public record TouchedChunk(int fileSystem, InodeId inode, int index) {}
 
   /**
-   * Log indexes that reserved slices which may yet come into use: garbage rows of these numbers
-   * must not be collected in this term. In a later one their fate is in the rows.
+   * Log indexes of slice reservations that may still be committed. Garbage rows with these numbers
+   * must not be collected in this term. In a later term, the rows show their outcome.
    */
   private final Set<Long> unsettledSlices = ConcurrentHashMap.newKeySet();
 
-  /** Transactions whose fate this leader has still to decide. */
+  /** Transactions that this leader has not yet committed or aborted. */
   private final Set<TransactionId> undecided = ConcurrentHashMap.newKeySet();
 
   /**
-   * @param mayHaveLeases whether a session may have one of an earlier leader
+   * Initializes the state from the rows.
+   *
+   * @param mayHaveLeases whether a session may hold a lease from an earlier leader
    */
   Leadership(GroupId group, long term, View rows, Predicate<SessionId> mayHaveLeases) {
     this.group = group;
@@ -113,13 +115,16 @@ public final class Leadership {
     return leases;
   }
 
-  /** The session is over: it holds nothing open, and relies on nothing. */
+  /** Removes the leases and open files of an ended session. */
   public void forget(SessionId session) {
-    leases.forget(session); // first: it may cast doubt on what is open
+    leases.forget(session); // must come first: it may mark the session's open files as uncertain
     opens.forget(session);
   }
 
-  /** A transaction holds a change ready, or is about to; it goes on until {@link #finished}. */
+  /**
+   * Registers a change that a transaction has prepared or is about to prepare. The change stays in
+   * progress until {@link #finished}.
+   */
   void prepared(TransactionId transaction, LeaseTable.Change change) {
     prepared.merge(
         transaction,
@@ -127,7 +132,7 @@ public final class Leadership {
         (before, one) -> Stream.concat(before.stream(), one.stream()).toList());
   }
 
-  /** The transaction does not hold that change ready after all. */
+  /** Ends and unregisters a change that the transaction did not prepare after all. */
   void notPrepared(TransactionId transaction, LeaseTable.Change change) {
     prepared.computeIfPresent(
         transaction,
@@ -144,12 +149,12 @@ public final class Leadership {
     return prepared.containsKey(transaction);
   }
 
-  /** Transactions that hold something ready in this group. */
+  /** Returns the transactions that are prepared in this group. */
   public Set<TransactionId> prepared() {
     return Set.copyOf(prepared.keySet());
   }
 
-  /** A transaction has carried out what it held ready, or let go of it. */
+  /** Ends the prepared changes of a transaction that has committed or aborted. */
   void finished(TransactionId transaction, boolean committed) {
     List<LeaseTable.Change> changes = prepared.remove(transaction);
     if (changes != null) {
@@ -162,12 +167,12 @@ public final class Leadership {
     return space;
   }
 
-  /** Blocks that have rested and are being discarded. */
+  /** Blocks whose quarantine has expired and that are being discarded. */
   public DiscardOffers discards() {
     return discards;
   }
 
-  /** Remembers a chunk that got extents added; forgets it when too many are remembered already. */
+  /** Records a chunk that has new extents. Ignores it if too many chunks are already recorded. */
   public void touch(TouchedChunk chunk) {
     if (touched.size() < TOUCHED_MAX) {
       touched.add(chunk);
@@ -178,20 +183,21 @@ public final class Leadership {
   public List<TouchedChunk> takeTouched() {
     List<TouchedChunk> taken = new ArrayList<>(touched);
     taken.forEach(touched::remove);
-    Collections.shuffle(taken); // who takes more than can be done puts the same ones back
+    // a caller puts back what it cannot process, which must not always be the same chunks
+    Collections.shuffle(taken);
     return taken;
   }
 
   /**
-   * A slice is going to be written and used.
+   * Registers a slice that is about to be written and committed.
    *
-   * @return false when the fate of too many is open: leave it be
+   * @return false if too many slices are unresolved, in which case the caller must not write it
    */
   public boolean unsettled(long reservation) {
     return unsettledSlices.size() < UNSETTLED_MAX && unsettledSlices.add(reservation);
   }
 
-  /** The slice is in use by now, or it never will be. */
+  /** Unregisters a slice that has been committed or never will be. */
   public void settled(long reservation) {
     unsettledSlices.remove(reservation);
   }
@@ -200,7 +206,10 @@ public final class Leadership {
     return unsettledSlices.contains(reservation);
   }
 
-  /** Names a transaction that this leader drives; undecided until {@link #decided}. */
+  /**
+   * Allocates the ID of a transaction that this leader drives. It is undecided until {@link
+   * #decided}.
+   */
   public TransactionId beginTransaction() {
     TransactionId id =
         TransactionId.newBuilder()
@@ -212,7 +221,7 @@ public final class Leadership {
     return id;
   }
 
-  /** The transaction's decision is in the rows, or there will never be one. */
+  /** Records that the transaction's decision is in the rows or will never be written. */
   public void decided(TransactionId id) {
     undecided.remove(id);
   }

@@ -5,7 +5,7 @@ import io.curvefs.id.GroupId;
 import io.curvefs.proto.VolumeStorage;
 import org.jspecify.annotations.Nullable;
 
-/** Where partitions live, as far as this server knows. Thread-safe. */
+/** This server's current view of which group holds each partition. Thread-safe. */
 public interface Placement {
   /**
    * The group that holds a partition.
@@ -16,22 +16,22 @@ public interface Placement {
   GroupId groupOf(int fileSystem, int partition) throws RefusedException;
 
   /**
-   * A partition for a new directory: the emptier, the likelier.
+   * Chooses a random partition for a new directory, favoring emptier ones.
    *
    * @throws RefusedException BUSY when this server does not know the file system (yet)
    */
   int choosePartition(int fileSystem) throws RefusedException;
 
   /**
-   * The volumes of a file system.
+   * Returns the volumes of a file system.
    *
-   * @return null: its file data is in an object store
+   * @return null if its file data is in an object store
    * @throws RefusedException BUSY when this server does not know the file system (yet)
    */
   @Nullable VolumeStorage volumes(int fileSystem) throws RefusedException;
 
   /**
-   * How long the file system keeps what is removed; 0: not at all.
+   * Returns the file system's trash retention in seconds, or 0 if the trash is disabled.
    *
    * @throws RefusedException BUSY when this server does not know the file system (yet)
    */
@@ -40,7 +40,7 @@ public interface Placement {
   /** Whether the replicas of all metaservers understand {@code Mutation.era}. */
   boolean haveEras();
 
-  /** Whether all metaservers take leases back before they change what they are for. */
+  /** Whether all metaservers recall leases before they change the leased metadata. */
   boolean haveLeases();
 
   /** Whether the replicas of all metaservers understand {@code ExpireSession.keep_until}. */

@@ -24,8 +24,8 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tells the leader's free space what became of entries that concern it. An entry whose fate is open
- * ends the term, and the free space with it.
+ * Updates the leader's free space with the outcome of log entries that affect it. An entry with an
+ * unknown outcome ends the term, which discards the free-space state.
  */
 final class SpaceChanges {
   private final FreeSpace space;
@@ -36,7 +36,9 @@ final class SpaceChanges {
     this.rows = rows;
   }
 
-  /** The same outcome, once the free space knows of it. */
+  /**
+   * Returns a future that completes with the same outcome after the free space has been updated.
+   */
   CompletableFuture<Outcome> follow(LogEntry entry, CompletableFuture<Outcome> outcome) {
     if (entry.hasMutation()) {
       return followMutation(entry.getMutation(), outcome);
@@ -125,14 +127,17 @@ final class SpaceChanges {
         });
   }
 
-  /** What was taken for this entry is in the rows now, or it is free again. */
+  /**
+   * Returns the blocks taken for an entry to the free space, unless the rows now record them as
+   * used.
+   */
   private void settle(
       int fileSystem,
       List<BlockRange> taken,
       @Nullable Outcome outcome,
       @Nullable Throwable failure) {
     if (outcome == null) {
-      // Another failure leaves open whether the entry is in the log: then the term is over.
+      // After any other failure, the entry may or may not be in the log, and the term ends.
       if (failure != null && RefusalReply.unwrap(failure) instanceof RefusedException) {
         space.release(fileSystem, taken);
       }

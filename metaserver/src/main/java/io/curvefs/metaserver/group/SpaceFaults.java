@@ -6,7 +6,7 @@ import io.curvefs.proto.LogEntry;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** The {@link FaultPoint}s that entries pass which change whose blocks are. */
+/** The {@link FaultPoint}s passed by log entries that change block ownership. */
 enum SpaceFaults {
   RESERVE(FaultPoint.RESERVE_PLANNED, FaultPoint.RESERVE_APPLIED),
   COMMIT(FaultPoint.COMMIT_PLANNED, FaultPoint.COMMIT_APPLIED),
@@ -30,7 +30,7 @@ enum SpaceFaults {
     this.applied = applied;
   }
 
-  /** Null: the entry is about something else. */
+  /** Returns the entry's fault points, or null if it does not change block ownership. */
   static @Nullable SpaceFaults of(LogEntry entry) {
     return switch (entry.getBodyCase()) {
       case MUTATION -> ofFirst(entry.getMutation().getEffectsList());

@@ -1,6 +1,6 @@
 /**
- * This server's replica of one data group, and what only its leader knows: ids not given out yet,
- * inodes held open, transactions under way. Knows no request and no network.
+ * This server's replica of one data group, and its leader's in-memory state: unallocated IDs, open
+ * inodes and in-flight transactions. Independent of request handling and networking.
  */
 @NullMarked
 package io.curvefs.metaserver.group;

@@ -2,7 +2,10 @@ package io.curvefs.metaserver.operation;
 
 import java.io.Serial;
 
-/** No plan can be made just here and now; not an answer to the request. Carries no stack trace. */
+/**
+ * Signals that a request cannot be planned here at the moment. It is not a result for the client,
+ * and has no stack trace.
+ */
 public abstract sealed class CannotPlanYetException extends Exception
     permits LooksElsewhereException, RowLockedException, ShortOfSpaceException {
   @Serial private static final long serialVersionUID = 1;

@@ -13,7 +13,7 @@ import io.curvefs.proto.VolumeStorage;
 import io.curvefs.space.BlockRange;
 import java.util.List;
 
-/** What several operations demand of their arguments. */
+/** Argument and state checks shared by several operations. */
 final class Checks {
   /** NAME_MAX of Linux. */
   private static final int NAME_BYTES_MAX = 255;
@@ -23,7 +23,7 @@ final class Checks {
 
   private Checks() {}
 
-  /** A name that a directory may hold: any bytes but '/' and NUL. */
+  /** Validates a directory entry name, which may contain any bytes except '/' and NUL. */
   static void name(ByteString name) throws RefusedException {
     if (name.size() > NAME_BYTES_MAX) {
       throw new RefusedException(Refusal.ENAMETOOLONG);
@@ -56,10 +56,10 @@ final class Checks {
   }
 
   /**
-   * The file that is meant, where that is said: ids come again when metadata was put back from a
-   * copy, and a mount may know one from before.
+   * Checks that the inode is the file that the client means. Inode IDs are reused after metadata is
+   * restored from a backup, and a mount may still hold an ID from before.
    *
-   * @param born of the file that is meant
+   * @param born the creation era of the expected file
    */
   static void same(Inode inode, int born) throws RefusedException {
     if (inode.getBorn() != born) {
@@ -71,7 +71,7 @@ final class Checks {
     }
   }
 
-  /** A file whose bytes are objects. */
+  /** Requires a regular file whose data is in the object store. */
   static void fileInBucket(Surroundings surroundings, InodeId id)
       throws RefusedException, CannotPlanYetException {
     if (surroundings.volumes() != null) {
@@ -82,7 +82,7 @@ final class Checks {
     }
   }
 
-  /** A file whose blocks are on volumes. */
+  /** Returns the inode, which must be a regular file whose data is on volumes. */
   static Inode fileOnVolumes(Surroundings surroundings, InodeId id)
       throws RefusedException, CannotPlanYetException {
     volumes(surroundings);
@@ -94,9 +94,10 @@ final class Checks {
   }
 
   /**
-   * A file whose blocks may be moved: who writes to them in place would lose what he wrote.
+   * Requires a closed file, so that its blocks can be moved: a concurrent in-place write would be
+   * lost.
    *
-   * @throws RefusedException EBUSY when somebody may have it open
+   * @throws RefusedException EBUSY if any session may have the file open
    */
   static void closed(Surroundings surroundings, InodeId id) throws RefusedException {
     if (surroundings.mayBeOpen(id)) {
@@ -104,7 +105,7 @@ final class Checks {
     }
   }
 
-  /** A file from which more can be taken than one entry frees. */
+  /** Requires that the file is below the limit of pending truncations. */
   static void mayCut(Inode inode) throws RowLockedException {
     if (inode.getCutsCount() >= Cuts.MAX) {
       throw new RowLockedException();
@@ -120,7 +121,7 @@ final class Checks {
     return volumes;
   }
 
-  /** Blocks that a volume can have. */
+  /** Returns the block range, rejecting one that is not valid on any volume. */
   static BlockRange blocks(long address, int count) throws RefusedException {
     try {
       return new BlockRange(address, count);
@@ -129,7 +130,7 @@ final class Checks {
     }
   }
 
-  /** Blocks of journals that have a writer. */
+  /** Validates journal block ranges: each needs a writer and ordered bounds. */
   static void staged(List<StagedBlocks> staged) throws RefusedException {
     for (StagedBlocks blocks : staged) {
       boolean ordered = blocks.getFirst() >= 0 && blocks.getFirst() <= blocks.getLast();
@@ -140,9 +141,10 @@ final class Checks {
   }
 
   /**
-   * A directory that has a name.
+   * Returns the inode, which must be a directory that has not been removed.
    *
-   * @throws RefusedException ESTALE when it is gone: whoever knew it by a name looks that up again
+   * @throws RefusedException ESTALE if it was removed, so that a client with a cached name repeats
+   *     the lookup
    */
   static Inode directory(Surroundings surroundings, InodeId id)
       throws RefusedException, CannotPlanYetException {

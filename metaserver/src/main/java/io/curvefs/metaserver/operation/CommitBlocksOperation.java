@@ -16,14 +16,13 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Bytes that are on a volume become part of their file. Blocks that the session has not reserved,
- * or no longer, are refused with NOT_RESERVED: its lease has ended, or it has given them back. Who
- * says which version of the file it wrote over is refused with CHANGED when another mount was
- * faster: blocks that were overwritten in place may be the file's no more, and its end may have
- * moved.
+ * Commits data written to a volume, making it part of its file. Fails with NOT_RESERVED if the
+ * session never reserved the blocks, has returned them, or has lost its lease. If the request names
+ * the file version it is based on, fails with CHANGED when another mount committed first: blocks
+ * overwritten in place may no longer belong to the file, and its length may have changed.
  *
- * <p>Blocks that are moved hold the bytes that the file has in that version: they fill no hole, and
- * nobody has the file open.
+ * <p>A commit of moved blocks carries the same data as that version of the file. It must not fill
+ * holes, and the file must not be open.
  */
 final class CommitBlocksOperation {
   private static final int EXTENTS_MAX = 65_536;
@@ -73,7 +72,10 @@ final class CommitBlocksOperation {
     Checks.closed(surroundings, id);
   }
 
-  /** The blocks of all extents, which are in order and within their chunks. */
+  /**
+   * Returns the blocks of all extents, after checking that the extents are sorted and within their
+   * chunks.
+   */
   private static List<BlockRange> ranges(CommitBlocks commit) throws RefusedException {
     List<BlockRange> ranges = new ArrayList<>();
     int lastIndex = -1;

@@ -13,10 +13,10 @@ import io.curvefs.proto.Inode;
 import io.curvefs.slice.Layout;
 
 /**
- * Bytes that are in the object store become part of their file: what write(2) comes to at fsync or
- * close. Blocks of a write-back journal that are part of it already, or were dropped, are refused
- * with CHANGED: whose commit came through although its answer did not must not make it again. So is
- * a commit that is repeated in another session, if it might undo what came since.
+ * Commits data uploaded to the object store, making it part of its file. This completes write(2) at
+ * fsync or close. Fails with CHANGED for write-back journal blocks that were already committed or
+ * dropped, so that a commit whose response was lost is not applied twice. A commit retried in
+ * another session also fails with CHANGED if it might undo later changes.
  */
 final class CommitOperation {
   private CommitOperation() {}

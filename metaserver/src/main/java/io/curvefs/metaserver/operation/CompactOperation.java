@@ -14,13 +14,17 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * A chunk gets the same bytes in other objects, which a session has written. Neither a time nor a
- * version of the file changes, and what was committed since the chunk was read stays on top.
+ * Replaces a chunk's extents with new objects that a session has written with the same data. The
+ * file's timestamps and versions do not change, and extents committed since the chunk was read
+ * still take precedence.
  */
 public final class CompactOperation {
   private CompactOperation() {}
 
-  /** The condition of the effect, without which it would be planned again and again. */
+  /**
+   * Checks the effect's precondition up front. Otherwise a request that fails it would be replanned
+   * indefinitely.
+   */
   public static void requireUnchanged(ReplaceExtents replace, Namespace namespace)
       throws RefusedException {
     Inode inode = namespace.inode(Checks.id(replace.getInode()));
@@ -53,7 +57,7 @@ public final class CompactOperation {
     return Plan.of(id, Effect.newBuilder().setReplaceExtents(replace));
   }
 
-  /** Where data begins and ends, in turn. */
+  /** Returns the alternating start and end offsets of the ranges that hold data. */
   private static List<Integer> ranges(List<Extent> extents) {
     List<Integer> bounds = new ArrayList<>();
     for (Extent piece : Overlay.of(extents).flattened()) {

@@ -14,10 +14,10 @@ import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.InsertInode;
 
 /**
- * A new inode with its first name: open(2) with O_CREAT, mknod(2), mkdir(2), symlink(2). A file is
- * born in its directory's partition, a directory where there is room. In a directory with the
- * set-group-id bit the new inode takes the directory's group, a new directory the bit as well
- * (inode(7)).
+ * Creates an inode and its first directory entry: open(2) with O_CREAT, mknod(2), mkdir(2),
+ * symlink(2). A file is created in its directory's partition, and a directory in a partition with
+ * free capacity. If the parent has the set-group-ID bit, the new inode inherits its group, and a
+ * new directory also inherits the bit (inode(7)).
  */
 final class CreateOperation {
   private static final int SET_GROUP_ID = 02000;
@@ -63,7 +63,7 @@ final class CreateOperation {
   private static void checkType(Create create) throws RefusedException {
     switch (create.getType()) {
       case REGULAR, DIRECTORY, FIFO, SOCKET, CHARACTER_DEVICE, BLOCK_DEVICE -> {
-        // no more to ask
+        // no further checks
       }
       case SYMLINK -> {
         if (create.getSymlinkTarget().isEmpty()) {
@@ -111,9 +111,9 @@ final class CreateOperation {
   }
 
   /**
-   * Quotas, and the default ACL, which takes the place of the umask: acl(5).
+   * Inherits the parent's quotas and default ACL. The default ACL overrides the umask; see acl(5).
    *
-   * @param masked what the umask has taken from the mode
+   * @param masked the mode bits that the umask cleared
    */
   private static void inherit(Inode.Builder inode, InodeExtras parent, int masked) {
     if (parent.getTreesCount() > 0) {

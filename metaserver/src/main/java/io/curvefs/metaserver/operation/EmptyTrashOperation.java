@@ -5,7 +5,7 @@ import io.curvefs.error.RefusedException;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;
 
-/** What is in the trash of the asked group goes before its time. */
+/** Purges inodes from this group's trash before their retention period ends. */
 final class EmptyTrashOperation {
   private static final int INODES_MAX = 1000;
 

@@ -11,10 +11,12 @@ import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.Link;
 
 /**
- * link(2). A directory is refused with EPERM. The file goes on counting for the quotas that it did.
+ * link(2). Fails with EPERM for a directory. The file stays charged to the same quotas as before.
  */
 final class LinkOperation {
-  /** Larger than any ext4 or xfs allows; nlink_t and our row hold more. */
+  /**
+   * Maximum link count. Above the ext4 and XFS limits; nlink_t and the inode row could hold more.
+   */
   private static final int LINKS_MAX = 1_000_000;
 
   private LinkOperation() {}

@@ -12,11 +12,11 @@ import io.curvefs.proto.SetLock;
 import java.util.List;
 
 /**
- * flock(2), and F_SETLK of fcntl(2). Whoever wants to wait asks again. The answer has the inode:
- * who gets a lock is to see what its last holder has written.
+ * flock(2), and F_SETLK of fcntl(2). Never waits: a blocking caller retries. The response includes
+ * the inode, so that the new lock holder sees the previous holder's writes.
  */
 final class LockOperation {
-  /** Of one file: they are one row. */
+  /** Maximum number of locks per file, because they are stored in one row. */
   private static final int LOCKS_MAX = 4096;
 
   private LockOperation() {}
@@ -44,8 +44,8 @@ final class LockOperation {
   }
 
   /**
-   * Takes the locks of an expired session again, all in one entry. Each is an ordinary effect, so a
-   * replica of an earlier version that replays the entry holds the same locks.
+   * Reacquires the locks of an expired session in a single entry. Each lock is an ordinary effect,
+   * so a replica of an earlier version that replays the entry holds the same locks.
    */
   static Plan plan(ReclaimLocks reclaim, int session, Surroundings surroundings)
       throws RefusedException, CannotPlanYetException {

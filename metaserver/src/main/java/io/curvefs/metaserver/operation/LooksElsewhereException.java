@@ -2,7 +2,10 @@ package io.curvefs.metaserver.operation;
 
 import java.io.Serial;
 
-/** A plan needs rows of another group: it has to be made where waiting for them is possible. */
+/**
+ * Signals that a plan needs another group's rows, so it must be redone in a context that can wait
+ * for them.
+ */
 public final class LooksElsewhereException extends CannotPlanYetException {
   @Serial private static final long serialVersionUID = 1;
 

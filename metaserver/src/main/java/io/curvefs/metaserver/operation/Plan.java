@@ -9,13 +9,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What an operation is going to change.
+ * The changes that an operation will make.
  *
- * @param steps effects, each with the partition whose rows it changes
- * @param replyInode whose row answers the request
- * @param replyValue the answer where that row lives in another group
- * @param replyParent the directory whose row goes with the answer
- * @param needsRenameLock it moves a directory: plan again while holding the rename lock
+ * @param steps the effects, each with the partition whose rows it changes
+ * @param replyInode the inode whose row is returned in the response
+ * @param replyValue the inode to return if that row is in another group
+ * @param replyParent the directory whose row is also returned
+ * @param needsRenameLock whether the operation moves a directory and must be replanned under the
+ *     rename lock
  */
 public record Plan(
     List<Step> steps,
@@ -24,22 +25,22 @@ public record Plan(
     @Nullable InodeId replyParent,
     boolean needsRenameLock) {
 
-  /** In place of a partition: the group that was asked. */
+  /** Placeholder partition that denotes the group that received the request. */
   public static final int HERE = -1;
 
-  /** One effect and where it belongs. */
+  /** An effect and the partition that it applies to. */
   public record Step(int partition, Effect effect) {}
 
   static Builder builder() {
     return new Builder();
   }
 
-  /** One effect on an inode, whose row answers the request. */
+  /** Returns a plan with one effect on an inode, whose row is returned in the response. */
   static Plan of(InodeId inode, Effect.Builder effect) {
     return builder().step(inode, effect).reply(inode, null).build();
   }
 
-  /** Nothing is to be changed; the request is answered with an inode. */
+  /** Returns a plan that changes nothing and responds with an inode. */
   static Plan nothing(InodeId replyInode, InodeId replyParent) {
     return builder().reply(replyInode, null).parent(replyParent).build();
   }
@@ -48,7 +49,7 @@ public record Plan(
     return new Plan(List.of(), null, null, null, true);
   }
 
-  /** The same plan with another step before it. */
+  /** Returns a copy of this plan with a step prepended. */
   Plan behind(Step first) {
     List<Step> all = new ArrayList<>(steps.size() + 1);
     all.add(first);
@@ -56,7 +57,7 @@ public record Plan(
     return new Plan(List.copyOf(all), replyInode, replyValue, replyParent, needsRenameLock);
   }
 
-  /** The same plan with the id that was chosen in place of the placeholder. */
+  /** Returns a copy of this plan with the placeholder replaced by the allocated inode ID. */
   public Plan withChosen(long placeholder, Inode chosen) {
     List<Step> resolved = new ArrayList<>();
     for (Step step : steps) {
@@ -70,7 +71,6 @@ public record Plan(
     return new Plan(resolved, replyInode, chosen, replyParent, needsRenameLock);
   }
 
-  /** Collects a plan. */
   static final class Builder {
     private final List<Step> steps = new ArrayList<>();
     private @Nullable InodeId replyInode;
@@ -87,7 +87,9 @@ public record Plan(
     }
 
     /**
-     * @param value what the row will be, for when it lives elsewhere
+     * Sets the inode to return in the response.
+     *
+     * @param value the row's expected value, used if the row is in another group
      */
     Builder reply(InodeId inode, @Nullable Inode value) {
       replyInode = inode;

@@ -4,7 +4,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import io.curvefs.proto.MutateRequest;
 
-/** The way from a request to its operation. */
+/** Dispatches a mutation request to the operation that plans it. */
 public final class Planner {
   private Planner() {}
 

@@ -8,7 +8,7 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Promise;
 import io.curvefs.slice.Layout;
 
-/** fallocate(2) in a bucket. */
+/** fallocate(2) for a file whose data is in the object store. */
 final class PromiseOperation {
   private PromiseOperation() {}
 

@@ -10,7 +10,7 @@ import io.curvefs.proto.PunchHole;
 import io.curvefs.slice.Layout;
 import io.curvefs.space.VolumeLayout;
 
-/** The whole blocks of fallocate(2) with FALLOC_FL_PUNCH_HOLE; the rest is for the client. */
+/** fallocate(2) with FALLOC_FL_PUNCH_HOLE, for whole blocks. The client handles partial blocks. */
 final class PunchHoleOperation {
   private static final long BLOCKS_MAX = Layout.FILE_BYTES_MAX / VolumeLayout.BLOCK_BYTES;
 

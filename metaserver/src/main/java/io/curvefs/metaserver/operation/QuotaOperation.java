@@ -11,8 +11,8 @@ import io.curvefs.proto.SetTrees;
 import java.util.List;
 
 /**
- * Gives a directory tree a quota, or takes it away. What the tree has comes to count for it in the
- * background; keeping to it is for the mounts.
+ * Sets or removes the quota of a directory tree. Existing contents are charged to the quota in the
+ * background, and mounts enforce it.
  */
 final class QuotaOperation {
   private QuotaOperation() {}
@@ -34,7 +34,7 @@ final class QuotaOperation {
     return Plan.of(id, Effect.newBuilder().setRecount(recount.toBuilder().clearNumber()));
   }
 
-  /** The step by which an inode counts for the quotas of the directory that it comes into. */
+  /** Adds the step that charges an inode to the quotas of its destination directory. */
   static void enter(Plan.Builder plan, InodeId inode, Inode from, Inode directory) {
     List<Long> trees = directory.getExtras().getTreesList();
     if (!trees.isEmpty() || from.getExtras().getTreesCount() > 0) {

@@ -8,7 +8,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.RemoveDirectory;
 import io.curvefs.proto.Trashed;
 
-/** What becomes of an inode whose name in a directory goes, by whatever operation. */
+/** Builds the effect on an inode whose directory entry is removed by any operation. */
 final class Removal {
   private final InodeId inode;
   private final InodeId parent;
@@ -20,7 +20,7 @@ final class Removal {
     this.name = name;
   }
 
-  /** It loses a link, perhaps the last. */
+  /** Returns the effect that removes one link of a file, possibly the last. */
   Effect.Builder ofFile(Surroundings surroundings) throws RefusedException {
     ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(inode.value()).setDelta(-1);
     Trashed trash = surroundings.trash(parent, name);
@@ -30,7 +30,7 @@ final class Removal {
     return Effect.newBuilder().setChangeLinks(change);
   }
 
-  /** It must be empty. */
+  /** Returns the effect that removes a directory, which must be empty. */
   Effect.Builder ofDirectory(Surroundings surroundings) throws RefusedException {
     RemoveDirectory.Builder remove = RemoveDirectory.newBuilder().setInode(inode.value());
     Trashed trash = surroundings.trash(parent, name);

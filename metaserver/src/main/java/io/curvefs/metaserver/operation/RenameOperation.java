@@ -15,9 +15,9 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * rename(2): the new name is, at every moment, the old file's or the moved one's. A directory that
- * changes its parent must not come to lie below itself; while that is checked and done no other
- * directory of the file system changes its parent.
+ * rename(2). Atomic: the new name always refers to either the replaced file or the moved one. A
+ * directory must not become its own descendant, so no other directory of the file system may change
+ * its parent while that is checked and the move is applied.
  */
 final class RenameOperation {
   /** Deeper trees cannot be reached by any path; a longer chain is a loop. */
@@ -26,7 +26,10 @@ final class RenameOperation {
   private RenameOperation() {}
 
   /**
-   * @param mayReplace whether the new name may be taken; else as renameat2(2) with RENAME_NOREPLACE
+   * Plans a rename.
+   *
+   * @param mayReplace whether the new name may already exist; false behaves like renameat2(2) with
+   *     RENAME_NOREPLACE
    */
   static Plan plan(Rename rename, boolean mayReplace, Surroundings surroundings)
       throws RefusedException, CannotPlanYetException {
@@ -42,7 +45,7 @@ final class RenameOperation {
       throw new RefusedException(Refusal.EEXIST);
     }
     if (target != null && target.getChild() == moved.getChild()) {
-      return Plan.nothing(child, from); // two names of one file: both stay
+      return Plan.nothing(child, from); // two hard links to the same file: both remain
     }
     if (!mayMove(surroundings, moved, from, to)) {
       return Plan.onceLocked();
@@ -75,7 +78,8 @@ final class RenameOperation {
   }
 
   /**
-   * renameat2(2) with RENAME_EXCHANGE: at no moment is one of the names free, or both one inode's.
+   * renameat2(2) with RENAME_EXCHANGE. Atomic: neither name is ever missing, and the two never
+   * refer to the same inode.
    */
   static Plan exchange(Rename rename, Surroundings surroundings)
       throws RefusedException, CannotPlanYetException {
@@ -99,7 +103,10 @@ final class RenameOperation {
     return plan.build();
   }
 
-  /** False: only who holds the rename lock can tell. */
+  /**
+   * Checks that the move creates no cycle. Returns false if the check requires the rename lock and
+   * it is not held.
+   */
   private static boolean mayMove(Surroundings surroundings, Dentry moved, InodeId from, InodeId to)
       throws RefusedException, CannotPlanYetException {
     if (moved.getType() != FileType.DIRECTORY || from.equals(to)) {
@@ -113,7 +120,9 @@ final class RenameOperation {
   }
 
   /**
-   * @param target what has the name now; null: nothing
+   * Adds the step that inserts or replaces the destination entry.
+   *
+   * @param target the existing entry with that name, or null if none
    */
   private static void put(
       Plan.Builder plan, Inode directory, ByteString name, Dentry moved, @Nullable Dentry target) {
@@ -142,9 +151,10 @@ final class RenameOperation {
   }
 
   /**
-   * What changes in the inode itself. It may count for quotas that its directory has no more, or
-   * does not have yet; a change of no links takes it out of all, in words that older metaservers
-   * know. A directory that is to count for some is spared that, which would have it recounted.
+   * Adds the steps that update the moved inode. It may be charged to quotas that its directory no
+   * longer has, or does not have yet. A ChangeLinks effect with delta 0 removes it from all quotas,
+   * in a form that older metaservers understand. That effect is skipped for a directory that moves
+   * under a quota, because it would trigger a recount.
    */
   private static void move(Plan.Builder plan, Dentry moved, Inode from, Inode to) {
     InodeId child = new InodeId(moved.getChild());

@@ -16,9 +16,9 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Blocks for bytes that a client is going to write: what write(2) needs on a volume. Or for bytes
- * that a file has and that are to be moved: then nobody may have it open, and fewer ranges are the
- * point of it.
+ * Reserves volume blocks for data that a client is about to write, as write(2) requires on volumes.
+ * Also reserves blocks for moving a file's existing data; then the file must not be open, and the
+ * goal is fewer ranges.
  */
 final class ReserveOperation {
   /** 1 GiB. */

@@ -14,8 +14,8 @@ import java.util.HashSet;
 import java.util.Set;
 
 /**
- * What is in the trash gets the names back that it had, in its old directory or in another one: all
- * of it, or none. A directory comes back empty: what was removed in it is restored after it.
+ * Restores inodes from the trash under their original names, into the original directory or another
+ * one. All or nothing. A directory is restored empty; its removed contents are restored afterwards.
  */
 final class RestoreOperation {
   private static final int INODES_MAX = 1000;

@@ -6,7 +6,7 @@ import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.ReturnBlocks;
 
-/** Reserved blocks that a client will not write to, after all. */
+/** Returns reserved blocks that a client no longer needs. */
 final class ReturnOperation {
   private static final int RANGES_MAX = 65_536;
 

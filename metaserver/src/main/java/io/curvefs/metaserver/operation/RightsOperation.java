@@ -12,11 +12,11 @@ import io.curvefs.proto.SetRights;
 import java.util.List;
 
 /**
- * ACLs, acl(5), and the capabilities of a program, capabilities(7). The mount's kernel checks who
- * may.
+ * Sets ACLs (acl(5)) and file capabilities (capabilities(7)). The kernel on the mount's host checks
+ * permissions.
  */
 final class RightsOperation {
-  /** Linux's longest has 24. */
+  /** The longest capability value on Linux is 24 bytes. */
   private static final int CAPABILITY_BYTES_MAX = 256;
 
   private RightsOperation() {}

@@ -3,8 +3,8 @@ package io.curvefs.metaserver.operation;
 import java.io.Serial;
 
 /**
- * A row that the plan needs is about to be changed, or made, by a transaction that has been
- * prepared, or too much of a file is still to be freed: in a moment it will be otherwise.
+ * Signals a transient condition: a prepared transaction is about to change or create a row that the
+ * plan needs, or the file has too many pending truncations.
  */
 public final class RowLockedException extends CannotPlanYetException {
   @Serial private static final long serialVersionUID = 1;

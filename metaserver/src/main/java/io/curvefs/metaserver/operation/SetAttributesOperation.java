@@ -13,8 +13,8 @@ import io.curvefs.proto.VolumeStorage;
 import io.curvefs.slice.Layout;
 
 /**
- * chmod(2), chown(2), truncate(2), utimensat(2); and the pool set of a file or directory. Who may
- * is for the client's kernel to check (default_permissions).
+ * chmod(2), chown(2), truncate(2), utimensat(2), and setting the pool set of a file or directory.
+ * The client's kernel checks permissions (default_permissions).
  */
 final class SetAttributesOperation {
   private SetAttributesOperation() {}
@@ -23,7 +23,7 @@ final class SetAttributesOperation {
       throws RefusedException, CannotPlanYetException {
     InodeId id = Checks.id(set.getInode());
     Inode inode = Checks.inode(surroundings, id);
-    if (inode.hasTrashed() && !surroundings.mayBeOpen(id)) { // a name that is known too long
+    if (inode.hasTrashed() && !surroundings.mayBeOpen(id)) { // reached through a stale cached name
       throw new RefusedException(Refusal.ENOENT);
     }
     if (set.hasBorn()) {
@@ -53,7 +53,10 @@ final class SetAttributesOperation {
     return Plan.of(id, Effect.newBuilder().setSetAttributes(bounded));
   }
 
-  /** The plan of a commit, and what goes with it: its own times count. */
+  /**
+   * Prepends the request's attribute changes, if any, to a commit's plan. The commit's own
+   * timestamps take precedence.
+   */
   static Plan with(MutateRequest request, Plan commit) throws RefusedException {
     if (!request.hasAttributes()) {
       return commit;

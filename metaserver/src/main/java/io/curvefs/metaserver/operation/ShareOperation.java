@@ -7,8 +7,8 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.ShareChunks;
 
 /**
- * The first step of copy_file_range(2): the objects of some chunks are not this file's alone any
- * more.
+ * The first step of copy_file_range(2): marks the objects of some chunks as shared with other
+ * files.
  */
 final class ShareOperation {
   private static final int CHUNKS_MAX = 64;

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.operation;
 
 import java.io.Serial;
 
-/** The group has too few free blocks of a pool set: more are to be got first. */
+/** Signals that the group has too few free blocks in a pool set and must obtain more first. */
 public final class ShortOfSpaceException extends CannotPlanYetException {
   @Serial private static final long serialVersionUID = 1;
 
@@ -10,7 +10,9 @@ public final class ShortOfSpaceException extends CannotPlanYetException {
   private final int blocks;
 
   /**
-   * @param blocks that are needed
+   * Creates the exception.
+   *
+   * @param blocks the number of blocks needed
    */
   public ShortOfSpaceException(String poolSet, int blocks) {
     super("short of space");

@@ -19,13 +19,15 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a planner sees of the file system and what it may choose. What it saw may have changed when
- * its effects are applied: whatever a plan relies on must be a condition of one of its effects.
+ * The planner's view of the file system, and its source of new IDs and blocks. The state may change
+ * before the effects are applied, so every assumption of a plan must be a precondition of one of
+ * its effects. "This group" is the group that received the request.
  */
 public interface Surroundings {
   /**
-   * @throws LooksElsewhereException when only another group could tell and asking is not possible
-   *     here
+   * Returns the inode, or null if it does not exist.
+   *
+   * @throws LooksElsewhereException if the row is in another group and this context cannot query it
    */
   @Nullable Inode inode(InodeId id) throws RefusedException, CannotPlanYetException;
 
@@ -33,72 +35,76 @@ public interface Surroundings {
   @Nullable Dentry dentry(InodeId parent, ByteString name)
       throws RefusedException, CannotPlanYetException;
 
-  /** Whether the inode, which must be of the asked group, has the attribute. */
+  /** Whether the inode, which must be in this group, has the extended attribute. */
   boolean hasXattr(InodeId id, ByteString name);
 
   /**
-   * Names of the attributes of an inode, which must be of the asked group; the first {@link
-   * Namespace#XATTRS_MAX}.
+   * Returns the first {@link Namespace#XATTRS_MAX} extended attribute names of an inode, which must
+   * be in this group.
    */
   List<ByteString> xattrNames(InodeId id);
 
   /**
-   * A new inode's id; or, where another group's leader will choose it, the placeholder for one: the
-   * first id of the partition's range.
+   * Allocates an inode ID. If another group's leader will allocate it, returns a placeholder: the
+   * first ID of the partition's range.
    */
   long newInode(int partition) throws RefusedException;
 
   /** The partition for a new directory. */
   int choosePartition() throws RefusedException;
 
-  /** Whether no other directory of the file system can be moved before this plan is carried out. */
+  /**
+   * Whether the rename lock is held, so that no other directory of the file system can move before
+   * this plan is applied.
+   */
   boolean holdsRenameLock();
 
   /**
-   * The volumes of the file system; null: its file data is in an object store.
+   * Returns the file system's volumes, or null if its file data is in an object store.
    *
-   * @throws RefusedException BUSY when that is not known here (yet)
+   * @throws RefusedException BUSY if this server does not know the file system (yet)
    */
   @Nullable VolumeStorage volumes() throws RefusedException;
 
-  /** The locks of a file, which must be of the asked group. */
+  /** Returns the locks of a file, which must be in this group. */
   HeldLocks locks(InodeId id);
 
-  /** Whether all blocks are reserved by who asks. */
+  /** Whether the requesting session has reserved all of the blocks. */
   boolean isReserved(BlockRange range);
 
-  /** Whether some session may hold the inode, which must be of the asked group, open. */
+  /** Whether any session may have the inode open. The inode must be in this group. */
   boolean mayBeOpen(InodeId id);
 
-  /** Whether the file, which must be of the asked group, has blocks in all these places. */
+  /** Whether the file, which must be in this group, has blocks at all of the given positions. */
   boolean hasBlocks(InodeId id, ChunkBlocks places);
 
   /**
-   * Whether a commit to the file, which must be of the asked group, does no harm although it may
-   * have been carried out before.
+   * Whether a commit that may already have been applied is safe to apply again. The file must be in
+   * this group.
    */
   boolean mayRepeat(Inode file, CommitExtents commit);
 
   /**
-   * Takes free blocks of the asked group. They are the plan's until it is carried out, or given
-   * back because it is not.
+   * Allocates free blocks of this group. They belong to the plan until it is applied, and are
+   * returned if it is not.
    *
-   * @param volumes that they are to be on
-   * @throws ShortOfSpaceException when there are fewer than needed
+   * @param volumes the volumes to allocate from
+   * @throws ShortOfSpaceException if too few blocks are free
    */
   List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, Want want)
       throws RefusedException, CannotPlanYetException;
 
   /**
-   * How something is remembered that loses its last name now; null: it is not kept.
+   * Returns the trash record for an inode that is losing its last link, or null if it is not kept
+   * in the trash.
    *
-   * @param parent the directory that has the name
+   * @param parent the directory that contains the entry
    */
   @Nullable Trashed trash(InodeId parent, ByteString name) throws RefusedException;
 
   /** See {@code Mutation.era}. */
   int era();
 
-  /** When the change takes place. */
+  /** The timestamp of the change. */
   Timestamp time();
 }

@@ -9,7 +9,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Unlink;
 
-/** unlink(2). A directory is refused with EISDIR, as Linux does. */
+/** unlink(2). Fails with EISDIR for a directory, as on Linux. */
 final class UnlinkOperation {
   private UnlinkOperation() {}
 

@@ -54,7 +54,10 @@ final class XattrOperation {
     return Plan.of(id, Effect.newBuilder().setRemoveXattr(remove));
   }
 
-  /** Names that are added at the same moment may exceed the number; listings then lack them. */
+  /**
+   * Checks the xattr list limits. Concurrent additions may exceed the count limit; listings then
+   * omit the excess names.
+   */
   private static boolean fits(ByteString name, List<ByteString> others) {
     int bytes = others.stream().mapToInt(other -> other.size() + 1).sum();
     return others.size() < Namespace.XATTRS_MAX && bytes + name.size() < NAMES_BYTES_MAX;

@@ -1,6 +1,6 @@
 /**
- * One metadata operation per file: what it checks and which effects it plans. Knows rows through a
- * view, no raft and no network.
+ * Metadata operations, one per class, each with its checks and the effects that it plans. They read
+ * rows through a view and do not depend on Raft or the network.
  */
 @NullMarked
 package io.curvefs.metaserver.operation;

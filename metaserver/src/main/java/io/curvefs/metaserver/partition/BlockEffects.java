@@ -15,8 +15,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Effects on the blocks of files on volumes. A block that leaves a file enters quarantine in the
- * same entry, so that none is lost and none is used again while somebody may still read it.
+ * Applies effects to the blocks of files on volumes. A block removed from a file is quarantined in
+ * the same entry, so it is neither leaked nor reused while a client may still read it.
  */
 final class BlockEffects {
   private final int session;
@@ -26,7 +26,9 @@ final class BlockEffects {
   private final Timestamp time;
 
   /**
-   * @param session whose request it is; 0: nobody's
+   * Creates the applier for one entry.
+   *
+   * @param session the requesting session, or 0 if none
    */
   BlockEffects(
       int session, InodeTable inodes, SpaceTable space, ChunkTable chunks, Timestamp time) {
@@ -122,7 +124,10 @@ final class BlockEffects {
     }
   }
 
-  /** Makes a hole between two blocks of a chunk; for the caller to collect. */
+  /**
+   * Punches a hole between two block indexes of a chunk. The caller must collect the dropped
+   * blocks.
+   */
   void drop(Inode.Builder inode, int index, int from, int to) throws ConditionFailedException {
     Chunk before = chunks.chunk(inode, index);
     List<BlockRange> dropped = new ArrayList<>();

@@ -7,10 +7,10 @@ import java.util.Comparator;
 import java.util.List;
 
 /**
- * The blocks that back a chunk: extents in the order of their places, none of which overlap. Pure.
+ * Pure functions on the block extents of a chunk, which are sorted by position and do not overlap.
  */
 final class BlockMap {
-  /** Blocks of a chunk, 64 MiB. */
+  /** Number of blocks in a 64 MiB chunk. */
   static final int CHUNK_BLOCKS = 16_384;
 
   private BlockMap() {}
@@ -20,9 +20,9 @@ final class BlockMap {
   }
 
   /**
-   * Whether there are blocks in all these places.
+   * Returns whether the extents cover all of the given ranges.
    *
-   * @param places which do not overlap
+   * @param places non-overlapping ranges of the chunk
    */
   static boolean covers(List<BlockExtent> extents, List<BlockExtent> places) {
     List<BlockRange> there = new ArrayList<>();
@@ -31,10 +31,10 @@ final class BlockMap {
   }
 
   /**
-   * Puts extents in the place of what is there.
+   * Returns the extents with the added ones replacing any overlapped parts.
    *
-   * @param added which do not overlap
-   * @param dropped takes the blocks that were there
+   * @param added non-overlapping extents
+   * @param dropped receives the replaced blocks
    */
   static List<BlockExtent> replaced(
       List<BlockExtent> before, List<BlockExtent> added, List<BlockRange> dropped) {
@@ -55,14 +55,17 @@ final class BlockMap {
     return after;
   }
 
-  /** Makes a hole. */
+  /** Returns the extents with a hole punched. */
   static List<BlockExtent> without(
       List<BlockExtent> before, int first, int count, List<BlockRange> dropped) {
     BlockExtent hole = BlockExtent.newBuilder().setChunkBlock(first).setCount(count).build();
     return outside(before, List.of(hole), dropped);
   }
 
-  /** What is outside of some places, which are ordered and do not overlap. */
+  /**
+   * Returns the parts of the extents outside the given ranges, which must be sorted and
+   * non-overlapping.
+   */
   private static List<BlockExtent> outside(
       List<BlockExtent> before, List<BlockExtent> places, List<BlockRange> dropped) {
     List<BlockExtent> kept = new ArrayList<>(before.size());

@@ -6,12 +6,14 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 
-/** Ranges of blocks as messages and rows have them, and as values. */
+/** Converts block ranges between their protobuf and value representations. */
 public final class BlockRanges {
   private BlockRanges() {}
 
   /**
-   * @throws IllegalArgumentException when no volume has such blocks
+   * Converts a protobuf range.
+   *
+   * @throws IllegalArgumentException if the range is not valid on any volume
    */
   public static BlockRange of(io.curvefs.proto.BlockRange range) {
     return new BlockRange(range.getAddress(), range.getCount());
@@ -27,7 +29,7 @@ public final class BlockRanges {
     return ranges.stream().map(BlockRanges::of).toList();
   }
 
-  /** As a message. */
+  /** Converts a range to its protobuf message. */
   public static io.curvefs.proto.BlockRange message(BlockRange range) {
     return io.curvefs.proto.BlockRange.newBuilder()
         .setAddress(range.address())
@@ -35,7 +37,7 @@ public final class BlockRanges {
         .build();
   }
 
-  /** The same blocks in their order, in as few ranges as possible. None may be in two of them. */
+  /** Sorts the ranges and merges adjacent ones. The ranges must not overlap. */
   static List<BlockRange> merged(Collection<BlockRange> ranges) {
     List<BlockRange> merged = new ArrayList<>();
     for (BlockRange range : ranges.stream().sorted().toList()) {
@@ -49,7 +51,7 @@ public final class BlockRanges {
     return merged;
   }
 
-  /** Whether some block is in two of the ranges. */
+  /** Returns whether any two of the ranges overlap. */
   public static boolean overlap(Collection<BlockRange> ranges) {
     BlockRange last = null;
     for (BlockRange range : ranges.stream().sorted().toList()) {

@@ -5,9 +5,9 @@ import io.curvefs.space.VolumeNumber;
 import java.util.List;
 import java.util.function.Predicate;
 
-/** Tells which files have blocks on certain volumes. As thread-safe as the view below it. */
+/** Determines which files have blocks on given volumes. As thread-safe as the underlying view. */
 public final class BlockSearch {
-  /** After the first row, which nearly always tells. */
+  /** Batch size after the first row, which nearly always decides the result. */
   private static final int ROWS_PER_SCAN = 100;
 
   private final Namespace files;
@@ -15,8 +15,10 @@ public final class BlockSearch {
   private long extentsLeft;
 
   /**
-   * @param extentsMax of all files that are asked about, a chunk being one more; then each is said
-   *     to have blocks there
+   * Creates a search.
+   *
+   * @param extentsMax the total number of extents to scan across all files, counting one more per
+   *     chunk; once it is exceeded, files are assumed to match
    */
   public BlockSearch(Namespace files, Predicate<VolumeNumber> volumes, long extentsMax) {
     this.files = files;
@@ -24,7 +26,10 @@ public final class BlockSearch {
     this.extentsLeft = extentsMax;
   }
 
-  /** Whether a file has some, be it a removed one, or blocks that were cut off and not freed. */
+  /**
+   * Returns whether a file may have blocks on the volumes. Includes removed files and truncated
+   * blocks that are not yet freed.
+   */
   public boolean mayFind(InodeId file) {
     int next = 0;
     int limit = 1;

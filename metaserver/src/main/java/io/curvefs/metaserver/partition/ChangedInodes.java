@@ -9,11 +9,13 @@ import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
 
-/** Which inodes look different once effects are applied: their attributes, content or names. */
+/** Determines the inodes whose attributes, data or directory entries are changed by effects. */
 public final class ChangedInodes {
   private ChangedInodes() {}
 
-  /** Those that somebody may have seen before; what is new is in none of them. */
+  /**
+   * Returns the changed inodes that a client may have cached, which excludes newly created ones.
+   */
   public static Collection<InodeId> of(List<Effect> effects) {
     Set<InodeId> changed = new LinkedHashSet<>();
     for (Effect effect : effects) {
@@ -22,14 +24,14 @@ public final class ChangedInodes {
     return changed;
   }
 
-  /** The same of an entry that is no part of a transaction. */
+  /** Returns the inodes changed by an entry that is not part of a transaction. */
   public static Collection<InodeId> of(LogEntry entry) {
-    return entry.hasFreeCut() // less of the file is allocated
+    return entry.hasFreeCut() // the file's allocated size shrinks
         ? List.of(new InodeId(entry.getFreeCut().getInode()))
         : of(entry.getMutation().getEffectsList());
   }
 
-  /** The same with the new ones, whose ids must be chosen. */
+  /** Returns the changed inodes including new ones, whose IDs must already be allocated. */
   public static Collection<InodeId> withNew(List<Effect> effects) {
     Collection<InodeId> changed = of(effects);
     for (Effect effect : effects) {

@@ -19,12 +19,12 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * The chunk rows of files. What leaves them, becomes garbage or enters quarantine in the same
- * entry, so that nothing is forgotten and nothing is deleted while in use. Invariant: the allocated
- * bytes of an inode are the sum over its rows.
+ * Updates the chunk rows of files. Objects removed from a row become garbage, and removed blocks
+ * are quarantined, in the same entry, so nothing leaks and nothing is deleted while in use.
+ * Invariant: an inode's allocated bytes equal the sum over its rows.
  */
 final class ChunkTable {
-  /** Behind the last chunk that a file can have. */
+  /** One past the highest possible chunk index. */
   static final int END = Layout.chunkCount(Layout.FILE_BYTES_MAX);
 
   private static final int ROWS_PER_SCAN = 128;
@@ -37,7 +37,7 @@ final class ChunkTable {
   private final long logIndex;
   private final Namespace namespace;
 
-  /** What has left the rows, and is not collected yet. */
+  /** Objects removed from the rows and not yet collected. */
   private BlockSet objects = new BlockSet();
 
   /** Whether other files may refer to some of the objects. */
@@ -54,7 +54,9 @@ final class ChunkTable {
     this.namespace = new Namespace(rows, fileSystem);
   }
 
-  /** A chunk as the file has it. What was cut off, and is still there, is freed first. */
+  /**
+   * Returns the file's current chunk. If the row belongs to a pending truncation, frees it first.
+   */
   Chunk chunk(Inode.Builder inode, int index) throws ConditionFailedException {
     Chunk chunk = namespace.chunkRow(new InodeId(inode.getId()), index);
     if (chunk == null) {
@@ -67,7 +69,7 @@ final class ChunkTable {
     return chunk;
   }
 
-  /** Gives a chunk other extents. */
+  /** Replaces the extents of a chunk. */
   void putExtents(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
       throws ConditionFailedException {
     putExtents(
@@ -77,7 +79,7 @@ final class ChunkTable {
         Chunk.newBuilder().addAllExtents(extents).setShared(before.getShared()));
   }
 
-  /** The same when some are another file's too. */
+  /** Replaces the extents of a chunk with extents of which some are shared with another file. */
   void putShared(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
       throws ConditionFailedException {
     SharedSlices.taken(rows, fileSystem, logIndex);
@@ -92,9 +94,9 @@ final class ChunkTable {
   }
 
   /**
-   * Gives a chunk other blocks.
+   * Replaces the blocks of a chunk.
    *
-   * @param dropped those that it has no more
+   * @param dropped the blocks removed from the chunk
    */
   void putBlocks(
       Inode.Builder inode,
@@ -120,7 +122,7 @@ final class ChunkTable {
     if (after.getExtentsCount() + after.getBlocksCount() == 0) {
       rows.delete(key);
     } else {
-      // A cut that is not freed yet must not take it for one of its own.
+      // Stamp the row so that a pending truncation does not free it.
       after.setNumber(inode.getCutsCount() == 0 ? 0 : logIndex);
       rows.put(key, after);
     }
@@ -144,10 +146,11 @@ final class ChunkTable {
   }
 
   /**
-   * Takes whole chunks out of a file. What is too much for one entry is not seen any more, and
-   * freed by {@link #freeCut}.
+   * Removes whole chunks from a file. Chunks beyond the limit of one entry are hidden, and freed
+   * later by {@link #freeCut}.
    *
-   * @param extentsMax with the chunk that reaches so many extents this entry ends; 0: all at once
+   * @param extentsMax the entry stops after the chunk that reaches this many extents; 0 for no
+   *     limit
    */
   void cut(Inode.Builder inode, int first, int end, int extentsMax)
       throws ConditionFailedException {
@@ -162,7 +165,7 @@ final class ChunkTable {
     noteCuts(inode, hadCuts);
   }
 
-  /** Frees some of what was cut off a file. */
+  /** Frees a batch of a file's truncated chunks. */
   void freeCut(Inode.Builder inode, int extentsMax) throws ConditionFailedException {
     if (inode.getCutsCount() > 0) {
       free(inode, 0, extentsMax);
@@ -170,7 +173,7 @@ final class ChunkTable {
     }
   }
 
-  /** Goes on with one of the cuts; with its last chunk it is gone. */
+  /** Continues one pending truncation, and removes it once its last chunk is freed. */
   private void free(Inode.Builder inode, int which, long extentsMax)
       throws ConditionFailedException {
     Cut cut = inode.getCuts(which);
@@ -200,7 +203,7 @@ final class ChunkTable {
         .toList();
   }
 
-  /** Somebody has to come back to files with cuts. */
+  /** Updates the index of files with pending truncations, which a background task finishes. */
   private void noteCuts(Inode.Builder inode, boolean hadCuts) {
     boolean hasCuts = inode.getCutsCount() > 0;
     if (hasCuts && !hadCuts) {
@@ -210,7 +213,10 @@ final class ChunkTable {
     }
   }
 
-  /** What has left a file's rows since the last call becomes garbage, or rests. */
+  /**
+   * Records the objects removed from the file since the last call as garbage, and quarantines the
+   * removed blocks.
+   */
   void collect(long inode) throws ConditionFailedException {
     if (!objects.isEmpty()) {
       Garbage garbage =

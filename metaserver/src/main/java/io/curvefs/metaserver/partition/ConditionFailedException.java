@@ -3,7 +3,7 @@ package io.curvefs.metaserver.partition;
 import io.curvefs.proto.Outcome;
 import java.io.Serial;
 
-/** The state is not what the planner saw. Not an error: the planner looks again. */
+/** Signals that the state has changed since planning. Not an error: the request is replanned. */
 final class ConditionFailedException extends Exception {
   @Serial private static final long serialVersionUID = 1;
 

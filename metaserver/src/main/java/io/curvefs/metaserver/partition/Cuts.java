@@ -6,19 +6,19 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Chunks that were cut off a file although their rows are still there: {@link
- * io.curvefs.proto.Inode#getCutsList}. Pure.
+ * Pure functions on pending truncations: chunks that were removed from a file but whose rows still
+ * exist. See {@link io.curvefs.proto.Inode#getCutsList}.
  */
 public final class Cuts {
-  /** Of one file at a time. */
+  /** Maximum number of pending truncations per file. */
   public static final int MAX = 8;
 
-  /** With the chunk that reaches so many extents, one entry has freed enough. */
+  /** An entry stops freeing after the chunk that reaches this many extents. */
   public static final int EXTENTS_PER_STEP = 4000;
 
   private Cuts() {}
 
-  /** Whether a chunk's row is not the file's any more. */
+  /** Returns whether a chunk's row has been truncated and no longer belongs to the file. */
   static boolean isCutOff(List<Cut> cuts, int index, Chunk chunk) {
     for (Cut cut : cuts) {
       if (cut.getFirst() <= index && index < cut.getEnd() && chunk.getNumber() < cut.getNumber()) {
@@ -28,7 +28,7 @@ public final class Cuts {
     return false;
   }
 
-  /** Adds one that is newer than all; those that lie within it are not needed any more. */
+  /** Adds the newest truncation and drops those whose range it contains. */
   static List<Cut> with(List<Cut> cuts, Cut added) {
     List<Cut> all = new ArrayList<>();
     for (Cut cut : cuts) {

@@ -22,7 +22,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
 
-/** Effects on attributes and on the bytes of a file. */
+/** Applies effects to a file's attributes and data. */
 final class DataEffects {
   private final WriteSet rows;
   private final int fileSystem;
@@ -87,7 +87,8 @@ final class DataEffects {
       throw ConditionFailedException.conflict("not a regular file");
     }
     inode.setMtime(time);
-    // Even when the length stays: who asked takes the new version for the own change alone.
+    // Even if the length is unchanged: the client assumes that the version advanced for its own
+    // change only.
     inodes.changedBytes(inode);
     if (length < inode.getLength()) {
       cut(inode, length, extentsMax);
@@ -115,7 +116,7 @@ final class DataEffects {
     inodes.changedLength(inode.setMtime(time), lengthBefore);
   }
 
-  /** Nothing that a mount may know of the file changes. */
+  /** Marks chunks as shared. Changes nothing that a mount may have cached. */
   void share(ShareChunks share) throws ConditionFailedException {
     Inode inode = inodes.existing(share.getInode()).build();
     for (int index : share.getIndexesList()) {
@@ -128,14 +129,14 @@ final class DataEffects {
     }
   }
 
-  /** Drops what lies behind the new end, so that a file that grows again reads zeros there. */
+  /** Drops the data past the new end, so that the range reads as zeros if the file grows again. */
   private void cut(Inode.Builder inode, long length, int extentsMax)
       throws ConditionFailedException {
     int index = Layout.chunkIndex(length);
     int kept = Layout.chunkOffset(length);
     if (kept > 0) {
       Chunk last = chunks.chunk(inode, index);
-      if (last.getBlocksCount() > 0) { // a file is on volumes, or it is not
+      if (last.getBlocksCount() > 0) { // a file never has both volume blocks and objects
         int keptBlocks = (kept + VolumeLayout.BLOCK_BYTES - 1) / VolumeLayout.BLOCK_BYTES;
         blocks.drop(inode, index, keptBlocks, BlockMap.CHUNK_BLOCKS);
       } else {
@@ -173,7 +174,8 @@ final class DataEffects {
       Set<Long> slices = before.stream().map(Extent::getSlice).collect(Collectors.toSet());
       List<Extent> extents = new ArrayList<>(before);
       for (Extent extent : added.getExtentsList()) {
-        // One that is there was committed before, by a request whose answer was lost.
+        // An extent that is already present was committed by an earlier request whose response was
+        // lost.
         boolean isNew = !slices.contains(extent.getSlice()) || !Namespace.isThere(before, extent);
         append(extents, extent, isNew);
       }
@@ -238,13 +240,13 @@ final class DataEffects {
     }
     chunks.putExtents(inode, replace.getIndex(), chunk, extents);
     chunks.collect(inode.getId());
-    // Neither the bytes nor any time changed, so neither does a version.
+    // Neither the data nor a timestamp changed, so the versions stay the same.
     rows.put(Keys.inode(fileSystem, inode.getId()), inode);
   }
 
   /**
-   * Makes garbage of objects before they are written, so that whatever becomes of their writer
-   * somebody knows of them.
+   * Registers objects as garbage before they are written, so they do not leak if their writer
+   * fails.
    */
   private void announce(ReplaceExtents replace) {
     rows.put(
@@ -252,7 +254,10 @@ final class DataEffects {
         Garbage.newBuilder().addSlices(replace.getAnnounced()));
   }
 
-  /** The announced objects are in use from now on; unless they have been collected. */
+  /**
+   * Removes the announced objects from the garbage because they are now in use. Fails if they were
+   * already collected.
+   */
   private void useAnnounced(ReplaceExtents replace) throws ConditionFailedException {
     byte[] key = Keys.garbage(fileSystem, replace.getInode(), replace.getReservation());
     if (rows.get(key) == null) {

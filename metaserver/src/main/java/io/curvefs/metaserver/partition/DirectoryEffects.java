@@ -13,7 +13,10 @@ import io.curvefs.proto.RemoveDirectory;
 import io.curvefs.proto.Reparent;
 import io.curvefs.proto.ReplaceDentry;
 
-/** Effects on names. A directory's entry count, link count and times change with its names. */
+/**
+ * Applies effects to directory entries, and updates the directory's entry count, link count and
+ * timestamps with them.
+ */
 final class DirectoryEffects {
   private final WriteSet rows;
   private final int fileSystem;
@@ -88,7 +91,8 @@ final class DirectoryEffects {
   }
 
   /**
-   * A directory that names may be put into and taken from: no transaction is removing or moving it.
+   * Returns a directory whose entries may be changed, which requires that no transaction is
+   * removing or moving it.
    */
   private Inode.Builder openDirectory(long id) throws ConditionFailedException {
     if (locks.forbids(rows, Keys.inode(fileSystem, id))) {

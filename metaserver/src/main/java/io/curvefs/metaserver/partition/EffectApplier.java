@@ -7,12 +7,14 @@ import io.curvefs.space.BlockRange;
 import java.util.List;
 
 /**
- * Applies the effects of one entry to the rows, checking each one's condition first. Deterministic:
- * a function of the rows, the effect, the entry's time and its log index.
+ * Applies the effects of one entry to the rows, checking each effect's precondition first.
+ * Deterministic: the result depends only on the rows, the effect, and the entry's time and log
+ * index.
  *
- * <p>Locks are checked where a change is made up, not where a prepared one is carried out: its own
- * locks keep its conditions true, and those of others may by then lie on rows that it changes too
- * (a name goes into a directory that is about to be moved).
+ * <p>Transaction locks are checked for new changes, but not when a prepared change is committed.
+ * Its own locks keep its preconditions true, and other transactions may by then have locked rows
+ * that it also changes (for example, it inserts an entry into a directory that is about to be
+ * moved).
  */
 final class EffectApplier {
   private final WriteSet rows;
@@ -28,9 +30,11 @@ final class EffectApplier {
   private final int session;
 
   /**
-   * @param session whose request it is; 0: nobody's
+   * Creates the applier for one entry.
+   *
+   * @param session the requesting session, or 0 if none
    * @param era see {@code Mutation.era}
-   * @param locks whose locks stand in the way
+   * @param locks determines which transaction locks block the effects
    */
   EffectApplier(
       WriteSet rows,
@@ -55,7 +59,7 @@ final class EffectApplier {
     this.data = new DataEffects(rows, fileSystem, table, blocks, chunks, time);
   }
 
-  /** The blocks whose bits the effects have cleared. */
+  /** Returns the blocks whose allocation bits the effects have cleared. */
   List<BlockRange> freed() {
     return space.freed();
   }
@@ -93,7 +97,7 @@ final class EffectApplier {
       case SET_TREES -> quotas.setTrees(effect.getSetTrees());
       case RECOUNT -> quotas.recount(effect.getRecount());
       case HOLD_RENAME_LOCK -> {
-        // Holding the lock is all there is to it.
+        // This effect only holds the lock.
       }
       case KIND_NOT_SET ->
           throw new IllegalStateException("the log contains an effect written by a newer version");

@@ -13,8 +13,8 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * The locks that programs hold on files, a row for each file that has some. Invariant: no two locks
- * of a row conflict, held or expired, and no held one is of a session that has expired.
+ * Stores advisory file locks, one row per locked file. Invariant: no two locks in a row conflict,
+ * whether held or expired, and no held lock belongs to an expired session.
  */
 public final class FileLockRows {
   private static final int ROWS_PER_SCAN = 1000;

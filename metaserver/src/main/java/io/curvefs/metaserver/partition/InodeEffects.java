@@ -12,7 +12,7 @@ import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetTrees;
 import io.curvefs.proto.SetXattr;
 
-/** Effects on an inode's existence, links and extended attributes. */
+/** Applies effects to an inode's existence, link count and extended attributes. */
 final class InodeEffects {
   private static final int PERMISSIONS = 0777;
   private static final int SETGID = 02000;
@@ -52,7 +52,7 @@ final class InodeEffects {
       inodes.remove(inode.build());
     }
     if (change.getDelta() == 0 && inode.getExtras().getTreesCount() > 0) {
-      // It is renamed. If it comes into the tree of a quota, the next effect says so.
+      // A rename. If the inode moves under a quota, the next effect charges it.
       new QuotaEffects(rows, fileSystem, inodes, inodes.logIndex())
           .setTrees(SetTrees.newBuilder().setInode(inode.getId()).build());
     }
@@ -104,7 +104,7 @@ final class InodeEffects {
     inodes.changed(inode);
   }
 
-  /** Ends an orphan that nobody holds open any more. One that is gone already is passed over. */
+  /** Removes an orphan that is no longer open. Does nothing if it is already removed. */
   void reclaim(long id) throws ConditionFailedException {
     byte[] orphan = Keys.orphan(fileSystem, id);
     if (rows.get(orphan) != null) {

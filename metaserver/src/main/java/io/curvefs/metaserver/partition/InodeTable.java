@@ -18,8 +18,8 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Inode rows with the counters of their partition, which change together. Invariant: a partition's
- * counters are the sums over its inode rows.
+ * Updates inode rows together with their partition's counters. Invariant: a partition's counters
+ * are the sums over its inode rows.
  */
 final class InodeTable {
   private final WriteSet rows;
@@ -30,6 +30,8 @@ final class InodeTable {
   private final Namespace namespace;
 
   /**
+   * Creates the table for one entry.
+   *
    * @param era see {@code Mutation.era}
    */
   InodeTable(WriteSet rows, int fileSystem, Timestamp time, long logIndex, int era) {
@@ -41,7 +43,7 @@ final class InodeTable {
     this.namespace = new Namespace(rows, fileSystem);
   }
 
-  /** The row, or a failed condition when it is not there. */
+  /** Returns the inode's row, or fails the precondition if it does not exist. */
   Inode.Builder existing(long id) throws ConditionFailedException {
     Inode inode = namespace.inode(new InodeId(id));
     if (inode == null) {
@@ -66,24 +68,26 @@ final class InodeTable {
     return first ? a : b;
   }
 
-  /** A change that was planned for one version of a file's bytes fails on any other. */
+  /**
+   * Fails the precondition unless the file has the data version that the change was planned for.
+   */
   static void requireVersion(Inode.Builder inode, long basedOn) throws ConditionFailedException {
     if (basedOn != inode.getDataVersion()) {
       throw ConditionFailedException.conflict("the file was changed meanwhile");
     }
   }
 
-  /** The bytes change; the row is to be written afterwards. */
+  /** Advances the data version. The caller must write the row afterwards. */
   void changedBytes(Inode.Builder inode) {
     inode.setDataVersion(Versions.next(inode.getDataVersion(), era));
   }
 
-  /** Writes a changed row; its ctime and version move on. */
+  /** Writes a changed row, advancing its ctime and version. */
   void changed(Inode.Builder inode) throws ConditionFailedException {
     changed(inode, time);
   }
 
-  /** The same for a change that programs do not see: its ctime stays. */
+  /** Writes a change that is invisible to applications, advancing the version but not the ctime. */
   void changedQuietly(Inode.Builder inode) throws ConditionFailedException {
     changed(inode, inode.getCtime());
   }
@@ -97,9 +101,10 @@ final class InodeTable {
   }
 
   /**
-   * Quotas follow a row, and so do the partition's bytes for what is promised behind its end.
+   * Updates quota usage for a changed row, and the partition's bytes for space preallocated past
+   * the end of the file.
    *
-   * @param after null: it goes
+   * @param after the new row, or null if it is being removed
    */
   private void countExtras(long id, @Nullable InodeOrBuilder after)
       throws ConditionFailedException {
@@ -121,19 +126,22 @@ final class InodeTable {
     return inode == null ? 0 : bytesOf(inode) - lengthOf(inode);
   }
 
-  /** A program that somebody has changed, or given away, has its capabilities no more. */
+  /** Clears a file's capabilities, as required when its data or owner changes. */
   static void endCapability(Inode.Builder inode) {
     if (!inode.getExtras().getCapability().isEmpty()) {
       inode.getExtrasBuilder().clearCapability();
     }
   }
 
-  /** Writes a row whose length changed; the partition's bytes follow. */
+  /** Writes a row whose length changed and updates the partition's byte count. */
   void changedLength(Inode.Builder inode, long lengthBefore) throws ConditionFailedException {
     changedLength(inode, lengthBefore, time);
   }
 
-  /** As {@link #changedLength(Inode.Builder, long)}, for a change that is known to be older. */
+  /**
+   * Like {@link #changedLength(Inode.Builder, long)}, for a change that happened at an earlier
+   * time.
+   */
   void changedLength(Inode.Builder inode, long lengthBefore, Timestamp ctime)
       throws ConditionFailedException {
     changed(inode, ctime);
@@ -142,7 +150,7 @@ final class InodeTable {
     put(inode.getId(), partition);
   }
 
-  /** Says how many bytes of a file are backed; its row is to be written afterwards. */
+  /** Sets a file's allocated bytes. The caller must write the row afterwards. */
   void setAllocated(Inode.Builder inode, long allocated) throws ConditionFailedException {
     if (inode.hasTrashed()) {
       countTrashed(inode, 0, allocated - inode.getAllocated());
@@ -150,7 +158,7 @@ final class InodeTable {
     inode.setAllocated(allocated);
   }
 
-  /** So much more is in the trash. */
+  /** Adds to the partition's trash counters. */
   void countTrashed(Inode.Builder inode, int inodes, long bytes) throws ConditionFailedException {
     Partition.Builder partition = partition(inode.getId());
     NavigableMap<String, Long> sums = new TreeMap<>();
@@ -181,7 +189,7 @@ final class InodeTable {
     put(inode.getId(), partition);
   }
 
-  /** Removes the row and what hangs on it; the bytes of a file become garbage. */
+  /** Removes the inode and its dependent rows. A file's data becomes garbage. */
   void remove(Inode inode) throws ConditionFailedException {
     long id = inode.getId();
     if (inode.hasExtras()) {
@@ -200,7 +208,10 @@ final class InodeTable {
     put(id, partition);
   }
 
-  /** Blocks may lie behind the end of a file, and so does what was cut off it. */
+  /**
+   * Returns whether the file may have data. Even at length 0, it may have blocks past its end or
+   * pending truncations.
+   */
   private boolean hasBytes(Inode inode) {
     if (inode.getLength() > 0 || inode.getCutsCount() > 0) {
       return true;

@@ -7,23 +7,27 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * How far the write-back journals of mounts have come in a file. So a block of theirs is committed
- * once, whatever becomes of the answer, of the mount, and of the bytes in the file since. Pure.
+ * Pure functions on a file's per-journal high-water marks, which record the committed blocks of
+ * each mount's write-back journal. They ensure that a block is committed only once, despite lost
+ * responses, mount crashes or later changes to the file.
  */
 public final class JournalMarks {
-  /** Journals that a file remembers; who has not written to it for longest is forgotten. */
+  /** Maximum number of journals tracked per file. The one that wrote least recently is evicted. */
   static final int MAX = 4;
 
   private JournalMarks() {}
 
-  /** Whether a commit comes too late: the first of some journal's blocks is done already. */
+  /**
+   * Returns whether a commit is stale: for some journal, its first block was already committed or
+   * dropped.
+   */
   public static boolean areDone(List<JournalMark> marks, List<StagedBlocks> staged) {
     return staged.stream()
         .anyMatch(
             blocks -> blocks.getFirst() != 0 && blocks.getFirst() <= of(marks, blocks.getWriter()));
   }
 
-  /** Notes that the blocks, and all before them, are part of the file or dropped. */
+  /** Records that the blocks, and all earlier ones, are committed or dropped. */
   static void raise(Inode.Builder inode, List<StagedBlocks> staged) {
     if (staged.isEmpty()) {
       return;
@@ -40,7 +44,7 @@ public final class JournalMarks {
         .addAllJournalMarks(marks.subList(Math.max(0, marks.size() - MAX), marks.size()));
   }
 
-  /** 0: none. */
+  /** Returns the writer's mark, or 0 if it has none. */
   private static long of(List<JournalMark> marks, long writer) {
     for (JournalMark mark : marks) {
       if (mark.getWriter() == writer) {

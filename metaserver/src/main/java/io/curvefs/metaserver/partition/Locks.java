@@ -10,13 +10,13 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Rows that a prepared transaction is going to change. A lock is itself a row, so that it survives
- * a change of leaders; it is gone when the transaction finishes.
+ * Locks on the rows that a prepared transaction will change. Each lock is itself a row, so it
+ * survives a leader change. It is released when the transaction finishes.
  */
 public final class Locks {
   private Locks() {}
 
-  /** The keys that an effect must have for itself from prepare to finish. */
+  /** Returns the keys that an effect must lock exclusively from prepare to finish. */
   static List<byte[]> keysOf(int fileSystem, Effect effect) {
     return switch (effect.getKindCase()) {
       case INSERT_DENTRY ->
@@ -44,11 +44,11 @@ public final class Locks {
       case CHANGE_LINKS -> List.of(Keys.inode(fileSystem, effect.getChangeLinks().getInode()));
       case REPARENT -> List.of(Keys.inode(fileSystem, effect.getReparent().getInode()));
       case RESTORE_INODE -> List.of(Keys.inode(fileSystem, effect.getRestoreInode().getInode()));
-      case EMPTY_TRASH -> // so that it takes nothing away that is being restored
+      case EMPTY_TRASH -> // so that an inode that is being restored is not purged
           effect.getEmptyTrash().getInodesList().stream()
               .map(inode -> Keys.inode(fileSystem, inode))
               .toList();
-      case SET_TREES -> List.of(); // it has no condition
+      case SET_TREES -> List.of(); // has no precondition
       case HOLD_RENAME_LOCK -> List.of(Keys.renameLock(fileSystem));
       case SET_ATTRIBUTES,
           COMMIT_EXTENTS,
@@ -66,7 +66,7 @@ public final class Locks {
           SET_QUOTA,
           RECOUNT,
           KIND_NOT_SET ->
-          List.of(); // change one inode's own row only and never take part in a transaction
+          List.of(); // these change only one inode's own row and are never part of a transaction
     };
   }
 
@@ -74,9 +74,9 @@ public final class Locks {
     return Keys.dentry(fileSystem, parent, name);
   }
 
-  /** Whose locks stand in the way of a change. */
+  /** Determines which transactions' locks block a change. */
   static final class Respect {
-    /** Nobody's: what was prepared is carried out. */
+    /** Ignores all locks. Used to commit a prepared transaction. */
     static final Respect NONE = new Respect(false, null);
 
     private final boolean any;
@@ -88,9 +88,9 @@ public final class Locks {
     }
 
     /**
-     * Everybody's but its own.
+     * Returns a check that is blocked by all locks except the transaction's own.
      *
-     * @param transaction that makes the change; null for one outside of any
+     * @param transaction the transaction that makes the change, or null if there is none
      */
     static Respect ofOthersThan(@Nullable TransactionId transaction) {
       return new Respect(true, transaction == null ? null : transaction.toByteArray());
@@ -101,19 +101,22 @@ public final class Locks {
       return holder != null && !Arrays.equals(holder, own);
     }
 
-    /** Whether somebody holds a name of the directory. */
+    /** Returns whether a lock on any entry of the directory blocks the change. */
     boolean forbidsSomeName(View view, int fileSystem, long directory) {
-      // Of its own, a transaction that removes a directory holds none.
+      // A transaction that removes a directory never locks an entry in it.
       return any && isAnyNameHeld(view, fileSystem, directory);
     }
   }
 
-  /** Whether a prepared transaction holds the row: a reader has to wait for its end. */
+  /**
+   * Returns whether a prepared transaction has locked the row. If so, readers must wait until it
+   * finishes.
+   */
   public static boolean isHeld(View view, byte[] key) {
     return view.get(Keys.lock(key)) != null;
   }
 
-  /** Whether a prepared transaction holds some name of the directory. */
+  /** Returns whether a prepared transaction has locked any entry of the directory. */
   public static boolean isAnyNameHeld(View view, int fileSystem, long directory) {
     return !view.scan(Keys.lock(Keys.dentries(fileSystem, directory)), null, 1).isEmpty();
   }

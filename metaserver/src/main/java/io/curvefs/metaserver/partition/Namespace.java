@@ -18,7 +18,9 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** The rows of one file system in one group, typed. As thread-safe as the view below it. */
+/**
+ * Typed read access to one file system's rows in one group. As thread-safe as the underlying view.
+ */
 public final class Namespace {
   private final View view;
   private final int fileSystem;
@@ -37,9 +39,9 @@ public final class Namespace {
   }
 
   /**
-   * Names of a directory, in the order of their bytes.
+   * Lists a directory's entries in byte order of their names.
    *
-   * @param after only names behind this one; empty: from the first
+   * @param after the name after which to start, or empty to start at the first
    */
   public List<DirectoryEntry> list(InodeId directory, ByteString after, int limit) {
     byte[] prefix = Keys.dentries(fileSystem, directory.value());
@@ -70,22 +72,22 @@ public final class Namespace {
     return entries;
   }
 
-  /** A chunk as its file has it; null: all of it is a hole. */
+  /** Returns a file's current chunk, or null if the whole chunk is a hole. */
   public @Nullable Chunk chunk(Inode inode, int index) {
     Chunk chunk = chunkRow(new InodeId(inode.getId()), index);
     return chunk == null || Cuts.isCutOff(inode.getCutsList(), index, chunk) ? null : chunk;
   }
 
   /**
-   * Whether a commit that may have been applied long ago does no harm now. Its slices may have been
-   * replaced since and be deleted, its holes be filled.
+   * Returns whether a commit that may have been applied long ago is safe to apply now. Since then,
+   * its slices may have been replaced and deleted, or its holes filled.
    */
   public boolean mayRepeat(Inode inode, CommitExtents commit) {
     boolean marksTell =
         commit.getStagedCount() > 0
             && commit.getStagedList().stream().allMatch(staged -> staged.getFirst() != 0);
     if (marksTell || commit.getKnownVersion() == inode.getDataVersion()) {
-      return true; // it comes too late, or nothing was applied
+      return true; // either the journal marks detect a duplicate, or it was never applied
     }
     for (ChunkExtents added : commit.getChunksList()) {
       Chunk chunk = chunk(inode, added.getIndex());
@@ -107,12 +109,12 @@ public final class Namespace {
                         && added.getSliceOffset() < extent.getSliceOffset() + extent.getLength());
   }
 
-  /** The chunk's row, be it cut off the file. */
+  /** Returns the chunk's row, even if it belongs to a pending truncation. */
   @Nullable Chunk chunkRow(InodeId inode, int index) {
     return view.get(Keys.chunk(fileSystem, inode.value(), index), Chunk.parser());
   }
 
-  /** Whether a file has blocks in all these places of a chunk. */
+  /** Returns whether a file has blocks at all of the given positions of a chunk. */
   public boolean hasBlocks(InodeId id, ChunkBlocks places) {
     Inode inode = inode(id);
     Chunk chunk = inode == null ? null : chunk(inode, places.getIndex());
@@ -124,9 +126,9 @@ public final class Namespace {
   public record IndexedChunk(int index, Chunk chunk) {}
 
   /**
-   * The chunks of a file that are not holes, from an index on, in order.
+   * Returns the file's chunks that are not holes, in order, starting at an index.
    *
-   * @param limit of the rows that are looked at: some may be cut off
+   * @param limit the maximum number of rows to scan; truncated rows count but are not returned
    */
   public List<IndexedChunk> chunksFrom(Inode inode, int first, int limit) {
     return chunkRows(new InodeId(inode.getId()), first, limit).stream()
@@ -134,7 +136,7 @@ public final class Namespace {
         .toList();
   }
 
-  /** The rows of a file's chunks, those that are cut off it included. */
+  /** Returns the rows of a file's chunks, including those of pending truncations. */
   List<IndexedChunk> chunkRows(InodeId inode, int first, int limit) {
     byte[] prefix = Keys.chunks(fileSystem, inode.value());
     byte[] before = first == 0 ? null : Keys.chunk(fileSystem, inode.value(), first - 1);
@@ -150,7 +152,7 @@ public final class Namespace {
     return view.get(Keys.xattr(fileSystem, inode.value(), name.toByteArray()));
   }
 
-  /** Most xattrs of one inode; their names together stay below what listxattr(2) can return. */
+  /** Maximum number of xattrs per inode. Their names together stay below the listxattr(2) limit. */
   public static final int XATTRS_MAX = 1024;
 
   public List<ByteString> xattrNames(InodeId inode) {

@@ -29,21 +29,21 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state machine of a data group: what each log entry does to the rows. Deterministic,
- * stateless; everything it knows is in the rows.
+ * The state machine of a data group, which applies each log entry to the rows. Deterministic and
+ * stateless: all state is in the rows.
  */
 public final class PartitionReplica implements Replica<Outcome> {
-  /** Rows that one step of a file system's removal deletes. */
+  /** Number of rows deleted per step when a file system is dropped. */
   private static final int ROWS_PER_STEP = 2000;
 
-  /** Parts of one transaction in one group: the rename lock, and the effects. */
+  /** Maximum number of parts of one transaction in one group: the rename lock and the effects. */
   private static final int PARTS_MAX = 8;
 
   private static final int ROOT_MODE = 0755;
   private static final byte[] NOTHING = new byte[0];
   private static final int NO_SESSION = 0;
 
-  /** Versions grow by one: nothing here changes the bytes of a file. */
+  /** Makes versions grow by one. Used for entries that do not change file data. */
   private static final int NO_ERA = 0;
 
   @Override
@@ -162,14 +162,17 @@ public final class PartitionReplica implements Replica<Outcome> {
     return outcome.build();
   }
 
-  /** Tries the effects, takes them back, and locks their rows until the transaction finishes. */
+  /**
+   * Validates the effects by applying them and rolling back, then locks their rows until the
+   * transaction finishes.
+   */
   private static Outcome prepare(
       PrepareTransaction prepare, Timestamp time, long index, WriteSet rows)
       throws ConditionFailedException {
     TransactionId id = prepare.getId();
     byte[] key = Keys.prepared(id, prepare.getPart());
     byte[] arrived = rows.get(key);
-    if (arrived != null) { // the second time it may name another inode, which is not to be
+    if (arrived != null) { // a retry may carry a different inode ID, which must be ignored
       return prepared(View.parse(arrived, PreparedTransaction.parser()).getEffectsList());
     }
     int fileSystem = prepare.getFileSystem();
@@ -195,7 +198,7 @@ public final class PartitionReplica implements Replica<Outcome> {
     return prepared(prepare.getEffectsList());
   }
 
-  /** Tells the driver which inode there will be. */
+  /** Returns the outcome that reports the new inode, if any, to the transaction's driver. */
   private static Outcome prepared(List<Effect> effects) {
     Outcome.Builder outcome = applied().toBuilder();
     for (Effect effect : effects) {
@@ -223,7 +226,10 @@ public final class PartitionReplica implements Replica<Outcome> {
     return applied();
   }
 
-  /** A file system may be dropped while a transaction of a client that is gone is unfinished. */
+  /**
+   * Returns whether the file system still exists here. It may be dropped while a failed client's
+   * transaction is unfinished.
+   */
   private static boolean isThere(int fileSystem, WriteSet rows) {
     return !rows.scan(Keys.partitions(fileSystem), null, 1).isEmpty();
   }
@@ -251,7 +257,7 @@ public final class PartitionReplica implements Replica<Outcome> {
   private static Outcome createPartition(CreatePartition create, Timestamp time, WriteSet rows) {
     byte[] key = Keys.partition(create.getFileSystem(), create.getPartition());
     if (rows.get(key) != null) {
-      return applied(); // arrived twice
+      return applied(); // duplicate entry
     }
     long first = (long) create.getPartition() << InodeId.PARTITION_SHIFT;
     Partition.Builder partition = Partition.newBuilder();
@@ -302,7 +308,7 @@ public final class PartitionReplica implements Replica<Outcome> {
 
   private static List<byte[]> tables(int fileSystem) {
     List<byte[]> tables = new ArrayList<>();
-    tables.add(Keys.partitions(fileSystem)); // first: without them nothing is added any more
+    tables.add(Keys.partitions(fileSystem)); // first, so that no more rows can be added
     tables.addAll(Keys.tablesOf(fileSystem));
     return tables;
   }
@@ -319,7 +325,10 @@ public final class PartitionReplica implements Replica<Outcome> {
     return applied();
   }
 
-  /** A file that is gone has left everything to the garbage. */
+  /**
+   * Frees a batch of a file's truncated chunks. Does nothing for a removed file, whose chunks are
+   * already garbage.
+   */
   private static Outcome freeCut(FreeCut free, Timestamp time, long index, WriteSet rows)
       throws ConditionFailedException {
     int fileSystem = free.getFileSystem();
@@ -333,7 +342,7 @@ public final class PartitionReplica implements Replica<Outcome> {
     Inode.Builder inode = found.toBuilder();
     chunks.freeCut(inode, free.getExtentsMax());
     chunks.collect(inode.getId());
-    // Neither the bytes nor any time changed, so neither does a version.
+    // Neither the data nor a timestamp changed, so the versions stay the same.
     rows.put(Keys.inode(fileSystem, inode.getId()), inode);
     return inode.getCutsCount() > 0 ? Slots.outcome(Outcome.Kind.MORE) : applied();
   }

@@ -13,18 +13,21 @@ import java.util.List;
 import java.util.stream.IntStream;
 
 /**
- * The parts of a file in a bucket that fallocate(2) has promised. A bucket has room for all, so
- * they are only counted. Invariant: {@code unwritten} is what no chunk row backs of them.
+ * Tracks the ranges that fallocate(2) has preallocated in a file in the object store. A bucket has
+ * no capacity limit, so the ranges are only accounted. Invariant: {@code unwritten} is the number
+ * of their bytes that no chunk row backs.
  */
 final class Promises {
-  /** Beyond that, the shortest gap between two is promised too. */
+  /**
+   * Maximum number of ranges. Above it, the shortest gap between two ranges is preallocated too.
+   */
   private static final int SPANS_MAX = 32;
 
   private static final int ROWS_PER_SCAN = 128;
 
   private Promises() {}
 
-  /** Bytes of a chunk that are promised and backed. */
+  /** Returns the number of bytes of a chunk that are both preallocated and backed by data. */
   static long backed(List<FileSpan> spans, int index, Chunk chunk) {
     long base = (long) index * Layout.CHUNK_BYTES;
     Overlay visible = Overlay.of(chunk.getExtentsList());
@@ -38,7 +41,7 @@ final class Promises {
     return bytes;
   }
 
-  /** Promises a part of the file, or takes back what is promised of it. */
+  /** Preallocates a range of the file, or releases the preallocation within it. */
   static void set(
       Namespace namespace, Inode.Builder inode, long begin, long end, boolean isPromised) {
     InodeExtras.Builder extras = inode.getExtrasBuilder();

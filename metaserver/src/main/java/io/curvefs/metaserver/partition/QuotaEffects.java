@@ -15,9 +15,9 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Effects on which quotas an inode counts for: those of its directory, and its own. Invariant: a
- * directory that has something of which that is not so has a recount row. None has a condition that
- * fails, so that they can go with a transaction without locking anything.
+ * Applies effects that change which quotas an inode is charged to: those of its directory, plus its
+ * own. Invariant: a directory with a child that violates this has a recount row. The effects have
+ * no preconditions that can fail, so a transaction can include them without locking.
  */
 final class QuotaEffects {
   private final WriteSet rows;
@@ -70,11 +70,12 @@ final class QuotaEffects {
     return dentry != null && dentry.getChild() == inode.getId();
   }
 
-  /** Says whether its trees are others now. */
+  /** Sets the inode's quota trees and returns whether they changed. */
   @CanIgnoreReturnValue
   private boolean move(Inode.Builder inode, List<Long> above) {
     List<Long> trees = new ArrayList<>(above);
-    trees.remove(Long.valueOf(inode.getId())); // of a time when it lay above its directory
+    // left over from when it was an ancestor of its current parent
+    trees.remove(Long.valueOf(inode.getId()));
     if (inode.getExtras().hasQuota()) {
       trees.add(inode.getId());
     }
@@ -88,7 +89,10 @@ final class QuotaEffects {
     return true;
   }
 
-  /** A name has come into a directory, by a plan that took these for its trees. */
+  /**
+   * Schedules a recount if an entry was added by a plan that assumed different quota trees for the
+   * directory.
+   */
   void entered(Inode.Builder directory, List<Long> trees) {
     if (!trees.equals(directory.getExtras().getTreesList())) {
       recount(directory.getId());

@@ -11,14 +11,16 @@ import io.curvefs.proto.ReadReply;
 import java.util.List;
 
 /**
- * What the inodes of a group count for quotas. Invariant: the row of a quota is the sum over the
- * inodes that have a name, and its directory among their trees.
+ * A group's share of quota usage. Invariant: a quota's row is the sum over the linked inodes that
+ * list the quota's directory among their trees.
  */
 public final class QuotaRows {
   private QuotaRows() {}
 
   /**
-   * @param sign 1: the inode counts from now on; -1: it counts no more
+   * Updates the usage of the inode's quotas.
+   *
+   * @param sign 1 to add the inode's usage, -1 to subtract it
    */
   static void count(WriteSet rows, int fileSystem, InodeOrBuilder inode, int sign) {
     if (inode.getNlink() == 0) {

@@ -24,20 +24,20 @@ import java.util.Set;
 import java.util.function.ToIntFunction;
 
 /**
- * Pages of all rows of a file system in one group, for those who compare them with a bucket or look
- * for the names of inodes. A page ends after a bounded number of rows, whatever it has found.
+ * Paged scans of a file system's rows in one group, used to compare them with a bucket or to find
+ * the names of inodes. A page ends after a bounded number of rows, regardless of how many match.
  */
 public final class RowScans {
   static final int CHUNKS_MAX = 2048;
   static final int NAMES_MAX = 16_384;
 
-  /** With the row that reaches so many extents a page ends: some 2 MiB. */
+  /** A page ends with the row that reaches this many extents, about 2 MiB. */
   static final int EXTENTS_MAX = 32_768;
 
   private static final int INODES_MAX = 10_000;
   private static final int SLICES_MAX = 5000;
 
-  /** Rows of chunks may be large. */
+  /** Kept small because chunk rows may be large. */
   private static final int ROWS_PER_SCAN = 128;
 
   private final View rows;
@@ -49,9 +49,11 @@ public final class RowScans {
   }
 
   /**
-   * @param rows of one moment
-   * @throws RefusedException when the group has no part of the file system: to say that it has no
-   *     files would make garbage of their objects
+   * Creates a scanner.
+   *
+   * @param rows a consistent snapshot
+   * @throws RefusedException if the group has no partition of the file system; reporting no files
+   *     instead would make their objects appear to be garbage
    */
   public static RowScans of(View rows, int fileSystem) throws RefusedException {
     if (rows.scan(Keys.partitions(fileSystem), null, 1).isEmpty()) {
@@ -161,8 +163,11 @@ public final class RowScans {
   }
 
   /**
-   * @param after a key without the prefix, so that none leads to the rows of another file system
-   * @param visitor says how many extents the row has
+   * Scans one page.
+   *
+   * @param after the key to resume after, without the prefix so that it cannot address another file
+   *     system's rows
+   * @param visitor processes a row and returns its number of extents
    */
   private ReadReply page(
       byte[] prefix,

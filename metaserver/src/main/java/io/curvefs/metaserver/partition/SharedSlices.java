@@ -15,15 +15,16 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * Which objects the shared chunks of a group refer to, by slice: objects that one file has let go
- * of may be another's still. Invariant: a row for each slice of each shared chunk.
+ * An index, by slice, of the objects that a group's shared chunks reference. Needed because an
+ * object that one file has released may still be used by another. Invariant: there is one row for
+ * each slice of each shared chunk.
  */
 public final class SharedSlices {
   private static final int ROWS_PER_SCAN = 64;
 
   private SharedSlices() {}
 
-  /** The rows of a chunk. */
+  /** Returns the keys of a chunk's index rows. */
   public static List<byte[]> keysOf(int fileSystem, long inode, ChunkOrBuilder chunk) {
     return slicesOf(chunk).stream()
         .map(slice -> Keys.sharedSlice(fileSystem, slice.getId(), inode))
@@ -34,7 +35,7 @@ public final class SharedSlices {
     return chunk.getShared() ? BlockSet.of(chunk.getExtentsList()).toSlices() : List.of();
   }
 
-  /** A chunk has become another. */
+  /** Updates the index after a chunk has changed. */
   static void follow(
       WriteSet rows, int fileSystem, long inode, Chunk before, ChunkOrBuilder after) {
     Set<Slice> had = new HashSet<>(slicesOf(before));
@@ -44,16 +45,20 @@ public final class SharedSlices {
         slice -> rows.put(Keys.sharedSlice(fileSystem, slice.getId(), inode), slice.toByteArray()));
   }
 
-  /** A file takes objects of another in this entry. */
+  /** Records that a file starts to reference another file's objects in this entry. */
   static void taken(WriteSet rows, int fileSystem, long logIndex) {
     rows.put(
         Keys.lastSharing(fileSystem), ByteBuffer.allocate(Long.BYTES).putLong(logIndex).array());
   }
 
-  /** Files that are gone refer to nothing, although their rows are still there. */
+  /**
+   * Reports which blocks of the given slices are still referenced. Ignores removed files, although
+   * their index rows still exist.
+   */
   public static ParticipateReply answer(View rows, AskShared ask) {
     int fileSystem = ask.getFileSystem();
-    byte[] last = rows.get(Keys.lastSharing(fileSystem)); // first: what comes later is noticed
+    // read first, so that later sharing is detected
+    byte[] last = rows.get(Keys.lastSharing(fileSystem));
     ParticipateReply.Builder reply =
         ParticipateReply.newBuilder()
             .setLastSharing(last == null ? 0 : ByteBuffer.wrap(last).getLong());

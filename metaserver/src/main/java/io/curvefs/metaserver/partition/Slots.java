@@ -15,9 +15,9 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Makes a request that arrives twice get the first answer, as the slot tables of NFSv4.1 do (RFC
- * 8881, section 2.10.6): a session has numbered slots, a slot remembers the sequence number and the
- * answer of its last request. Bounded by sessions times slots.
+ * Gives a duplicate request the original response, like the slot tables of NFSv4.1 (RFC 8881,
+ * section 2.10.6). A session has numbered slots, and each slot stores the sequence number and
+ * response of its last request. The size is bounded by sessions times slots.
  */
 public final class Slots {
   /** Slots that one session may use in one group. */
@@ -29,22 +29,22 @@ public final class Slots {
   private Slots() {}
 
   /**
-   * Whether the session may change and open things. One that has expired may not, even if an entry
-   * that admits it was on its way meanwhile and came after.
+   * Returns whether the session may modify and open files. An expired session may not, even if an
+   * in-flight entry that admits it was applied after the expiry.
    */
   public static boolean isAdmitted(View view, int session) {
     return view.get(Keys.session(session)) != null && !isExpired(view, session);
   }
 
-  /** Whether the group has heard that the session is over. Ids of sessions are not used again. */
+  /** Returns whether the group has recorded the session's expiry. Session IDs are never reused. */
   public static boolean isExpired(View view, int session) {
     return view.get(Keys.expiredSession(session)) != null;
   }
 
   /**
-   * The answer to a request that must not be carried out (again).
+   * Returns the outcome for a request that must not be executed, such as a duplicate.
    *
-   * @return null when the request is new
+   * @return null if the request is new
    */
   public static @Nullable Outcome answered(View view, RequestId request) {
     if (!isAdmitted(view, request.getSession())) {
@@ -63,7 +63,10 @@ public final class Slots {
     return request.getSequence() < last ? outcome(Outcome.Kind.MISORDERED) : null;
   }
 
-  /** Of a {@link SlotReply}, whose answer is long and seldom wanted. */
+  /**
+   * Reads only the sequence number of a {@link SlotReply}, whose outcome is large and rarely
+   * needed.
+   */
   private static long sequence(byte[] stored) {
     CodedInputStream fields = CodedInputStream.newInstance(stored);
     try {
@@ -86,9 +89,10 @@ public final class Slots {
   }
 
   /**
-   * The entry that expires a session.
+   * Builds the entry that expires a session.
    *
-   * @param recoverable whether its mount may recover replies and locks: all replicas must know how
+   * @param recoverable whether its mount may recover replies and locks; all replicas must support
+   *     this
    */
   public static ExpireSession expiry(int session, boolean recoverable, Timestamp now) {
     return ExpireSession.newBuilder()
@@ -97,7 +101,10 @@ public final class Slots {
         .build();
   }
 
-  /** {@code ExpireSession.keep_until} of an expired session; 0: it is live, or nothing is kept. */
+  /**
+   * Returns {@code ExpireSession.keep_until} of an expired session, or 0 if the session is live or
+   * nothing is kept.
+   */
   public static long keptUntil(View view, int session) {
     ExpireSession expiry = view.get(Keys.expiredSession(session), ExpireSession.parser());
     return expiry == null ? 0 : expiry.getKeepUntil();
@@ -112,11 +119,12 @@ public final class Slots {
         : null;
   }
 
-  /** Ends a session: its requests that are still in flight will be refused. */
+  /** Ends a session. Its in-flight requests will be rejected. */
   static void expire(WriteSet rows, ExpireSession expiry) {
     int session = expiry.getSession();
     boolean keeps = expiry.getKeepUntil() != 0;
-    if (!keeps || !isExpired(rows, session)) { // a duplicate must not promise deleted replies
+    // a duplicate entry must not advertise replies that were already deleted
+    if (!keeps || !isExpired(rows, session)) {
       rows.put(Keys.expiredSession(session), expiry.toBuilder().clearSession());
     }
     rows.delete(Keys.session(session));

@@ -20,9 +20,9 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Looks whether the rows of the space on volumes of one file system agree: every bit that is set
- * has one owner, every owner's bit is set, every counter is the sum. The view must not change
- * meanwhile. Holds 8 KiB for each block group that is neither full nor empty.
+ * Checks the consistency of one file system's volume space rows: every set bit has exactly one
+ * owner, every owned block has its bit set, and every counter matches its sum. The view must not
+ * change during the check. Uses 8 KiB for each block group that is neither full nor empty.
  */
 public final class SpaceAudit {
   private static final int ROWS_PER_SCAN = 1000;
@@ -34,10 +34,10 @@ public final class SpaceAudit {
   private final SpaceCheck.Builder check = SpaceCheck.newBuilder();
   private final Map<Long, Tally> groups = new TreeMap<>();
 
-  /** By the other raft group. */
+  /** Loan totals, keyed by the other Raft group. */
   private final Map<Integer, LoanCheck.Builder> loans = new TreeMap<>();
 
-  /** What is found of one block group. */
+  /** The totals found for one block group. */
   private static final class Tally {
     final HeldBlockGroup group;
     final Bitmap set;
@@ -105,7 +105,7 @@ public final class SpaceAudit {
     return check.build();
   }
 
-  /** A borrowed block group as a whole; what of it was not lent is taken off again. */
+  /** Counts a borrowed block group in full. The blocks that were not lent are subtracted later. */
   private void beginLoan(long address, HeldBlockGroup group) {
     if (group.getLender() != 0) {
       LoanCheck.Builder loan = loan(group.getLender());
@@ -132,7 +132,7 @@ public final class SpaceAudit {
     return loans.computeIfAbsent(group, absent -> LoanCheck.newBuilder());
   }
 
-  /** Of the addresses of all blocks; wraps. */
+  /** Returns the sum of all block addresses in the range, wrapping on overflow. */
   private static long sum(BlockRange range) {
     return range.count() * range.address() + (long) range.count() * (range.count() - 1) / 2;
   }
@@ -149,7 +149,7 @@ public final class SpaceAudit {
     } while (some.size() == ROWS_PER_SCAN);
   }
 
-  /** The blocks of one file, chunk by chunk. */
+  /** The running block count of one file, accumulated over its chunks. */
   private static final class FileCount {
     long inode;
     boolean reachable;

@@ -25,8 +25,8 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What entries of the server's own do to the space on volumes. A file system that is not here (any
- * more) is left alone.
+ * Applies the server-initiated log entries that change volume space. Entries for a file system that
+ * is not in this group have no effect.
  */
 final class SpaceEntries {
   private final WriteSet rows;
@@ -104,7 +104,7 @@ final class SpaceEntries {
         .build();
   }
 
-  /** A chunk that is gone was freed before. */
+  /** Quarantines the blocks of deleted chunks. Skips missing chunks, which were already freed. */
   Outcome freeChunks(FreeChunks free) {
     Map<Integer, List<BlockRange>> byFileSystem = new TreeMap<>();
     for (ByteString chunkKey : free.getChunkKeysList()) {
@@ -126,7 +126,7 @@ final class SpaceEntries {
     return Slots.outcome(Outcome.Kind.APPLIED);
   }
 
-  /** A row that is gone was released before. */
+  /** Frees quarantined blocks. Skips missing rows, which were already released. */
   Outcome release(ReleaseQuarantine release) throws ConditionFailedException {
     SpaceTable space = table(release.getFileSystem());
     space.requireFileSystem();
@@ -136,7 +136,7 @@ final class SpaceEntries {
     return freed(space);
   }
 
-  /** What a session has reserved in any file system goes into quarantine. */
+  /** Quarantines the blocks that the session has reserved in any file system. */
   void expire(int session) {
     byte @Nullable [] behind = null;
     while (true) {

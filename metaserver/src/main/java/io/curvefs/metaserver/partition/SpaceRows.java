@@ -14,8 +14,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What a group's rows say of the space on volumes of one file system. As thread-safe as the view
- * below it.
+ * Read access to a group's rows about one file system's volume space. As thread-safe as the
+ * underlying view.
  */
 public final class SpaceRows {
   private static final int ROWS_PER_SCAN = 1000;
@@ -28,7 +28,9 @@ public final class SpaceRows {
     this.fileSystem = fileSystem;
   }
 
-  /** Whether the file system has a partition here; without one nothing of it changes any more. */
+  /**
+   * Whether the file system has a partition in this group. Without one, its rows no longer change.
+   */
   boolean isFileSystemHere() {
     return !view.scan(Keys.partitions(fileSystem), null, 1).isEmpty();
   }
@@ -38,52 +40,56 @@ public final class SpaceRows {
     return address & -VolumeLayout.GROUP_BLOCKS;
   }
 
-  /** One block group. */
+  /** A block group that this Raft group holds. */
   public record Held(long address, HeldBlockGroup group) {
     public VolumeNumber volume() {
       return new BlockRange(address, 1).volume();
     }
 
-    /** Blocks of files, deleted ones that are not freed yet included. */
+    /** Number of blocks used by files, including deleted files that are not yet freed. */
     public long ofFiles() {
       return (long) group.getUsed() - group.getReserved() - group.getQuarantined();
     }
 
-    /** Blocks that this raft group may use, or uses: not those that are another's for now. */
+    /**
+     * Number of blocks that this Raft group uses or may use, excluding those currently held by
+     * another group.
+     */
     public long own() {
       return (long) group.getBlocks() - group.getAway();
     }
 
-    /** Blocks that sessions have reserved. */
+    /** Number of blocks reserved by sessions. */
     public long ofSessions() {
       return (long) group.getReserved() - group.getAway();
     }
 
-    /** Of another raft group, which has lent some of its blocks. */
+    /** Whether the block group belongs to another Raft group, which has lent some of its blocks. */
     public boolean isBorrowed() {
       return group.getLender() != 0;
     }
 
-    /** Blocks of it that are lent to other raft groups. */
+    /** Number of its blocks that are lent to other Raft groups. */
     public long lent() {
       return isBorrowed() ? 0 : group.getAway();
     }
 
-    /** Blocks of it that another raft group has lent to this one. */
+    /** Number of its blocks that another Raft group has lent to this one. */
     public long borrowed() {
       return isBorrowed() ? own() : 0;
     }
   }
 
   /**
-   * In whose name blocks are reserved that are another raft group's: lent to it or, of a borrowed
-   * block group, not lent by it. No session has such a number.
+   * Returns the pseudo-session under which another Raft group's blocks are reserved: blocks lent to
+   * that group, or the blocks of a borrowed block group that it has not lent. Never equals a real
+   * session ID.
    */
   public static int holder(int raftGroup) {
     return -raftGroup;
   }
 
-  /** The raft group that a {@link #holder} stands for; 0: it is a session. */
+  /** Returns the Raft group that a {@link #holder} denotes, or 0 for a real session. */
   public static int groupOfHolder(int session) {
     return Math.max(0, -session);
   }
@@ -98,9 +104,9 @@ public final class SpaceRows {
   }
 
   /**
-   * Some block groups that are held, by address.
+   * Returns a page of the held block groups, by address.
    *
-   * @param after those behind this address; 0: from the first
+   * @param after the address after which to start, or 0 to start at the first
    */
   public List<Held> heldBlockGroups(long after, int limit) {
     return view
@@ -133,7 +139,7 @@ public final class SpaceRows {
     return held;
   }
 
-  /** The bits of a block group that is held. */
+  /** Returns the allocation bitmap of a held block group. */
   public Bitmap bitmap(Held held) {
     Bitmap bitmap = Bitmap.ofBits(held.group().getBlocks());
     if (held.group().getUsed() == 0) {
@@ -189,10 +195,10 @@ public final class SpaceRows {
     return true;
   }
 
-  /** What of a session's reserved blocks is one row with a certain block. */
+  /** Returns the range of the session's reservation row that contains the block, or null. */
   @Nullable BlockRange reservationAt(int session, long address) {
     byte[] key = Keys.reservation(fileSystem, session, address);
-    byte[] value = view.get(key); // most often blocks are used from the first on
+    byte[] value = view.get(key); // common case: a reservation is used from its first block
     Row row =
         value != null
             ? new Row(key, value)
@@ -201,7 +207,9 @@ public final class SpaceRows {
     return reserved != null && reserved.address() + reserved.count() > address ? reserved : null;
   }
 
-  /** The first row of a session's reserved blocks that begins behind a block. */
+  /**
+   * Returns the range of the session's first reservation row that starts after the block, or null.
+   */
   @Nullable BlockRange reservationBehind(int session, long address) {
     List<Row> rows =
         view.scan(
@@ -211,19 +219,25 @@ public final class SpaceRows {
     return rows.isEmpty() ? null : blocksOf(rows.get(0));
   }
 
-  /** The number of a row of reserved blocks: of the entry that has reserved or lent them. */
+  /**
+   * Returns a reservation row's number, which is the log index of the entry that reserved or lent
+   * the blocks.
+   */
   static long numberOf(byte @Nullable [] value) {
     return value == null ? 0 : View.parse(value, BlockCount.parser()).getNumber();
   }
 
   /**
-   * Blocks that are lent.
+   * Blocks lent to a Raft group.
    *
-   * @param lastNumber the highest number of a loan among them; 0: there are none
+   * @param lastNumber the highest loan number among them, or 0 if there are none
    */
   public record Lent(List<BlockRange> ranges, long lastNumber) {}
 
-  /** Blocks of own block groups that are lent to a raft group, in the order of their addresses. */
+  /**
+   * Returns the blocks of this group's own block groups that are lent to a Raft group, sorted by
+   * address.
+   */
   public Lent lentTo(int raftGroup) {
     byte[] prefix = Keys.reservations(fileSystem, holder(raftGroup));
     List<BlockRange> lent = new ArrayList<>();
@@ -244,19 +258,25 @@ public final class SpaceRows {
     return new Lent(lent, lastNumber);
   }
 
-  /** Whether blocks of one block group are of one that is held, and not a borrowed one. */
+  /**
+   * Whether the range, which must be within one block group, is in a block group that is held and
+   * not borrowed.
+   */
   boolean isOwn(BlockRange range) {
     HeldBlockGroup held = heldBlockGroup(groupOf(range.address()));
     return held != null && held.getLender() == 0;
   }
 
-  /** What of blocks of a lender's is not lent to this raft group, as far as its rows say. */
+  /**
+   * Returns the parts of a lender's range that, according to this group's rows, are not lent to
+   * this group.
+   */
   public List<BlockRange> notBorrowed(int lender, BlockRange range) {
     List<BlockRange> missing = new ArrayList<>();
     for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
       HeldBlockGroup held = heldBlockGroup(groupOf(part.address()));
       long end = part.address() + part.count();
-      // What the lender's block group has grown by is unknown until some of it is borrowed.
+      // Blocks added to the lender's block group are unknown here until some of them are borrowed.
       long known = held == null ? 0 : groupOf(part.address()) + held.getBlocks();
       if (end > known) {
         long from = Math.max(known, part.address());
@@ -278,7 +298,7 @@ public final class SpaceRows {
     return missing;
   }
 
-  /** The blocks of a row of reserved blocks, or of blocks in quarantine. */
+  /** Returns the range of a reservation row or a quarantine row. */
   public static BlockRange blocksOf(Row row) {
     return new BlockRange(
         Keys.addressOf(row.key()), View.parse(row.value(), BlockCount.parser()).getCount());

@@ -16,12 +16,12 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The rows of the space on volumes: bitmaps, held block groups, reservations, quarantine.
- * Invariant: a bit is set exactly when its block is reserved, belongs to a file (a deleted one that
- * is not freed yet included) or is in quarantine, and it is only one of these; the counters of each
- * block group are the sums. What is another raft group's for now is reserved in its name ({@link
- * SpaceRows#holder}). Blocks of files are known to their chunks alone: who takes one out of a chunk
- * puts it into quarantine in the same entry.
+ * Updates the volume space rows: bitmaps, held block groups, reservations and quarantine.
+ * Invariant: a bit is set exactly when its block is reserved, belongs to a file (including a
+ * deleted file that is not yet freed) or is quarantined, and a block is in only one of these
+ * states; each block group's counters are the sums. Blocks currently held by another Raft group are
+ * reserved under its pseudo-session ({@link SpaceRows#holder}). File blocks are recorded only in
+ * their chunks, so code that removes a block from a chunk must quarantine it in the same entry.
  */
 final class SpaceTable {
   private static final int ROWS_PER_SCAN = 1000;
@@ -39,14 +39,14 @@ final class SpaceTable {
     this.space = new SpaceRows(rows, fileSystem);
   }
 
-  /** The blocks whose bits were cleared here. */
+  /** Returns the blocks whose bits this instance has cleared. */
   List<BlockRange> freed() {
     return freed;
   }
 
   /**
-   * Fails unless the file system is here. One that is being dropped has lost some of its rows
-   * already: nothing else may touch them.
+   * Fails unless the file system is in this group. A file system that is being dropped has already
+   * lost some rows, so nothing else may touch them.
    */
   void requireFileSystem() throws ConditionFailedException {
     if (!space.isFileSystemHere()) {
@@ -55,7 +55,7 @@ final class SpaceTable {
     }
   }
 
-  /** Free blocks become the session's, under the number of this entry. */
+  /** Reserves free blocks for the session, numbered with this entry's log index. */
   void reserve(int session, BlockRange range) throws ConditionFailedException {
     reserve(session, range, logIndex);
   }
@@ -88,7 +88,7 @@ final class SpaceTable {
     }
   }
 
-  /** Reserved blocks become a file's. */
+  /** Converts reserved blocks into file blocks. */
   void use(int session, BlockRange range) throws ConditionFailedException {
     if (!space.isReserved(session, range)) {
       throw ConditionFailedException.conflict("not reserved: " + range);
@@ -98,9 +98,9 @@ final class SpaceTable {
   }
 
   /**
-   * Blocks become free again as far as the session has reserved them.
+   * Frees the blocks of the range that the session has reserved.
    *
-   * @param numberMax what it has reserved under a higher number is passed over
+   * @param numberMax reservations with a higher number are skipped
    */
   void giveBack(int session, BlockRange range, long numberMax) {
     for (BlockRange reserved : takeReserved(session, range, numberMax)) {
@@ -110,9 +110,9 @@ final class SpaceTable {
   }
 
   /**
-   * Takes blocks out of the session's rows; returns those that were there.
+   * Removes blocks from the session's reservation rows and returns those that were found.
    *
-   * @param numberMax rows with a higher number are passed over
+   * @param numberMax rows with a higher number are skipped
    */
   private List<BlockRange> takeReserved(int session, BlockRange range, long numberMax) {
     List<BlockRange> taken = new ArrayList<>();
@@ -156,7 +156,7 @@ final class SpaceTable {
     return BlockCount.newBuilder().setCount(range.count()).setNumber(number).build().toByteArray();
   }
 
-  /** All that the session has reserved goes into quarantine: it may have been writing to it. */
+  /** Quarantines all of the session's reserved blocks, because it may have been writing to them. */
   void expire(int session) {
     byte[] prefix = Keys.reservations(fileSystem, session);
     List<BlockRange> reserved = new ArrayList<>();
@@ -176,7 +176,10 @@ final class SpaceTable {
     quarantine(reserved);
   }
 
-  /** Blocks that files had, or sessions. Once for each entry: all of its blocks together. */
+  /**
+   * Quarantines blocks that belonged to files or sessions. Call once per entry, with all of its
+   * blocks.
+   */
   void quarantine(Collection<BlockRange> ranges) {
     for (BlockRange range : BlockRanges.merged(ranges)) {
       rows.put(Keys.quarantine(fileSystem, logIndex, range.address()), value(range, 0));
@@ -184,7 +187,7 @@ final class SpaceTable {
     }
   }
 
-  /** Ends the quarantine of a row; one that is gone is passed over. */
+  /** Ends the quarantine of a row. Does nothing if the row no longer exists. */
   void release(byte[] key) {
     byte[] value = rows.get(key);
     if (value != null) {
@@ -213,7 +216,9 @@ final class SpaceTable {
     freed.add(range);
   }
 
-  /** A copy of the bits around a range, which is within one segment. */
+  /**
+   * Returns a copy of the bitmap segment that contains the range, which must not cross segments.
+   */
   private byte[] segment(BlockRange part) {
     byte @Nullable [] stored = rows.get(Keys.bitmapSegment(fileSystem, SpaceRows.segmentOf(part)));
     return stored == null
@@ -239,7 +244,7 @@ final class SpaceTable {
     rows.put(Keys.heldBlockGroup(fileSystem, address), group.toByteArray());
   }
 
-  /** A block group is held from now on, or has grown. */
+  /** Records a newly assigned block group, or the growth of one. */
   void hold(BlockGroup given) {
     HeldBlockGroup before = space.heldBlockGroup(given.getAddress());
     HeldBlockGroup.Builder group =
@@ -251,20 +256,23 @@ final class SpaceTable {
     put(given.getAddress(), group.build());
   }
 
-  /** Free blocks of block groups that are this raft group's become another's for now. */
+  /** Lends free blocks of this Raft group's own block groups to another Raft group. */
   void lend(int borrower, BlockRange range) throws ConditionFailedException {
     requireOwn(range, false);
     reserve(SpaceRows.holder(borrower), range);
   }
 
-  /** All that a raft group was lent has this entry's number from now on. */
+  /** Renumbers all loans to a Raft group with this entry's log index. */
   void renewLoans(int borrower) {
     for (BlockRange range : space.lentTo(borrower).ranges()) {
       putReservation(SpaceRows.holder(borrower), range, logIndex);
     }
   }
 
-  /** The borrower does not use blocks any more. What it was lent later is passed over. */
+  /**
+   * Frees lent blocks that the borrower no longer uses. Skips loans with a number above {@code
+   * numberMax}.
+   */
   void endLoan(int borrower, BlockRange range, long numberMax) {
     for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
       if (space.isOwn(part)) {
@@ -274,10 +282,10 @@ final class SpaceTable {
   }
 
   /**
-   * Some blocks of the block group are going to be borrowed. What of it was not known yet has only
-   * bits that are set.
+   * Registers a block group from which blocks are about to be borrowed. All bits of the previously
+   * unknown part are set.
    *
-   * @param lender the raft group that holds it
+   * @param lender the Raft group that owns the block group
    */
   void holdBorrowed(BlockGroup group, int lender, long number) throws ConditionFailedException {
     HeldBlockGroup known = space.heldBlockGroup(group.getAddress());
@@ -303,7 +311,10 @@ final class SpaceTable {
     }
   }
 
-  /** Blocks of a borrowed block group become free here; the lender has set them aside. */
+  /**
+   * Makes blocks of a borrowed block group free in this group. The lender has already set them
+   * aside.
+   */
   void borrow(int lender, BlockRange range) throws ConditionFailedException {
     if (!space.isReserved(SpaceRows.holder(lender), range)) {
       throw ConditionFailedException.conflict("borrowed already: " + range);
@@ -311,7 +322,7 @@ final class SpaceTable {
     giveBack(SpaceRows.holder(lender), range, Long.MAX_VALUE);
   }
 
-  /** Free blocks are the lender's again. A block group without a borrowed block is forgotten. */
+  /** Returns free blocks to the lender. A block group with no borrowed blocks left is removed. */
   void returnBorrowed(BlockRange range) throws ConditionFailedException {
     requireOwn(range, true);
     for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
@@ -348,7 +359,7 @@ final class SpaceTable {
     return held;
   }
 
-  /** A block group is held no more if none of its bits is set. */
+  /** Removes a held block group if none of its bits is set. */
   void drop(long address) {
     HeldBlockGroup held = space.heldBlockGroup(address);
     if (held != null && held.getUsed() == 0 && held.getLender() == 0) {

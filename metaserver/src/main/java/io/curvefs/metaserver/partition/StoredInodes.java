@@ -6,11 +6,11 @@ import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Inodes of one directory as they are stored. Files that were made together have ids side by side:
- * a scan over those takes less than half the time of looking each one up.
+ * Reads the serialized inodes of one directory's entries in bulk. Files created together have
+ * adjacent IDs, and scanning those takes less than half the time of individual lookups.
  */
 final class StoredInodes {
-  /** With fewer, it is not worth its beginning. */
+  /** Minimum number of adjacent IDs for which a scan is worth its setup cost. */
   private static final int SCANNED_MIN = 16;
 
   private final long[] ids;
@@ -42,22 +42,25 @@ final class StoredInodes {
     return inodes;
   }
 
-  /** Ids that differ in the last byte only: what lies behind them may be long gone. */
+  /**
+   * Scans IDs that differ only in the last byte. The prefix keeps the scan out of following rows
+   * that may have been deleted long ago.
+   */
   private void scan(View view, int fileSystem, int first, int end) {
     byte[] key = Keys.inode(fileSystem, ids[first]);
     int at = first;
     for (View.Row row : view.scan(Arrays.copyOf(key, key.length - 1), null, 1 << Byte.SIZE)) {
       long id = Keys.inodeOf(row.key());
       while (at < end && ids[at] < id) {
-        at++; // it has no row here
+        at++; // no row in this group
       }
-      for (; at < end && ids[at] == id; at++) { // several names may lead to it
+      for (; at < end && ids[at] == id; at++) { // hard links repeat an ID
         values[at] = row.value();
       }
     }
   }
 
-  /** Null: there is no such inode in this group. */
+  /** Returns the serialized inode, or null if it is not in this group. */
   byte @Nullable [] get(long id) {
     return values[Arrays.binarySearch(ids, id)];
   }

@@ -5,12 +5,14 @@ import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.WireFormat;
 import java.io.IOException;
 
-/** Reads one number of a stored protobuf message and leaves the rest alone. */
+/** Reads one integer field of a serialized protobuf message without parsing the rest. */
 public final class StoredNumber {
   private StoredNumber() {}
 
   /**
-   * @param field an unsigned number; one that is absent is 0
+   * Returns the field's value, or 0 if it is absent.
+   *
+   * @param field the number of an unsigned integer field
    */
   public static long of(ByteString message, int field) {
     try {

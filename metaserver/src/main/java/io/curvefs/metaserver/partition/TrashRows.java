@@ -14,7 +14,10 @@ import io.curvefs.proto.TrashedBytes;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What a group's rows say of the trash of one file system. As thread-safe as the view below it. */
+/**
+ * Read access to a group's rows about one file system's trash. As thread-safe as the underlying
+ * view.
+ */
 public final class TrashRows {
   private static final int PARTITIONS_MAX = 100_000;
 
@@ -28,12 +31,12 @@ public final class TrashRows {
     this.namespace = new Namespace(view, fileSystem);
   }
 
-  /** Where the blocks of a file in the trash come from. */
+  /** Returns the pool set that holds the blocks of a file in the trash. */
   public static String poolSet(InodeOrBuilder inode) {
     return inode.getPoolSet().isEmpty() ? inode.getTrashed().getPoolSet() : inode.getPoolSet();
   }
 
-  /** How much the files in the trash have of a pool set. */
+  /** Returns the number of bytes that files in the trash occupy in a pool set. */
   public long bytes(String poolSet) {
     long bytes = 0;
     for (Row row : view.scan(Keys.partitions(fileSystem), null, PARTITIONS_MAX)) {
@@ -44,13 +47,13 @@ public final class TrashRows {
     return bytes;
   }
 
-  /** Something in the trash and, in milliseconds since 1970, since when. */
+  /** An inode in the trash and the time of its removal, in milliseconds since 1970. */
   public record Aged(long time, InodeId inode) {}
 
   /**
-   * What is in the trash, the oldest first.
+   * Lists the trash, oldest first.
    *
-   * @param after goes on behind this one; null: from the first
+   * @param after the item after which to start, or null to start at the first
    */
   public List<Aged> byAge(@Nullable Aged after, int limit) {
     byte[] behind =
@@ -64,9 +67,9 @@ public final class TrashRows {
   }
 
   /**
-   * Answers who looks through the trash by name. The rows must be of one moment.
+   * Serves a request to list the trash by name. The rows must be a consistent snapshot.
    *
-   * @param limit of inodes
+   * @param limit the maximum number of inodes
    */
   public ReadReply list(ListTrash list, int limit) {
     byte @Nullable [] after = list.getAfter().isEmpty() ? null : list.getAfter().toByteArray();

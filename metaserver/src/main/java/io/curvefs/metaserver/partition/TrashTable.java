@@ -10,9 +10,10 @@ import io.curvefs.proto.RestoreInode;
 import io.curvefs.proto.Trashed;
 
 /**
- * The rows of what lost its last name and is kept for a while. Invariant: an inode in the trash
- * says so, has no link, is found by its last name and by its time, and counts in its partition. It
- * leaves the trash with a name, or as an orphan.
+ * Updates the trash, which retains inodes for a while after their last link is removed. Invariant:
+ * an inode in the trash is marked as trashed, has no links, is indexed by its last name and by its
+ * removal time, and is included in its partition's counters. It leaves the trash by being restored
+ * or by becoming an orphan.
  */
 final class TrashTable {
   private static final byte[] NOTHING = new byte[0];
@@ -37,7 +38,7 @@ final class TrashTable {
     inodes.changed(inode);
   }
 
-  /** What is left is in no table: neither in the trash nor with a name. */
+  /** Removes an inode from the trash, leaving it with neither a trash row nor a directory entry. */
   private void takeOut(Inode.Builder inode) throws ConditionFailedException {
     inodes.countTrashed(inode, -1, -inode.getAllocated());
     rows.delete(nameKey(inode));

@@ -1,18 +1,18 @@
 package io.curvefs.metaserver.partition;
 
 /**
- * Versions of an inode's row and of its bytes. They grow by one within the time in which one leader
- * leads, which is an era, and start beyond those of all earlier ones with the next. So a version
- * never names two contents, also when metadata was put back from a copy.
+ * Computes the versions of an inode's row and of its data. Versions grow by one within an era,
+ * which is the tenure of one leader, and each era starts above all versions of earlier eras. So a
+ * version never denotes two different contents, even after metadata is restored from a backup.
  */
 public final class Versions {
-  /** More changes than one file sees in a second. */
+  /** Enough bits for more changes than one file can receive in a second. */
   private static final int CHANGES_BITS = 20;
 
   private Versions() {}
 
   /**
-   * Below all versions of an era.
+   * Returns a value below all versions of an era.
    *
    * @param era see {@code Mutation.era}
    */
@@ -20,7 +20,7 @@ public final class Versions {
     return (long) era << CHANGES_BITS;
   }
 
-  /** The one that follows a version. */
+  /** Returns the successor of a version. */
   public static long next(long version, int era) {
     return Math.max(version, before(era)) + 1;
   }

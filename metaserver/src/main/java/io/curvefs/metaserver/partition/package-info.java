@@ -1,6 +1,7 @@
 /**
- * What the rows mean: inodes, dentries, chunks, xattrs, locks and slots, and the effects that
- * change them. Pure: a function of rows and log entry; no clock, thread, file, socket or chance.
+ * The meaning of the rows (inodes, dentries, chunks, xattrs, locks and reply slots) and the effects
+ * that change them. Everything is a pure function of the rows and the log entry: no clocks,
+ * threads, files, sockets or randomness.
  */
 @NullMarked
 package io.curvefs.metaserver.partition;

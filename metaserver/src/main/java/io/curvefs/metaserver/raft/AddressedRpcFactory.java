@@ -27,12 +27,12 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * JRaft's connections, opened to where {@link RaftAddresses} says that a member is. JRaft finds
- * this class by {@code META-INF/services}; there is one for all groups of a process.
+ * Creates JRaft's connections, resolving member names through {@link RaftAddresses}. JRaft loads
+ * this class through {@code META-INF/services}; one instance serves all groups of a process.
  */
-@SPI(priority = 1) // before JRaft's own
+@SPI(priority = 1) // takes precedence over JRaft's own factory
 public final class AddressedRpcFactory extends BoltRaftRpcFactory {
-  /** What a group is run with; the way by which its client hears of the addresses. */
+  /** A group's node options, which also pass the address table to its RPC client. */
   static final class Options extends NodeOptions {
     private final RaftAddresses addresses;
 
@@ -44,7 +44,7 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
     }
   }
 
-  /** Handlers that each connection has before bolt's own. */
+  /** Channel handlers that precede Bolt's own on every connection. */
   private record InFront(Supplier<List<ChannelHandler>> handlers)
       implements ExtendedNettyChannelHandler {
     @Override
@@ -58,7 +58,9 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
     }
   }
 
-  /** Before the server listens. */
+  /**
+   * Installs peer authentication on the server. Must be called before the server starts listening.
+   */
   static void guard(RpcServer server, PeerGuard guard) {
     ((BoltRpcServer) server)
         .getServer()
@@ -137,7 +139,10 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
           addresses.find(member), forCopier(request), context, callback, timeoutMillis);
     }
 
-    /** A follower copies a snapshot from a URI that JRaft takes apart at its colons. */
+    /**
+     * Escapes an IPv6 address in a snapshot URI, because JRaft on the follower splits the URI at
+     * colons.
+     */
     private static Object forCopier(Object request) {
       if (!(request instanceof InstallSnapshotRequest install)) {
         return request;

@@ -7,33 +7,35 @@ import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 
 /**
- * Spreads the bytes of snapshots that a process sends and receives, of all its groups, evenly over
- * time, so that requests always find a gap. JRaft asks it before each piece. Thread-safe.
+ * Paces the snapshot data that a process sends and receives across all of its groups, so that
+ * transfers leave bandwidth for requests. JRaft calls it before each segment. Thread-safe.
  */
 final class CopyRate implements SnapshotThrottle {
-  /** With fewer, requests would wait for a piece. */
+  /** With fewer and larger segments, requests would queue behind a segment. */
   private static final int PIECES_PER_SECOND = 100;
 
   /**
-   * Whoever asks is one of the threads that answer raft's requests: so long each may wait, and so
-   * few of them at a time.
+   * Maximum wait per call. Callers are Raft's request-handling threads, so this limits both how
+   * long each blocks and how many block at a time.
    */
   private static final long WAIT_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(50);
 
   private final LongSupplier nanoTime;
   private final LongConsumer pause;
 
-  /** 0: no limit. */
+  /** The rate limit, or 0 for none. */
   @GuardedBy("this")
   private long bytesPerSecond;
 
-  /** When the next piece may go. */
+  /** The earliest time at which the next segment may be transferred. */
   @GuardedBy("this")
   private long next;
 
   /**
+   * Creates the throttle.
+   *
    * @param nanoTime the monotonic clock
-   * @param pause waits for so many nanoseconds
+   * @param pause sleeps for the given number of nanoseconds
    */
   CopyRate(long bytesPerSecond, LongSupplier nanoTime, LongConsumer pause) {
     this.bytesPerSecond = bytesPerSecond;
@@ -43,16 +45,19 @@ final class CopyRate implements SnapshotThrottle {
   }
 
   /**
-   * @param newBytesPerSecond 0: no limit
+   * Changes the rate limit.
+   *
+   * @param newBytesPerSecond the new limit, or 0 for none
    */
   synchronized void set(long newBytesPerSecond) {
     bytesPerSecond = newBytesPerSecond;
   }
 
   /**
-   * Waits until a piece may go.
+   * Waits until a segment may be transferred.
    *
-   * @return its bytes; 0: too many others wait, and JRaft asks again in a second
+   * @return the segment's size in bytes, or 0 if too many callers are waiting, in which case JRaft
+   *     retries in a second
    */
   @Override
   public long throttledByThroughput(long bytes) {
@@ -63,7 +68,8 @@ final class CopyRate implements SnapshotThrottle {
         return bytes;
       }
       long now = nanoTime.getAsLong();
-      wait = Math.max(next - now, -WAIT_NANOS_MAX); // late ones are made up for, idle times are not
+      // catch up after short delays, but do not accumulate credit while idle
+      wait = Math.max(next - now, -WAIT_NANOS_MAX);
       if (wait > WAIT_NANOS_MAX) {
         return 0;
       }

@@ -15,20 +15,20 @@ import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
 
-/** What a group starts from whose rows do not come from its log. */
+/** Writes the initial snapshot of a group whose rows do not come from its log. */
 public final class FirstSnapshot {
-  /** JRaft's name for the file with the vote. */
+  /** The name of JRaft's file that stores the term and vote. */
   private static final String VOTE = "raft_meta";
 
   private FirstSnapshot() {}
 
   /**
-   * Writes a snapshot into the directory of a group that has never run; all members must do so,
-   * with the same rows. Repeatable until it has run.
+   * Writes a snapshot into the directory of a group that has never run. All members must do this
+   * with the same rows. Idempotent until the group has run.
    *
-   * @param rows with the applied index; the log goes on behind it
-   * @param term in which the log ends
-   * @param members raft addresses
+   * @param rows the rows, including the applied index, after which the log continues
+   * @param term the term of the last included entry
+   * @param members the members' Raft addresses
    */
   public static void write(Path directory, StateStore rows, long term, List<HostPort> members)
       throws IOException {
@@ -58,7 +58,8 @@ public final class FirstSnapshot {
         throw new IOException("cannot write a snapshot into " + snapshots + ": see the log");
       }
     }
-    // Leaders since the rows were copied had terms that somebody may still know: none comes twice.
+    // Never reuse a term: terms of leaders elected after the rows were copied may still be known
+    // elsewhere.
     StablePBMeta voted =
         StablePBMeta.newBuilder()
             .setTerm(Math.max(term, Instant.now().getEpochSecond()))

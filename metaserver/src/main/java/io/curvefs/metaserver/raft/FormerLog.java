@@ -17,9 +17,9 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.RocksIterator;
 
 /**
- * The log of one group as earlier versions keep it: a RocksDB of JRaft's. Entries stand under their
- * index; those that change the members, and the index at which the log begins, in a column family
- * of their own. Is only read.
+ * Read-only access to one group's log in the format of earlier versions, a RocksDB written by
+ * JRaft. Entries are keyed by index. Configuration entries and the log's first index are in a
+ * separate column family.
  */
 final class FormerLog implements AutoCloseable {
   private static final byte[] CONFIGURATION = "Configuration".getBytes(StandardCharsets.UTF_8);
@@ -42,9 +42,9 @@ final class FormerLog implements AutoCloseable {
   }
 
   /**
-   * Copies a log into the store of all.
+   * Copies a log into the shared log store.
    *
-   * @return its number there
+   * @return the log's number in that store
    */
   static int copy(Path directory, GroupId group, LogStore store) throws IOException {
     try (FormerLog former = new FormerLog(directory)) {
@@ -92,7 +92,9 @@ final class FormerLog implements AutoCloseable {
     return indexes;
   }
 
-  /** It is written down when the log is cut off for the first time. */
+  /**
+   * Returns the log's first index, which is stored explicitly only once the log has been truncated.
+   */
   private long first(RocksIterator entries) throws RocksDBException {
     byte[] stored = db.get(families.get(1), FIRST);
     if (stored != null) {

@@ -7,26 +7,28 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The way of proposals into the log. It can be shut for a moment: then they wait here, in their
- * order. Thread-safe.
+ * Admits proposals to the log. While the gate is briefly closed, proposals queue here in order.
+ * Thread-safe.
  */
 final class Gate {
   private record Waiting(CompletableFuture<?> outcome, Runnable propose) {}
 
-  /** Proposals that went in and have no outcome yet. */
+  /** Number of admitted proposals that have no outcome yet. */
   @GuardedBy("this")
   private int underWay;
 
   @GuardedBy("this")
   private final Queue<Waiting> waiting = new ArrayDeque<>();
 
-  /** Present while shut; completes once nothing is under way. */
+  /** Non-null while the gate is closed. Completes once no proposal is in flight. */
   @GuardedBy("this")
   private @Nullable CompletableFuture<@Nullable Void> drained;
 
   /**
-   * @param outcome of the proposal
-   * @param propose puts it into the log; must not block
+   * Submits a proposal, or queues it while the gate is closed.
+   *
+   * @param outcome the proposal's outcome
+   * @param propose appends the proposal to the log; must not block
    */
   void pass(CompletableFuture<?> outcome, Runnable propose) {
     synchronized (this) {
@@ -56,9 +58,9 @@ final class Gate {
   }
 
   /**
-   * Lets nothing in until {@link #open}.
+   * Closes the gate until {@link #open}.
    *
-   * @return completes once what went in before has its outcome
+   * @return a future that completes once all admitted proposals have an outcome
    */
   synchronized CompletableFuture<@Nullable Void> shut() {
     if (drained == null) {
@@ -72,7 +74,7 @@ final class Gate {
 
   synchronized void open() {
     drained = null;
-    while (!waiting.isEmpty()) { // before any that comes now
+    while (!waiting.isEmpty()) { // ahead of any new proposal
       Waiting next = waiting.remove();
       underWay++;
       go(next.outcome, next.propose);

@@ -20,14 +20,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The log of one raft group, as JRaft wants it, in the store of all. Its writes are timed and
- * watched: each is on the disk before it returns. One thread writes, any may read. A failure is
- * told by the result: then JRaft stops the group.
+ * JRaft's log storage for one Raft group, backed by the shared log store. Each write is timed,
+ * monitored for hangs, and durable before it returns. One thread writes; any thread may read.
+ * Failures are reported through return values, which makes JRaft stop the group.
  */
 final class GroupLog implements LogStorage {
   private static final Logger log = LoggerFactory.getLogger(GroupLog.class);
 
-  /** How entries are stored, checksums included; the same as in {@link FormerLog}. */
+  /** The entry encoding, including checksums. The same as in {@link FormerLog}. */
   private static final LogEntryCodecFactory CODEC = LogEntryV2CodecFactory.getInstance();
 
   private final LogStore store;
@@ -37,18 +37,21 @@ final class GroupLog implements LogStorage {
   private final Members members;
   private volatile long first;
 
-  /** 0: it is empty. */
+  /** Index of the last entry, or 0 if the log is empty. */
   private volatile long last;
 
-  /** Told whether the members that an entry names are more than one, the last entry last. */
+  /** Notified, in log order, of whether each configuration entry has more than one member. */
   @FunctionalInterface
   interface Members {
     void areSeveral(boolean several);
   }
 
   /**
-   * @param number of a log that the store has
-   * @param members JRaft tells the state machine only of changes in two stages
+   * Opens a group's log.
+   *
+   * @param number the number of an existing log in the store
+   * @param members needed because JRaft notifies the state machine only of two-stage membership
+   *     changes
    */
   GroupLog(LogStore store, int number, GroupMetrics metrics, LogWatch.Log watched, Members members)
       throws IOException {
@@ -65,7 +68,7 @@ final class GroupLog implements LogStorage {
     this.last = store.last(number);
   }
 
-  /** JRaft's own parts but for this one. */
+  /** Returns JRaft's default service factory with this log storage substituted. */
   JRaftServiceFactory factory() {
     return new DefaultJRaftServiceFactory() {
       @Override
@@ -107,7 +110,7 @@ final class GroupLog implements LogStorage {
             : new Configuration(entry.getOldPeers(), entry.getOldLearners()));
   }
 
-  /** The store goes on for the other groups. */
+  /** Does nothing, because other groups continue to use the store. */
   @Override
   public void shutdown() {}
 
@@ -228,7 +231,7 @@ final class GroupLog implements LogStorage {
     return true;
   }
 
-  /** What it takes on the disk, about; 0 when it is just being closed. */
+  /** Returns the approximate size on disk, or 0 if the store is being closed. */
   long bytes() {
     try {
       return store.bytes(number);

@@ -2,18 +2,18 @@ package io.curvefs.metaserver.raft;
 
 import io.curvefs.proto.LogEntry;
 
-/** Counts and times what a group does. Thread-safe. Times are in nanoseconds. */
+/** Receives a group's counts and timings. Thread-safe. Times are in nanoseconds. */
 @FunctionalInterface
 public interface GroupMetrics {
   /** An entry that this server proposed was applied. */
   void applied(LogEntry.BodyCase kind);
 
-  /** An entry that this server proposed was answered, so long after it was proposed. */
+  /** Records the time from proposal to outcome of an entry that this server proposed. */
   default void committed(long nanos) {}
 
-  /** Entries that came together are in the store. */
+  /** Records the time taken to apply a batch of entries to the store. */
   default void batchApplied(long nanos) {}
 
-  /** Entries that came together are in the log on disk: one fsync. */
+  /** Records the time taken to write a batch of entries to the log with one fsync. */
   default void logWritten(long nanos) {}
 }

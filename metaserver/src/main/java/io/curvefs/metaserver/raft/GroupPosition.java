@@ -1,13 +1,13 @@
 package io.curvefs.metaserver.raft;
 
 /**
- * Where a replica of a group stands.
+ * The Raft progress of one replica.
  *
- * @param leads whether it leads
- * @param term the newest one in which it led or followed; 0 before the first
- * @param lastIndex of its log
- * @param committedIndex that a majority has, as far as it knows
- * @param appliedIndex whose rows are in its store
+ * @param leads whether it is the leader
+ * @param term the latest term in which it led or followed, or 0 before the first
+ * @param lastIndex the last index of its log
+ * @param committedIndex the highest index that it knows a majority has stored
+ * @param appliedIndex the highest index applied to its store
  */
 public record GroupPosition(
     boolean leads, long term, long lastIndex, long committedIndex, long appliedIndex) {}

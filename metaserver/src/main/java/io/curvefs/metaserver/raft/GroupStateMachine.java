@@ -33,10 +33,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Joins JRaft to a {@link Replica}: entries of one call become one write batch, which carries the
- * applied index too. Called by JRaft's one state machine thread.
+ * Adapts a {@link Replica} to JRaft. The entries of one call become one write batch, which also
+ * stores the applied index. Called by JRaft's single state machine thread.
  *
- * @param <O> what the replica answers
+ * @param <O> the replica's outcome type
  */
 final class GroupStateMachine<O> extends StateMachineAdapter {
   private static final Logger log = LoggerFactory.getLogger(GroupStateMachine.class);
@@ -51,24 +51,29 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   private final GroupMetrics metrics;
   private final Consumer<String> fatal;
 
-  /** The newest in which this server led or followed. */
+  /** The latest term in which this server led or followed. */
   private volatile long newestTerm;
 
-  /** The last terms in which the log was told so of the leader: a bad line is told once in each. */
+  /**
+   * The last terms in which loss and recovery of contact with the leader were logged, so that a
+   * flaky link is logged once per term.
+   */
   private long silentTerm;
 
   private long heardAgainTerm;
 
-  /** Whether the group has other members, who could bring back what is lost here, or lead. */
+  /**
+   * Whether the group has other members, which could restore data lost here or take over as leader.
+   */
   private volatile boolean hasOthers;
 
-  /** Whether an entry cannot be applied, whatever becomes of the disk. */
+  /** Whether an entry failed to apply for a reason unrelated to the disk. */
   private volatile boolean badEntry;
 
   /** Index of the last entry whose rows are in the store. */
   private long applied;
 
-  /** {@link #applied} when the store was last told to flush. */
+  /** The value of {@link #applied} when a flush was last requested. */
   private long flushed;
 
   @GuardedBy("this")
@@ -78,12 +83,17 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   @GuardedBy("this")
   private long term = -1;
 
-  /** Completes with whether another member leads; null: the lead is not being handed over. */
+  /**
+   * Completes with whether another member became leader. Null if no leadership transfer is in
+   * progress.
+   */
   @GuardedBy("this")
   private @Nullable CompletableFuture<Boolean> handOver;
 
   /**
-   * @param hasOthers whether the group has other members, until its log tells
+   * Creates the state machine.
+   *
+   * @param hasOthers whether the group has other members; used until a configuration is committed
    */
   GroupStateMachine(
       GroupId group,
@@ -110,7 +120,9 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
   }
 
-  /** Sets who hears of leadership from now on; it hears at once of one that has begun already. */
+  /**
+   * Sets the leadership listener, and notifies it immediately if this server is already the leader.
+   */
   synchronized void listen(LeadershipListener listener) {
     leadership = listener;
     if (term >= 0) {
@@ -136,9 +148,10 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   }
 
   /**
-   * The lead of a term is being handed over.
+   * Waits for the leadership transfer begun in the given term.
    *
-   * @return whether another member has it; false: this server leads on
+   * @return a future of whether another member became leader; false if this server remains the
+   *     leader
    */
   synchronized CompletableFuture<Boolean> handedOver(long from) {
     if (term != from) {
@@ -160,7 +173,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     change(newTerm);
     CompletableFuture<Boolean> ended = endHandOver();
     if (ended != null) {
-      ended.complete(newTerm < 0); // else this server was elected again
+      ended.complete(newTerm < 0); // false if this server was re-elected
     }
   }
 
@@ -213,7 +226,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     } catch (RuntimeException | IOException e) {
       log.error("group {} stops on this server: entry {} cannot be applied", group, last + 1, e);
       badEntry = !(e instanceof StoreFailedException);
-      // Other members carry it out: who asks the next leader gets the answer.
+      // Other members will apply the entry, so a retry on the next leader gets the outcome.
       NotLeaderException elsewhere = new NotLeaderException(null);
       if (failing != null) {
         failing.fail(elsewhere);
@@ -229,7 +242,10 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     }
   }
 
-  /** Without it who is killed again and again would have more to apply at each start. */
+  /**
+   * Flushes periodically. Otherwise a server that is killed repeatedly would have more entries to
+   * replay at each start.
+   */
   private void flushIfDue() {
     if (applied - flushed >= flushEntries) {
       store.flushSoon();
@@ -237,7 +253,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     }
   }
 
-  @SuppressWarnings("unchecked") // every closure that we propose is one
+  @SuppressWarnings("unchecked") // every closure that we propose is a Proposal
   private @Nullable Proposal<O> proposal(@Nullable Closure done) {
     return (Proposal<O>) done;
   }
@@ -257,7 +273,8 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       done.run(Status.OK());
     } catch (IOException e) {
       log.error("group {}: cannot create a snapshot", group, e);
-      // Not EIO, which would end the group here: the log has all, and the next one may succeed.
+      // Not EIO, which would stop the group on this server: the log is complete, and the next
+      // snapshot may succeed.
       done.run(new Status(RaftError.EINTERNAL, "%s", e.toString()));
     }
   }
@@ -275,7 +292,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   public boolean onSnapshotLoad(SnapshotReader reader) {
     SnapshotMeta meta = reader.load();
     if (meta.getLastIncludedIndex() <= applied) {
-      return true; // at start: the store itself is newer than its snapshot
+      return true; // at startup, the store is newer than its snapshot
     }
     try {
       store.restore(Path.of(reader.getPath(), STATE));
@@ -310,8 +327,8 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   @Override
   public void onLeaderStop(Status status) {
     if (status.getRaftError() == RaftError.ETRANSFERLEADERSHIP) {
-      // It may come to nothing, and the term goes on: what only its leader knows must not begin
-      // anew.
+      // The transfer may fail and the term continue, so the leader's in-memory state must not be
+      // reset.
       return;
     }
     log.info("group {}: no longer leader: {}", group, status.getErrorMsg());
@@ -349,7 +366,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     log.error("group {} has stopped on this server", group, failure);
     lead(-1);
     if (badEntry) {
-      return; // it would stop it again at each start, and with it all other groups
+      return; // exiting would recur at every start and take down all other groups too
     }
     fatal.accept(
         "group "

@@ -1,12 +1,14 @@
 package io.curvefs.metaserver.raft;
 
 /**
- * Hears of this server's leadership of one group. Called by the state machine thread, after every
- * entry of earlier terms is applied: must not block.
+ * Notified when this server gains or loses the leadership of one group. Called on the state machine
+ * thread after all entries of earlier terms are applied. Must not block.
  */
 public interface LeadershipListener {
   /**
-   * @param term from now on; greater than every one before
+   * Called when this server becomes the leader.
+   *
+   * @param term the new term, greater than all previous ones
    */
   void started(long term);
 

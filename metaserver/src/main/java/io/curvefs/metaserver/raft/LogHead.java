@@ -4,10 +4,10 @@ import io.curvefs.id.GroupId;
 import java.nio.ByteBuffer;
 
 /**
- * What the store of all logs knows of one.
+ * The header of one log in the shared log store.
  *
- * @param group whose it is
- * @param first index from which on it has entries
+ * @param group the group that owns the log
+ * @param first the index of the log's first entry
  */
 record LogHead(GroupId group, long first) {
   LogHead {

@@ -3,14 +3,14 @@ package io.curvefs.metaserver.raft;
 import java.nio.ByteBuffer;
 
 /**
- * Keys of the store of all logs. What belongs to a log stands together, its entries last and in
- * their order. The layout is for ever.
+ * Keys of the shared log store. A log's keys are contiguous, with its entries last and in index
+ * order. The layout is a stored format and must never change.
  */
 final class LogKeys {
-  /** With which all keys of one kind begin, those of the entries of a log for instance. */
+  /** Length of the prefix shared by all keys of one kind, such as the entries of one log. */
   static final int KIND_BYTES = Integer.BYTES + 1;
 
-  /** No log has it: what is below is the store's own. */
+  /** Not a valid log number. Keys with this prefix hold the store's own metadata. */
   private static final int NO_LOG = 0;
 
   private static final byte FORMAT = 0;
@@ -33,17 +33,17 @@ final class LogKeys {
         .array();
   }
 
-  /** The version of everything in the store. */
+  /** The key of the store's format version. */
   static byte[] format() {
     return key(NO_LOG, FORMAT);
   }
 
-  /** Whose the log is, and where it begins. */
+  /** The key of a log's header, which holds its group and first index. */
   static byte[] head(int log) {
     return key(log, HEAD);
   }
 
-  /** There when the entry changes the members of the group. */
+  /** The key that is present if the entry changes the group's members. */
   static byte[] configuration(int log, long index) {
     return key(log, CONFIGURATION, index);
   }
@@ -52,17 +52,17 @@ final class LogKeys {
     return key(log, ENTRY, index);
   }
 
-  /** Behind all that belongs to the log. */
+  /** A key that sorts after all keys of the log. */
   static byte[] end(int log) {
     return key(log, END);
   }
 
-  /** Of any key. */
+  /** Extracts the log number from any key. */
   static int log(byte[] key) {
     return ByteBuffer.wrap(key).getInt();
   }
 
-  /** Of a key of an entry or a configuration. */
+  /** Extracts the index from an entry key or configuration key. */
   static long index(byte[] key) {
     return ByteBuffer.wrap(key).getLong(KIND_BYTES);
   }

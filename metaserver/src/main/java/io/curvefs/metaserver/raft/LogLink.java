@@ -13,14 +13,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Which log of the {@link LogStore} is a group's: a file in its directory says so. A group whose
- * directory was moved away begins with an empty log, and has its own again when it is moved back.
+ * A file in a group's directory that identifies the group's log in the {@link LogStore}. If the
+ * directory is moved away, the group starts with an empty log; moving it back restores the old log.
  *
- * <p>The file is named as that with which RocksDB begins to read. Older versions kept a RocksDB
- * there; they refuse to start the group instead of beginning an empty log. Replacing the file is
- * the one step by which a log of theirs is taken over.
+ * <p>The file has the name of the first file that RocksDB reads. Older versions kept a RocksDB in
+ * this directory, so they fail to start the group instead of starting an empty log. Replacing the
+ * file is the atomic step that completes the migration of such a log.
  *
- * @param directory of the link; missing at the first start of the group
+ * @param directory the link's directory, which does not exist at the group's first start
  */
 record LogLink(GroupId group, Path directory, LogStore store) {
   private static final Logger log = LoggerFactory.getLogger(LogLink.class);
@@ -28,12 +28,12 @@ record LogLink(GroupId group, Path directory, LogStore store) {
   private static final Pattern CONTENT = Pattern.compile("log (\\d+) .*\n");
 
   /**
-   * Finds the group's log. It is begun if the group is new, and taken over if an older version has
-   * written it; interrupted, that begins anew at the next start.
+   * Resolves the group's log. Creates the log if the group is new, and migrates it if an older
+   * version wrote it. An interrupted migration restarts at the next start.
    *
-   * @param hasRows whether entries were applied, so that there must be a log
-   * @return its number
-   * @throws IOException one line that names what is wrong
+   * @param hasRows whether entries have been applied, in which case a log must exist
+   * @return the log's number
+   * @throws IOException with a one-line description of the problem
    */
   int follow(boolean hasRows) throws IOException {
     String content = read();
@@ -61,7 +61,7 @@ record LogLink(GroupId group, Path directory, LogStore store) {
     return Files.exists(file) ? Files.readString(file) : null;
   }
 
-  /** The last log that the group had stays, in case that its directory is moved back. */
+  /** Creates a new log. Keeps the group's previous log in case its directory is moved back. */
   private int begin() throws IOException {
     List<Integer> others = store.of(group);
     for (int number : others.subList(0, Math.max(0, others.size() - 1))) {
@@ -102,12 +102,15 @@ record LogLink(GroupId group, Path directory, LogStore store) {
     Disk.force(directory.resolveSibling("."));
   }
 
-  /** The words are for people who wonder why an older version does not start. */
+  /**
+   * Returns the file's content. The text explains to an operator why an older version does not
+   * start.
+   */
   static String content(int number) {
     return "log " + number + " of the raft logs of all groups, which a newer curvefs keeps\n";
   }
 
-  /** What is left of a log that was taken over. */
+  /** Deletes the leftover files of a migrated log. */
   private void removeFormer() throws IOException {
     for (Path file : Disk.list(directory)) {
       if (!file.endsWith(FILE)) {

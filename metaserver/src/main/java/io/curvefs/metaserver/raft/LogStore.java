@@ -36,20 +36,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The logs of all raft groups of a process, in one RocksDB, by number: writes of several groups
- * that come at the same time are on the disk by one fsync. What a method has changed is there when
- * it returns, also after a loss of power. Thread-safe; one writer for each log.
+ * Stores the logs of all Raft groups of a process in one RocksDB, identified by number, so that
+ * concurrent writes of several groups share one fsync. Every change is durable when the method
+ * returns, even across a power loss. Thread-safe, with one writer per log.
  */
 final class LogStore implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(LogStore.class);
 
-  /** Version 1 was a RocksDB of JRaft's for each group; see {@link FormerLog}. */
+  /** Version 1 was a separate JRaft RocksDB for each group; see {@link FormerLog}. */
   private static final byte[] FORMAT = {2};
 
-  /** The same bytes, of a metaserver whose rows earlier versions would take for something else. */
+  /** The same layout, marking a metaserver whose rows earlier versions would misinterpret. */
   private static final byte[] FORMAT_ONE_HOST = {3};
 
-  /** The same again, of a metaserver with a key: earlier versions would let everybody in. */
+  /**
+   * The same layout, marking a metaserver with a cluster key: earlier versions would skip
+   * authentication.
+   */
   private static final byte[] FORMAT_CLOSED = {4};
 
   private static final byte[] NOTHING = {};
@@ -57,18 +60,18 @@ final class LogStore implements AutoCloseable {
   private static final long MEMTABLE_BYTES = 64L << 20;
 
   /**
-   * No file holds entries of two logs, but for the newest: one that is cut off gives whole files
-   * back, and keeps little more than this too long.
+   * Target SST file size. Only the newest files mix entries of several logs, so truncating a log
+   * frees whole files and retains little more than this size in excess.
    */
   private static final long FILE_BYTES = 8L << 20;
 
   private static final int BACKGROUND_JOBS = 2;
 
   /**
-   * An entry as it is stored.
+   * A stored log entry.
    *
-   * @param content is not copied: nobody may change it afterwards
-   * @param isConfiguration whether it changes the members of the group
+   * @param content the encoded entry; it is not copied and must not be modified afterwards
+   * @param isConfiguration whether the entry changes the group's members
    */
   @SuppressWarnings("ArrayRecordComponent") // never compared
   record Entry(long index, byte[] content, boolean isConfiguration) {}
@@ -80,17 +83,23 @@ final class LogStore implements AutoCloseable {
   private final ReadOptions reading = new ReadOptions();
   private final RocksDB db;
 
-  /** Guards the native handle: JRaft's threads may come late. */
+  /** Guards the native handle, because JRaft's threads may still call after close. */
   private final ReentrantReadWriteLock closing = new ReentrantReadWriteLock();
 
   private boolean closed;
   private final NavigableMap<Integer, LogHead> heads = new ConcurrentSkipListMap<>();
 
-  /** The last log that was begun, also when it is deleted: files of it may still wait for that. */
+  /**
+   * The highest log number created, even if that log was deleted: the deletion of its files may
+   * still be pending.
+   */
   @GuardedBy("this")
   private int newest;
 
-  /** Deletes files, which nobody has to wait for. What comes when it is closed stays. */
+  /**
+   * Deletes files in the background. Tasks submitted after close are discarded, and their files
+   * remain.
+   */
   private final ExecutorService sweeper =
       new ThreadPoolExecutor(
           1,
@@ -110,9 +119,9 @@ final class LogStore implements AutoCloseable {
   }
 
   /**
-   * Opens the store in a directory, creating it when absent.
+   * Opens the store in a directory, creating it if absent.
    *
-   * @throws IOException one line that names the directory and what is wrong
+   * @throws IOException with a one-line message that names the directory and the problem
    */
   static LogStore open(Path directory) throws IOException {
     Files.createDirectories(directory);
@@ -126,8 +135,9 @@ final class LogStore implements AutoCloseable {
             .setMaxBytesForLevelBase(MEMTABLE_BYTES)
             .setSstPartitionerFactory(files)
             .setMaxBackgroundJobs(BACKGROUND_JOBS)
-            .setAllowConcurrentMemtableWrite(false) // else who shares an fsync is woken twice
-            .setEnableWriteThreadAdaptiveYield(false) // an fsync takes longer than one can spin
+            // otherwise writers that share an fsync are woken twice
+            .setAllowConcurrentMemtableWrite(false)
+            .setEnableWriteThreadAdaptiveYield(false) // an fsync takes too long to spin for
             .setCompressionType(CompressionType.LZ4_COMPRESSION)
             .setKeepLogFileNum(StoreResources.LOG_FILES_KEPT)
             .setMaxLogFileSize(StoreResources.LOG_FILE_BYTES_MAX);
@@ -172,9 +182,10 @@ final class LogStore implements AutoCloseable {
   }
 
   /**
-   * Versions that know no shared objects would delete what clones need: they start here no more.
+   * Raises the format version so that versions without support for shared objects no longer start
+   * here, because they would delete objects that clones need.
    *
-   * @param isClosed nor do those that know no tokens
+   * @param isClosed whether to also exclude versions without support for tokens
    */
   void refuseEarlierVersions(boolean isClosed) throws IOException {
     byte[] format = isClosed ? FORMAT_CLOSED : FORMAT_ONE_HOST;
@@ -225,9 +236,9 @@ final class LogStore implements AutoCloseable {
   }
 
   /**
-   * Begins an empty log.
+   * Creates an empty log.
    *
-   * @return its number, which no other has had while this store exists
+   * @return its number, which no other log has had during this instance's lifetime
    */
   synchronized int create(LogHead head) throws IOException {
     int number = Math.max(newest, heads.isEmpty() ? 0 : heads.lastKey()) + 1;
@@ -237,12 +248,12 @@ final class LogStore implements AutoCloseable {
     return number;
   }
 
-  /** Null: there is no such log. */
+  /** Returns the log's header, or null if there is no such log. */
   @Nullable LogHead head(int number) {
     return heads.get(number);
   }
 
-  /** The numbers of a group's logs, in the order in which they were begun. */
+  /** Returns the numbers of a group's logs in creation order. */
   List<Integer> of(GroupId group) {
     return heads.entrySet().stream()
         .filter(head -> head.getValue().group().equals(group))
@@ -272,7 +283,7 @@ final class LogStore implements AutoCloseable {
     return use(open -> open.get(reading, LogKeys.entry(number, index)));
   }
 
-  /** The index of the last entry; 0: there is none. */
+  /** Returns the index of the last entry, or 0 if the log is empty. */
   long last(int number) throws IOException {
     return use(
         open -> {
@@ -305,14 +316,14 @@ final class LogStore implements AutoCloseable {
         });
   }
 
-  /** Removes what comes before an index; the log begins there from now on. */
+  /** Removes the entries before an index, which becomes the log's first index. */
   void cutBefore(int number, long first) throws IOException {
     changeHead(number, first, 0, first);
-    // Files that hold nothing else go at once; what is left of others goes when they are merged.
+    // Files with only removed entries are deleted immediately; compaction removes the rest.
     sweep(LogKeys.entry(number, 0), LogKeys.entry(number, first));
   }
 
-  /** Removes everything; the log goes on at an index. */
+  /** Removes all entries. The log continues at the given index. */
   void clear(int number, long next) throws IOException {
     changeHead(number, next, 0, Long.MAX_VALUE);
     sweep(LogKeys.entry(number, 0), LogKeys.end(number));
@@ -332,7 +343,7 @@ final class LogStore implements AutoCloseable {
     heads.put(number, head);
   }
 
-  /** Removes what comes behind an index. */
+  /** Removes the entries after an index. */
   void cutAfter(int number, long last) throws IOException {
     write(batch -> remove(batch, number, last + 1, Long.MAX_VALUE));
   }
@@ -358,7 +369,7 @@ final class LogStore implements AutoCloseable {
         });
   }
 
-  /** What a log takes on the disk, by RocksDB's estimate. */
+  /** Returns RocksDB's estimate of a log's size on disk. */
   long bytes(int number) throws IOException {
     return use(
         open -> {

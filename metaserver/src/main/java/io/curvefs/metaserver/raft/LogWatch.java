@@ -8,11 +8,14 @@ import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 
 /**
- * Notices that the disk of the logs hangs. Heartbeats need no disk: a leader would stay one, and
- * nobody could change anything. Thread-safe.
+ * Detects a hung log disk. Raft heartbeats do not touch the disk, so without this check the leader
+ * would keep its role while no change could commit. Thread-safe.
  */
 final class LogWatch {
-  /** Clients wait for a minute: time enough for another leader, and for a slow disk. */
+  /**
+   * Clients wait for a minute, so this tolerates a slow disk and still leaves time to elect another
+   * leader.
+   */
   static final Duration WRITE_MAX = Duration.ofSeconds(30);
 
   private static final int LOOKS = 3;
@@ -22,22 +25,27 @@ final class LogWatch {
   private final List<Log> logs = new CopyOnWriteArrayList<>();
 
   /**
+   * Creates the watchdog.
+   *
    * @param nanoTime the monotonic clock
-   * @param fatal told of a write that does not end; one line for a person
+   * @param fatal receives a one-line message for the operator when a write hangs
    */
   LogWatch(LongSupplier nanoTime, Consumer<String> fatal) {
     this.nanoTime = nanoTime;
     this.fatal = fatal;
   }
 
-  /** The log of a group. */
+  /** The write state of one group's log. */
   final class Log {
     private final String directory;
     private final BooleanSupplier isLed;
     private volatile boolean writing;
     private volatile long since;
 
-    /** Looks in a row that have found the same write too late: this process may have slept. */
+    /**
+     * Number of consecutive checks that found the write overdue. One is not enough, because this
+     * process may have been suspended.
+     */
     private int late;
 
     private Log(String directory, BooleanSupplier isLed) {
@@ -45,7 +53,7 @@ final class LogWatch {
       this.isLed = isLed;
     }
 
-    /** A write begins. One at a time. */
+    /** Records the start of a write. Only one write may be in flight. */
     void begin() {
       since = nanoTime.getAsLong();
       writing = true;
@@ -57,8 +65,10 @@ final class LogWatch {
   }
 
   /**
-   * @param isLed whether this server leads the group, and others could: else nothing is gained by
-   *     its end
+   * Starts watching a log.
+   *
+   * @param isLed whether this server leads the group and another member could take over; otherwise
+   *     stopping the server would not help
    */
   Log watch(String directory, BooleanSupplier isLed) {
     Log log = new Log(directory, isLed);
@@ -66,12 +76,12 @@ final class LogWatch {
     return log;
   }
 
-  /** The group is closed. */
+  /** Stops watching the log of a closed group. */
   void forget(Log log) {
     logs.remove(log);
   }
 
-  /** To be called every second, by one thread. */
+  /** Checks for hung writes. Must be called every second, from one thread. */
   void look() {
     for (Log log : logs) {
       boolean isLate = log.writing && nanoTime.getAsLong() - log.since > WRITE_MAX.toNanos();

@@ -2,7 +2,9 @@ package io.curvefs.metaserver.raft;
 
 import java.io.IOException;
 
-/** A group's log is gone or damaged: other members may still have it. */
+/**
+ * Signals that a group's log is missing or corrupt on this server. Other members may still have it.
+ */
 final class LostLogException extends IOException {
   private static final long serialVersionUID = 1;
 

@@ -10,9 +10,9 @@ import io.curvefs.rpc.NotLeaderException;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * An entry on its way through the log of this leader.
+ * An in-flight log entry proposed by this leader.
  *
- * @param <O> what the replica answers
+ * @param <O> the replica's outcome type
  */
 final class Proposal<O> implements Closure {
   private final long begun = System.nanoTime();
@@ -27,7 +27,7 @@ final class Proposal<O> implements Closure {
     return entry;
   }
 
-  /** How long ago it was made. */
+  /** Returns the time since the proposal was created. */
   long ageNanos() {
     return System.nanoTime() - begun;
   }
@@ -44,11 +44,14 @@ final class Proposal<O> implements Closure {
     outcome.completeExceptionally(cause);
   }
 
-  /** Called by JRaft when the entry will not be applied here; whether it was committed is open. */
+  /**
+   * Called by JRaft. A failure status means that the entry will not be applied for this proposal;
+   * whether it was committed is unknown.
+   */
   @Override
   public void run(Status status) {
     if (status.isOk()) {
-      return; // applied: the state machine has answered
+      return; // applied: the state machine has completed the outcome
     }
     RaftError error = status.getRaftError();
     if (error == RaftError.EBUSY) {

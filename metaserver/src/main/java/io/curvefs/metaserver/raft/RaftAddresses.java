@@ -8,8 +8,9 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * Where the members of raft groups are. A group's log knows each by a name, for ever, that looks
- * like an address; who is not listed here is where its name says. Thread-safe.
+ * Maps Raft member names to their current addresses. A group's log identifies each member by a
+ * permanent name in the form of an address. A name that is not listed here is used as the address.
+ * Thread-safe.
  */
 public final class RaftAddresses {
   private static final char NO_COLON = '_';
@@ -17,7 +18,9 @@ public final class RaftAddresses {
   private volatile Map<Endpoint, Endpoint> byName = Map.of();
 
   /**
-   * @param addresses where raft listens, by name; all that are known
+   * Replaces the mapping.
+   *
+   * @param addresses the Raft listen addresses of all known servers, by name
    */
   public void update(Map<HostPort, HostPort> addresses) {
     byName =
@@ -32,7 +35,9 @@ public final class RaftAddresses {
   }
 
   /**
-   * @param member its name, or what {@link #withoutColons} made of it
+   * Resolves a member's address.
+   *
+   * @param member the member's name, possibly escaped by {@link #withoutColons}
    */
   Endpoint find(Endpoint member) {
     String host = member.getIp();
@@ -43,12 +48,12 @@ public final class RaftAddresses {
     return byName.getOrDefault(name, name);
   }
 
-  /** Of an IPv6 address in brackets. */
+  /** Escapes the colons of a bracketed IPv6 address. */
   static String withoutColons(String host) {
     return host.replace(':', NO_COLON);
   }
 
-  /** Those who may be meant by an address. */
+  /** Returns the members that an address may refer to. */
   List<PeerId> at(String address) {
     List<PeerId> found =
         byName.entrySet().stream()

@@ -31,9 +31,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This server's replica of one raft group. Thread-safe.
+ * This server's replica of one Raft group. Thread-safe.
  *
- * @param <O> what its state machine answers
+ * @param <O> the state machine's outcome type
  */
 public final class RaftGroup<O> implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(RaftGroup.class);
@@ -50,7 +50,7 @@ public final class RaftGroup<O> implements AutoCloseable {
   private final Runnable whenClosed;
   private final Gate gate = new Gate();
 
-  /** The last change of members that this server has begun. */
+  /** The latest membership change that this server has started. */
   @GuardedBy("this")
   private CompletableFuture<@Nullable Void> changing = CompletableFuture.completedFuture(null);
 
@@ -79,28 +79,35 @@ public final class RaftGroup<O> implements AutoCloseable {
     return id;
   }
 
-  /** Sets the one who hears of this server's leadership; at once if it leads already. */
+  /**
+   * Sets the leadership listener, and notifies it immediately if this server is already the leader.
+   */
   public void listen(LeadershipListener listener) {
     machine.listen(listener);
   }
 
-  /** The rows as far as they are applied here. Linearizable only behind {@link #readBarrier}. */
+  /**
+   * Returns the rows as applied on this server. Reads are linearizable only after {@link
+   * #readBarrier}.
+   */
   public View rows() {
     return store;
   }
 
-  /** The rows as they are now; see {@link #rows}. The caller closes them. */
+  /** Returns a snapshot of the current {@link #rows}. The caller must close it. */
   public StateStore.FrozenRows freezeRows() {
     return store.freeze();
   }
 
   /**
-   * Puts an entry into the log.
+   * Appends an entry to the log.
    *
-   * @param term in which it was made up; in another it is refused, so that nothing which an old
-   *     leader chose (an id, a plan) is carried out behind a new leader's back
-   * @return the state machine's answer once a majority has the entry on disk and it is applied
-   *     here. Fails with {@link NotLeaderException}: whether it will be applied is open
+   * @param term the term in which the entry was planned; it is rejected in any other term, so that
+   *     an old leader's choices (an ID, a plan) are never applied without the new leader's
+   *     knowledge
+   * @return the state machine's outcome, once a majority has the entry on disk and it is applied
+   *     here; a failure with {@link NotLeaderException} leaves it unknown whether the entry will be
+   *     applied
    */
   public CompletableFuture<O> propose(LogEntry entry, long term) {
     Proposal<O> proposal = new Proposal<>(entry);
@@ -110,10 +117,10 @@ public final class RaftGroup<O> implements AutoCloseable {
   }
 
   /**
-   * Lets no entry of this server into the log until {@link #goOn}. They wait.
+   * Queues this server's proposals until {@link #goOn}.
    *
-   * @return completes when all that were under way have their outcome. Of a leader the {@link
-   *     #rows} do not change from then on
+   * @return a future that completes when all in-flight proposals have an outcome; from then on, a
+   *     leader's {@link #rows} do not change
    */
   public CompletableFuture<@Nullable Void> hold() {
     return gate.shut();
@@ -125,10 +132,10 @@ public final class RaftGroup<O> implements AutoCloseable {
   }
 
   /**
-   * Has another member lead. Entries that are proposed meanwhile are refused with BUSY.
+   * Transfers leadership to another member. Entries proposed meanwhile are rejected with BUSY.
    *
-   * @return whether it does; false: it could not in time, and this server leads on, in the same
-   *     term
+   * @return a future of whether the transfer succeeded; false if it timed out and this server
+   *     remains the leader in the same term
    */
   public CompletableFuture<Boolean> handOver(HostPort member) {
     long term = ledTerm();
@@ -140,15 +147,16 @@ public final class RaftGroup<O> implements AutoCloseable {
     return machine.handedOver(term);
   }
 
-  /** Ends a {@link #hold}. */
+  /** Resumes proposals after {@link #hold}. */
   public void goOn() {
     gate.open();
   }
 
   /**
-   * Completes when every change that was acknowledged before the call is in {@link #rows}: a read
-   * that follows is linearizable (read-index of the Raft dissertation, section 6.4). The leader of
-   * a group without other members need not ask anybody: what it has acknowledged it has applied.
+   * Completes when every change acknowledged before the call is in {@link #rows}, so that a
+   * following read is linearizable (read-index, Raft dissertation, section 6.4). The leader of a
+   * single-member group needs no round trip, because it has applied everything that it has
+   * acknowledged.
    */
   public CompletableFuture<@Nullable Void> readBarrier() {
     if (machine.isLeader() && isAlone()) {
@@ -160,7 +168,7 @@ public final class RaftGroup<O> implements AutoCloseable {
         new ReadIndexClosure() {
           @Override
           public void run(Status status, long index, byte[] context) {
-            // JRaft holds locks here: who asks it for anything now may wait for ever.
+            // JRaft holds locks here, so calling back into it could deadlock.
             answers.execute(() -> answer(status, passed));
           }
         });
@@ -178,16 +186,19 @@ public final class RaftGroup<O> implements AutoCloseable {
     }
   }
 
-  /** Until the others have agreed that they are none any more, they may have another leader. */
+  /**
+   * Returns whether this server is the only member. Until the removal of the other members is
+   * committed, they may elect another leader.
+   */
   private boolean isAlone() {
     try {
       return !machine.hasOthers() && node.listPeers().size() == 1;
     } catch (IllegalStateException e) {
-      return false; // not the leader, after all
+      return false; // no longer the leader
     }
   }
 
-  /** The leader's name in raft, as far as it is known here. */
+  /** Returns the leader's Raft name, if this server knows it. */
   public Optional<HostPort> leader() {
     PeerId leader = node.getLeaderId();
     return leader == null || leader.isEmpty() ? Optional.empty() : Optional.of(address(leader));
@@ -198,34 +209,35 @@ public final class RaftGroup<O> implements AutoCloseable {
   }
 
   /**
-   * The raft addresses of the members. Fails with {@link NotLeaderException} unless this server
-   * leads, and with BUSY while they change.
+   * Returns the members' Raft addresses. Fails with {@link NotLeaderException} unless this server
+   * is the leader, and with BUSY during a membership change.
    */
   public synchronized CompletableFuture<Set<HostPort>> members() {
     List<PeerId> peers;
     try {
       peers = node.listPeers();
-    } catch (IllegalStateException e) { // JRaft's, for not being the leader
+    } catch (IllegalStateException e) { // thrown by JRaft when this server is not the leader
       return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
-    // JRaft tells that members change only to those who want to change them: to what they are.
+    // JRaft reveals a membership change in progress only by rejecting another, so request a no-op
+    // change.
     return change(new Configuration(peers))
         .thenApply(
             done -> peers.stream().map(RaftGroup::address).collect(Collectors.toUnmodifiableSet()));
   }
 
   /**
-   * Takes a step towards a group of which one server is a member and another is not. A new member
-   * must run, and gets all that the group has before it votes; a majority stays able to work.
-   * Repeatable, also under a next leader, until the members are as wanted: a leader that is to go
-   * has another one lead first, which then has to be asked.
+   * Performs one step toward adding one member and removing another. The new member must be
+   * running, and catches up fully before it votes, so a majority stays available. Idempotent: call
+   * it again, on a later leader too, until the members are as desired. A leader that is to be
+   * removed first transfers leadership, and the call must then be retried on the new leader.
    *
-   * @param added raft address; null: none
-   * @param removed raft address; null: none
-   * @param giveWay has another member lead, one that need not catch up before it can
-   * @return the members now. Fails with {@link NotLeaderException}, with BUSY while they change,
-   *     and with WRONG_STATE when the new member does not take what it is sent: then they are as
-   *     before
+   * @param added the Raft address to add, or null
+   * @param removed the Raft address to remove, or null
+   * @param giveWay transfers leadership to a member that is already caught up
+   * @return the current members; fails with {@link NotLeaderException}, with BUSY during another
+   *     membership change, or with WRONG_STATE if the new member cannot catch up, which leaves the
+   *     members unchanged
    */
   public CompletableFuture<Set<HostPort>> replaceMember(
       @Nullable HostPort added,
@@ -255,7 +267,7 @@ public final class RaftGroup<O> implements AutoCloseable {
   }
 
   private synchronized CompletableFuture<@Nullable Void> change(Configuration members) {
-    if (!changing.isDone()) { // between two steps of it JRaft would begin another change
+    if (!changing.isDone()) { // JRaft would start a second change between two stages of the first
       return CompletableFuture.failedFuture(busyChanging());
     }
     CompletableFuture<@Nullable Void> changed = new CompletableFuture<>();
@@ -284,7 +296,7 @@ public final class RaftGroup<O> implements AutoCloseable {
     return new RefusedException(Refusal.BUSY, "group " + id + " is changing its members");
   }
 
-  /** Where this replica stands now. */
+  /** Returns this replica's current Raft progress. */
   public GroupPosition position() {
     return new GroupPosition(
         machine.isLeader(),
@@ -294,17 +306,17 @@ public final class RaftGroup<O> implements AutoCloseable {
         node.getLastAppliedLogIndex());
   }
 
-  /** Bytes of the log on the disk, about. */
+  /** Returns the approximate size of the log on disk. */
   public long logBytes() {
     return entries.bytes();
   }
 
-  /** What the rows take, in memory and on disk. */
+  /** Returns the memory and disk usage of the rows. */
   public StateStore.Figures figures() {
     return store.figures();
   }
 
-  /** Asks JRaft for a snapshot now; the log before it can go. */
+  /** Triggers a JRaft snapshot, which allows the log before it to be truncated. */
   public CompletableFuture<Boolean> snapshot() {
     CompletableFuture<Boolean> done = new CompletableFuture<>();
     node.snapshot(status -> done.complete(status.isOk()));

@@ -1,20 +1,21 @@
 package io.curvefs.metaserver.raft;
 
 /**
- * How groups are run.
+ * Tuning parameters of Raft groups.
  *
- * @param electionMillis without word from a leader before a follower stands for election
- * @param snapshotSeconds between two looks whether a snapshot is due
- * @param snapshotEntriesMin entries since the last snapshot below which a new one is not worth its
- *     while
- * @param flushEntries after how many entries their rows are brought to the disk: about so many a
- *     restart after a kill applies again
+ * @param electionMillis the time without contact from a leader after which a follower starts an
+ *     election
+ * @param snapshotSeconds the interval between checks whether a snapshot is due
+ * @param snapshotEntriesMin the minimum number of entries since the last snapshot before a new one
+ *     is taken
+ * @param flushEntries the number of applied entries after which the rows are flushed to disk; a
+ *     restart after a kill replays about this many
  */
 public record RaftSettings(
     int electionMillis, int snapshotSeconds, int snapshotEntriesMin, int flushEntries) {
   /**
-   * Elections end within a few seconds, and so does a restart. The log reaches back for minutes
-   * under load: so long may it take to copy a snapshot to a server that was away.
+   * Elections and restarts finish within a few seconds. Under load the log covers several minutes,
+   * which is the time available for copying a snapshot to a server that was down.
    */
   public static final RaftSettings DEFAULT = new RaftSettings(2_000, 60, 500_000, 5_000);
 

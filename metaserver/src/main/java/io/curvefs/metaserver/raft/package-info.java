@@ -1,6 +1,6 @@
 /**
- * Hosting of JRaft groups: proposing, applying, linearizable reads, snapshots. Knows replicas only
- * as functions of log entries.
+ * Hosts JRaft groups: proposals, applying entries, linearizable reads and snapshots. Treats
+ * replicas only as functions of log entries.
  */
 @NullMarked
 package io.curvefs.metaserver.raft;

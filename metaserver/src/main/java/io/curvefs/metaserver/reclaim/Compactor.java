@@ -27,21 +27,22 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Lets go of what is hidden in a chunk. One with many extents is written anew as one slice, if far
- * fewer will do; in others, extents that hide whole objects of others are cut to what is visible,
- * which copies nothing. Extents that were added meanwhile stay on top. One thread.
+ * Reclaims the overwritten data in a chunk. A chunk with many extents is rewritten as one slice if
+ * that needs far fewer extents. Otherwise, if whole objects are hidden, the extents are trimmed to
+ * their visible parts, which copies no data. Extents added concurrently still take precedence.
+ * Single-threaded.
  *
- * <p>The new slice is announced as garbage before it is written, and stops being it in the entry
- * that uses it. So it is collected whenever it is not used: because the chunk has changed, or the
- * leader has died.
+ * <p>The new slice is registered as garbage before it is written, and unregistered by the entry
+ * that uses it. So it is collected whenever it stays unused, for example because the chunk changed
+ * or the leader failed.
  */
 final class Compactor {
-  /** A chunk with fewer extents is not written anew. */
+  /** A chunk with fewer extents is not rewritten. */
   static final int EXTENTS_MIN = 32;
 
   /**
-   * So many bytes are copied for each extent that goes. Who writes here and there in a large file
-   * would else have all of it copied again and again.
+   * Maximum number of bytes copied per eliminated extent. Without this limit, random writes to a
+   * large file would cause all of it to be copied repeatedly.
    */
   static final int BYTES_PER_EXTENT = 128 << 10;
 
@@ -82,7 +83,8 @@ final class Compactor {
   }
 
   /**
-   * How many extents it takes to say where there is data: else each change would copy all of it.
+   * Returns the number of contiguous data ranges, the fewest extents that a rewrite can leave.
+   * Ignoring it would make each change to a sparse chunk trigger a full copy.
    */
   private static int islands(List<Extent> visible) {
     int count = 0;
@@ -94,7 +96,7 @@ final class Compactor {
     return count;
   }
 
-  /** Gives what is visible a slice of its own. */
+  /** Copies the visible data into a new slice. */
   private void rewrite(Compaction work, List<Extent> visible) throws IOException {
     if (visible.isEmpty()) {
       work.replace(List.of(), NO_RESERVATION);
@@ -129,7 +131,7 @@ final class Compactor {
     }
   }
 
-  /** A chunk as it was read, and what happens to it. */
+  /** One compaction attempt, with the chunk as it was read. */
   private record Compaction(
       DataGroup group,
       Leadership leadership,
@@ -146,21 +148,25 @@ final class Compactor {
     }
 
     /**
-     * Makes garbage of the objects that are going to be written.
+     * Registers the objects that are about to be written as garbage.
      *
-     * @return false when the file is gone
+     * @return false if the file no longer exists
      */
     boolean announce(List<Extent> placed, long reservation) throws IOException {
       return propose(effect().setAnnounced(wholeSlice(placed)).setReservation(reservation));
     }
 
-    /** The slice that all extents are of; they refer to each of its blocks. */
+    /**
+     * Returns the slice to which all extents belong. Together they reference each of its blocks.
+     */
     private static Slice wholeSlice(List<Extent> placed) {
       return BlockSet.of(placed).toSlices().get(0);
     }
 
     /**
-     * @param reservation of the new slice among the extents
+     * Proposes to replace the chunk's extents.
+     *
+     * @param reservation the reservation of the new slice among the extents
      */
     void replace(List<Extent> after, long reservation) throws IOException {
       boolean replaced =
@@ -194,7 +200,10 @@ final class Compactor {
       return outcome.getKind() == Outcome.Kind.APPLIED;
     }
 
-    /** Another leader may have collected what was announced: write no more of it. */
+    /**
+     * Aborts the copy after a leader change, because the new leader may have collected the
+     * registered objects.
+     */
     void requireLeadership() throws IOException {
       if (group.leadership() != leadership) {
         throw new RefusedException(Refusal.BUSY, "group " + group.id() + " has another leader");

@@ -11,17 +11,17 @@ import io.curvefs.proto.LogEntry;
 import java.util.List;
 
 /**
- * Frees what a truncation or a hole has taken out of files and was too much for its own entry. A
- * crash in between loses nothing: what is left is in the rows.
+ * Frees the chunks that a truncation or hole punch removed but could not free within its own entry.
+ * Crash-safe: the remaining work is recorded in the rows.
  */
 final class CutFiles {
   private CutFiles() {}
 
   /**
-   * Takes a step in one file of a group.
+   * Frees one batch of one file in a group.
    *
-   * @param fileSystem one in use: of one that is being deleted nothing is freed this way
-   * @return whether there may be more
+   * @param fileSystem an active file system; one that is being deleted is not freed this way
+   * @return whether more work may remain
    */
   static boolean free(DataGroup group, Leadership leadership, int fileSystem)
       throws RefusedException {

@@ -13,19 +13,19 @@ import io.curvefs.proto.LogEntry;
 import java.util.List;
 
 /**
- * Puts the blocks of deleted files on volumes into quarantine, a bounded number of chunks and
- * extents in each entry. A crash in between loses nothing: what is left is in the rows.
+ * Quarantines the volume blocks of deleted files, with a bounded number of chunks and extents per
+ * entry. Crash-safe: the remaining work is recorded in the rows.
  */
 final class DeletedBlocks {
   private static final int CHUNKS_PER_STEP = 1000;
 
-  /** With the chunk that reaches so many extents, a step ends. */
+  /** A step ends with the chunk that reaches this many extents. */
   private static final int EXTENTS_PER_STEP = 4000;
 
   /**
-   * Frees some chunks of one file system in one group.
+   * Frees a batch of chunks of one file system in one group.
    *
-   * @return whether there may be more
+   * @return whether more work may remain
    */
   boolean free(DataGroup group, Leadership leadership, int fileSystem) throws RefusedException {
     FreeChunks.Builder free = FreeChunks.newBuilder();

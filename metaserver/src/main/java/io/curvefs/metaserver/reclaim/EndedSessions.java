@@ -22,13 +22,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Expires the sessions of a group that are over and of which the coordinator will not speak again.
- * A session whose end the group has missed would count as one that may hold anything open, and no
- * orphan would ever be reclaimed. Also deletes the replies and locks of expired sessions once they
- * have been kept for {@link Slots#KEPT}.
+ * Expires a group's sessions that have ended but that the coordinator will not report again. If the
+ * group missed a session's end, the session would be assumed to hold any file open, and no orphan
+ * would ever be reclaimed. Also deletes the replies and locks of expired sessions once they have
+ * been kept for {@link Slots#KEPT}.
  *
- * @param isLive the coordinator's word. No may only be said by one who asked it after the call: a
- *     session that was admitted before the call was opened before
+ * @param isLive queries the coordinator; false must come from a query sent after the call, which
+ *     sees every session admitted before the call
  * @param recoverable whether all replicas understand {@code ExpireSession.keep_until}
  */
 record EndedSessions(
@@ -42,7 +42,7 @@ record EndedSessions(
   void expire(DataGroup group, Leadership leadership) throws RefusedException {
     for (Row row : group.rows().scan(Keys.sessions(), null, SESSIONS_MAX)) {
       SessionId session = new SessionId(Keys.numberOf(row.key()));
-      // A row of one that is known to be over was left by an entry that came too late.
+      // A session row of an expired session was left by an admission entry that arrived late.
       if (Slots.isExpired(group.rows(), session.value()) || !isLive(session)) {
         Proposals.propose(
             group,
@@ -57,7 +57,10 @@ record EndedSessions(
     purge(group, leadership);
   }
 
-  /** Visits the first slot of each session; a session that held locks has one. */
+  /**
+   * Deletes expired sessions' replies and locks after their retention. Visits the first slot of
+   * each session; every session that held locks has one.
+   */
   private void purge(DataGroup group, Leadership leadership) throws RefusedException {
     List<Row> slot = group.rows().scan(Keys.slots(), null, 1);
     while (!slot.isEmpty()) {

@@ -26,18 +26,16 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Deletes the objects that nothing refers to, then logs that they are gone. A crash in between
- * repeats the deletion, which does no harm: keys are never used again.
+ * Deletes unreferenced objects, then records their deletion in the Raft log. A crash in between
+ * repeats the deletion, which is harmless because keys are never reused.
  */
 final class GarbageCollector {
   private static final int GARBAGE_PER_ROUND = 200;
 
-  /**
-   * Chunk rows of one deleted file that one step takes: at most as many times 64 MiB of objects.
-   */
+  /** Number of chunk rows of one deleted file per step. Each covers up to 64 MiB of objects. */
   private static final int CHUNKS_PER_STEP = 64;
 
-  /** So many rows are tried one by one before the store is believed to refuse everything. */
+  /** Number of rows tried individually before the store is assumed to reject all deletions. */
   private static final int REFUSED_MAX = 10;
 
   private final ObjectStores stores;
@@ -45,7 +43,9 @@ final class GarbageCollector {
 
   private record Line(GroupId group, int fileSystem) {}
 
-  /** The last row of those that were looked at, where the store keeps some objects. */
+  /**
+   * The last scanned row, after which the next scan resumes when some objects could not be deleted.
+   */
   private final Map<Line, byte[]> passedOver = new HashMap<>();
 
   GarbageCollector(ObjectStores stores, SharedObjects shared) {
@@ -54,20 +54,21 @@ final class GarbageCollector {
   }
 
   /**
-   * What one row of garbage leads to.
+   * The work for one garbage row.
    *
-   * @param areShared whether other files may refer to some of the objects
-   * @param forget the rows that go when these are gone
-   * @param last whether nothing of it is left then
+   * @param areShared whether other files may reference some of the objects
+   * @param forget the rows to delete once the objects are deleted
+   * @param last whether this step finishes the garbage row
    */
   private record Step(
       Row row, BlockSet objects, boolean areShared, ForgetGarbage forget, boolean last) {}
 
   /**
-   * Deletes some garbage of one file system in one group.
+   * Deletes a batch of garbage of one file system in one group.
    *
-   * @return whether there may be more
-   * @throws ObjectStoreException also when the store keeps some: the next call goes on behind them
+   * @return whether more work may remain
+   * @throws ObjectStoreException also if the store rejects some deletions; the next call then
+   *     resumes after them
    */
   boolean collect(DataGroup group, Leadership leadership, FileSystem fileSystem)
       throws IOException {
@@ -93,7 +94,8 @@ final class GarbageCollector {
       }
     }
     if (group.leadership() != leadership) {
-      return false; // the next leader's compactions may be about to use what looks like garbage
+      // the next leader's compactions may be about to use objects that appear to be garbage
+      return false;
     }
     if (steps.isEmpty()) {
       return more;
@@ -118,9 +120,10 @@ final class GarbageCollector {
   }
 
   /**
-   * Takes from the steps what other files refer to: the last of them deletes it.
+   * Removes objects that other files still reference from the steps. The last file to release an
+   * object deletes it.
    *
-   * @return false when that cannot be told just now
+   * @return false if the references cannot be determined right now
    */
   private boolean spareUsed(FileSystem fileSystem, List<Step> steps) {
     BlockSet doubtful = new BlockSet();
@@ -135,15 +138,18 @@ final class GarbageCollector {
   }
 
   /**
-   * How far a deletion came.
+   * The result of a deletion.
    *
-   * @param done steps whose objects are gone
-   * @param tried of all steps
-   * @param refusal why some are not; null: all are
+   * @param done the steps whose objects were deleted
+   * @param tried the number of steps attempted
+   * @param refusal the reason why some objects were not deleted, or null if all were
    */
   private record Deletion(List<Step> done, int tried, @Nullable ObjectStoreException refusal) {}
 
-  /** Row by row where the store refuses some: others are not to wait for what may never go. */
+  /**
+   * Deletes the steps' objects. If the store rejects some, retries row by row so that undeletable
+   * objects do not block the others.
+   */
   private Deletion delete(FileSystem fileSystem, List<Step> steps) throws IOException {
     ObjectStore store = stores.of(fileSystem);
     ObjectStoreException refusal;
@@ -179,13 +185,13 @@ final class GarbageCollector {
     return e;
   }
 
-  /** Whether the store does not want to, rather than cannot now. */
+  /** Returns whether the store rejected the request, as opposed to failing temporarily. */
   static boolean isRefusal(ObjectStoreException e) {
     return e.kind() == ObjectStoreException.Kind.ACCESS_DENIED
         || e.kind() == ObjectStoreException.Kind.REJECTED;
   }
 
-  /** Of a file that is gone, some chunks at a time. */
+  /** Builds the step for a garbage row. A deleted file is processed a batch of chunks at a time. */
   private static Step step(DataGroup group, Row row) {
     Garbage left = View.parse(row.value(), Garbage.parser());
     int fileSystem = Keys.fileSystemOf(row.key());

@@ -27,33 +27,41 @@ import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Goes round the groups that this server leads and does what has piled up. */
+/** Runs background maintenance for each Raft group that this server leads. */
 public final class GroupCaretaker implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(GroupCaretaker.class);
   private static final int ROUND_MILLIS = 1000;
 
-  /** Others wait for rows that a transaction has locked whose driver is gone. */
+  /** Short, because requests wait for rows locked by a transaction whose driver has failed. */
   private static final int TRANSACTIONS_ROUND_MILLIS = 200;
 
-  /** Each level of a tree that lies in another group waits for a round. */
+  /** Short, because each level of a tree that is in another group waits for one round. */
   private static final int RECOUNTS_ROUND_MILLIS = 250;
 
-  /** Between two looks for sessions that ended behind a group's back, which is rare. */
+  /** Interval between checks for sessions whose end a group has missed, which is rare. */
   private static final int SESSIONS_ROUND_MILLIS = 10_000;
 
-  /** Between two comparisons of what a group holds and what the coordinator has given to it. */
+  /**
+   * Interval between reconciliations of a group's block groups with the coordinator's assignments.
+   */
   private static final int BLOCK_GROUPS_ROUND_MILLIS = 30_000;
 
-  /** How long chunks are compacted before the next has its turn. */
+  /** Time limit for compaction in one group before the next group is served. */
   private static final long COMPACTING_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  /** A bucket that fails rests so many times as long as it took to: others want their turn. */
+  /**
+   * After a failure, a bucket is skipped for this multiple of the time that the attempt took, so
+   * that it does not starve other work.
+   */
   private static final int REST_FACTOR = 10;
 
-  /** What the store refuses to delete it will not delete in a moment either. */
+  /**
+   * Minimum backoff after the store rejects a deletion, because an early retry would be rejected
+   * too.
+   */
   private static final long REFUSED_REST_NANOS = TimeUnit.MINUTES.toNanos(1);
 
-  /** Steps of one kind of work in one group before the next has its turn. */
+  /** Maximum number of consecutive steps of one task in one group before the next is served. */
   private static final int STEPS_MAX = 50;
 
   private final Supplier<Collection<DataGroup>> groups;
@@ -71,7 +79,7 @@ public final class GroupCaretaker implements AutoCloseable {
   private final Loans loans;
   private final Map<Round, Round.Begun> blockGroupRounds = new HashMap<>();
 
-  /** Until when the bucket of a file system is left alone. */
+  /** The time until which each file system's bucket is skipped. */
   private final Map<Round, Long> bucketsRest = new HashMap<>();
 
   private final LongSupplier nanoTime;
@@ -79,14 +87,16 @@ public final class GroupCaretaker implements AutoCloseable {
   private final ScheduledExecutorService threads;
 
   /**
-   * @param fileSystems that can be used now, by id
-   * @param isInUse whether a file system has a session, as far as is known
-   * @param isLive the coordinator's word on a session. No may only be said by one who asked it
-   *     after the call
+   * Creates the scheduler.
+   *
+   * @param fileSystems the active file systems, by ID
+   * @param isInUse whether a file system has a session, as far as this server knows
+   * @param isLive queries the coordinator about a session; false must come from a query sent after
+   *     the call
    * @param sessionRecovery whether all replicas understand {@code ExpireSession.keep_until}
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
-   * @param threads six, so that neither a bucket nor a coordinator nor a mount that hangs holds up
-   *     transactions; closed with this
+   * @param threads six threads, so that a hung bucket, coordinator or mount does not delay
+   *     transactions; shut down by {@link #close}
    */
   public GroupCaretaker(
       Supplier<Collection<DataGroup>> groups,
@@ -171,7 +181,7 @@ public final class GroupCaretaker implements AutoCloseable {
     for (Leadership.TouchedChunk chunk : leadership.takeTouched()) {
       FileSystem fileSystem = known.get(chunk.fileSystem());
       if (nanoTime.getAsLong() - begun > COMPACTING_NANOS) {
-        leadership.touch(chunk); // garbage has its turn first
+        leadership.touch(chunk); // deferred so that garbage collection runs first
       } else if (fileSystem != null && !fileSystem.hasVolumeStorage()) {
         attempt(group, () -> compactor.compact(group, leadership, fileSystem, chunk));
       }
@@ -200,7 +210,7 @@ public final class GroupCaretaker implements AutoCloseable {
         attempt(group, () -> repeat(() -> deletedBlocks.free(group, leadership, id)));
         if (isInUse.test(id)) {
           attempt(group, () -> repeat(() -> restedBlocks.release(group, leadership, fileSystem)));
-        } else { // nobody could discard them, and nobody needs them
+        } else { // no mount can discard the blocks or needs them
           leadership.discards().unused(id, RestedBlocks.quarantine(fileSystem));
         }
         tidyBlockGroups(group, leadership, id);
@@ -208,7 +218,7 @@ public final class GroupCaretaker implements AutoCloseable {
     }
   }
 
-  /** Soon after a term begins, and now and then. */
+  /** Reconciles block groups and loans soon after a term begins, and periodically afterwards. */
   private void tidyBlockGroups(DataGroup group, Leadership leadership, int fileSystem) {
     Round key = new Round(group.id(), fileSystem);
     Round.Begun last = blockGroupRounds.get(key);
@@ -235,10 +245,13 @@ public final class GroupCaretaker implements AutoCloseable {
         });
   }
 
-  /** What is done now and then for one file system in one group. */
+  /** Identifies the periodic work for one file system in one group. */
   private record Round(GroupId group, int fileSystem) {
     private record Begun(Leadership leadership, long nanos, CompletableFuture<?> compared) {
-      /** With millions of block groups a comparison takes longer than it is to the next. */
+      /**
+       * Waits for the previous reconciliation, which can outlast the interval with millions of
+       * block groups.
+       */
       boolean isDue(long now) {
         return compared.isDone()
             && now - nanos >= TimeUnit.MILLISECONDS.toNanos(BLOCK_GROUPS_ROUND_MILLIS);

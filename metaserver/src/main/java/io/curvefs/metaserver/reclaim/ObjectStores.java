@@ -4,7 +4,10 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.FileSystem;
 import java.io.IOException;
 
-/** The buckets of the file systems. Concurrent: yes. The stores stay the port's. */
+/**
+ * Provides the object store of each file system. Thread-safe. The provider owns the stores, so
+ * callers must not close them.
+ */
 @FunctionalInterface
 public interface ObjectStores {
   ObjectStore of(FileSystem fileSystem) throws IOException;

@@ -15,19 +15,20 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Ends unlinked files once nobody holds them open: no client can open them anew. Goes round the
- * orphans of each group, so that those which are held open for long hide no others. One thread.
+ * Removes unlinked files once no session has them open; clients cannot reopen them. Cycles through
+ * each group's orphans, so that those held open for a long time do not block the others.
+ * Single-threaded.
  */
 final class OrphanReclaim {
   private static final int ORPHANS_PER_STEP = 1000;
 
-  /** By group, the last orphan that was looked at; absent: begin with the first. */
+  /** The last orphan scanned in each group. If absent, the scan starts at the first. */
   private final Map<GroupId, byte[]> seen = new HashMap<>();
 
   /**
-   * Looks at some orphans of a group and ends those that nobody holds open.
+   * Scans a batch of a group's orphans and removes those that are not open.
    *
-   * @return whether there are more before the round ends
+   * @return whether more orphans remain in this pass
    */
   boolean reclaim(DataGroup group, Leadership leadership) throws RefusedException {
     leadership.opens().releaseRetained(System.nanoTime());

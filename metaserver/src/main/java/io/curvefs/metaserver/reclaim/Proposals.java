@@ -19,7 +19,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
-/** Proposes entries of background work and waits for them. */
+/** Proposes log entries for background tasks and waits for their outcomes. */
 final class Proposals {
   private static final int SECONDS_MAX = 30;
   private static final Duration OTHERS_MAX = Duration.ofSeconds(5);
@@ -31,7 +31,7 @@ final class Proposals {
     return await(group.id(), group.proposeNow(leadership, entry));
   }
 
-  /** Asks the leaders of groups, all at once, and waits for their answers. */
+  /** Sends requests to the leaders of several groups in parallel and waits for their responses. */
   static Map<GroupId, ParticipateReply> ask(
       GroupPort groups, Map<GroupId, ParticipateRequest> requests) throws RefusedException {
     Map<GroupId, CompletableFuture<ParticipateReply>> asked = new HashMap<>();

@@ -32,9 +32,9 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Hands the quotas of a directory down to what it has, when it got one, lost one, or was moved into
- * another tree. Directories among that are recounted in their turn, by their own groups. A crash in
- * between loses nothing: what is left is in the rows.
+ * Propagates a directory's quotas to its children after it gained or lost a quota or was moved into
+ * another tree. Subdirectories are then recounted by their own groups. Crash-safe: the remaining
+ * work is recorded in the rows.
  */
 final class Recounts {
   private static final int DIRECTORIES_PER_STEP = 100;
@@ -47,9 +47,9 @@ final class Recounts {
   }
 
   /**
-   * Recounts some directories of a group.
+   * Recounts a batch of a group's directories.
    *
-   * @return whether there may be more
+   * @return whether more work may remain
    */
   boolean step(DataGroup group, Leadership leadership, FileSystem fileSystem)
       throws RefusedException {
@@ -82,7 +82,7 @@ final class Recounts {
     return true;
   }
 
-  /** Inodes that are to get other trees, by their groups. */
+  /** Inodes whose quota trees must be updated, by group. */
   private final class Batch {
     private final DataGroup home;
     private final FileSystem fileSystem;
@@ -95,7 +95,9 @@ final class Recounts {
     }
 
     /**
-     * @return false: it may be passed over, and has to be looked at again
+     * Adds an entry's inode if its quota trees differ from the directory's.
+     *
+     * @return false if the update may be skipped, so that the entry must be checked again
      */
     boolean add(Inode directory, DirectoryEntry name) throws RefusedException {
       InodeId child = new InodeId(name.getDentry().getChild());
@@ -115,7 +117,8 @@ final class Recounts {
         }
         set.setName(name.getName());
       } else if (name.getDentry().getType() != FileType.DIRECTORY) {
-        // Its group cannot tell where it is. It was here at this version if it is here afterwards.
+        // The inode's group cannot verify its location. If the entry is still here after the read,
+        // the inode was here at the version read.
         Inode seen = lookAt(group, child);
         if (seen == null || has(seen, trees)) {
           return true;

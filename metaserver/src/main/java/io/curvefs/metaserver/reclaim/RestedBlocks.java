@@ -22,30 +22,30 @@ import java.util.Map;
 import java.util.function.LongSupplier;
 
 /**
- * Ends the quarantine of blocks that have rested long enough. How long is measured here, by the
- * monotonic clock: with each round it is noted which entries have been applied by then. So no wall
- * clock matters, neither a client's nor another server's; a new leader begins anew, and blocks then
- * rest longer. One thread.
+ * Releases blocks whose quarantine has expired. The time is measured on this server's monotonic
+ * clock, by sampling the applied index in each round, so no client's or server's wall clock
+ * matters. A new leader restarts the measurement, which only lengthens the quarantine.
+ * Single-threaded.
  */
 final class RestedBlocks {
-  /** On top of what the file system says: requests and writes to a device that are under way. */
+  /** Added to the file system's quarantine to cover in-flight requests and device writes. */
   private static final Duration MARGIN = Duration.ofSeconds(5);
 
   private static final int ROWS_PER_STEP = 4000;
 
-  /** 64 GiB; they cost 4096 rows of bits. A step ends with the row that reaches it. */
+  /** 64 GiB, which touches 4096 bitmap rows. A step ends with the row that reaches this limit. */
   private static final long BLOCKS_PER_STEP = 1 << 24;
 
-  /** Between two notes. */
+  /** Minimum interval between samples. */
   private static final Duration NOTE_EVERY = Duration.ofSeconds(1);
 
-  /** With so many notes, every second one goes. */
+  /** When this many samples have accumulated, every second one is dropped. */
   private static final int NOTES_MAX = 4096;
 
   private final LongSupplier nanoTime;
   private final Map<GroupId, Watch> watches = new HashMap<>();
 
-  /** By a moment, entries up to an index had been applied. */
+  /** Records that entries up to an index had been applied by a given time. */
   private record Note(long nanos, long index) {}
 
   private static final class Watch {
@@ -58,13 +58,15 @@ final class RestedBlocks {
   }
 
   /**
+   * Creates the releaser.
+   *
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    */
   RestedBlocks(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
   }
 
-  /** Looks how far the group is. To be called in each round. */
+  /** Samples the group's applied index. Must be called in each round. */
   void note(DataGroup group, Leadership leadership) {
     Watch watch = watches.get(group.id());
     if (watch == null || watch.leadership != leadership) {
@@ -74,7 +76,7 @@ final class RestedBlocks {
     Note last = watch.notes.peekLast();
     byte[] stored = group.rows().get(Keys.appliedIndex());
     long index = stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
-    // Behind the rows: what they hold had been applied by then.
+    // Read the clock after the rows, so that the index was applied by this time.
     long now = nanoTime.getAsLong();
     if (last != null && (last.index == index || now - last.nanos < NOTE_EVERY.toNanos())) {
       return;
@@ -98,10 +100,10 @@ final class RestedBlocks {
   }
 
   /**
-   * Releases some blocks of one file system in one group. Mounts that are there may discard them
+   * Releases a batch of blocks of one file system in one group. Active mounts may discard them
    * first.
    *
-   * @return whether there may be more
+   * @return whether more work may remain
    */
   boolean release(DataGroup group, Leadership leadership, FileSystem fileSystem)
       throws RefusedException {
@@ -136,7 +138,8 @@ final class RestedBlocks {
     }
     if (release.getKeysCount() > 0) {
       Proposals.propose(group, leadership, LogEntry.newBuilder().setReleaseQuarantine(release));
-      leadership.discards().released(); // those that were given up before lie before it in the log
+      // release entries that were abandoned earlier precede this one in the log
+      leadership.discards().released();
     }
     return release.getKeysCount() == ROWS_PER_STEP || blocks >= BLOCKS_PER_STEP;
   }

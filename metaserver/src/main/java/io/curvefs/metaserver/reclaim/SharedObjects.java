@@ -16,9 +16,10 @@ import java.util.Map;
 import java.util.Objects;
 
 /**
- * Finds out which of the objects that a clone, or its original, has let go of no other file refers
- * to. Groups answer at different moments, between which objects could pass from a file of one to a
- * file of another: so all are asked a second time whether any has taken some.
+ * Determines which objects released by a clone or its source are still referenced by other files.
+ * Groups respond at different times, and in between an object could be cloned from a file in one
+ * group to a file in another. So a second round of requests checks that no group has gained shared
+ * objects.
  */
 final class SharedObjects {
   private static final int SLICES_PER_REQUEST = 5000;
@@ -30,9 +31,9 @@ final class SharedObjects {
   }
 
   /**
-   * Those of some objects that are in use.
+   * Returns the subset of the objects that is still referenced.
    *
-   * @throws RefusedException BUSY when that cannot be told just now
+   * @throws RefusedException BUSY if that cannot be determined right now
    */
   BlockSet used(FileSystem fileSystem, BlockSet objects) throws RefusedException {
     BlockSet used = new BlockSet();

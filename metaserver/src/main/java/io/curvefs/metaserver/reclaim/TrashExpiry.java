@@ -32,31 +32,32 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets go of what has been in the trash for as long as the file system keeps things; of the oldest
- * files earlier where only they have the blocks that somebody needs. They become orphans, which
- * {@link OrphanReclaim} ends like all others. One thread.
+ * Purges trash items whose retention period has ended, and purges the oldest files early when only
+ * their blocks can satisfy an allocation. Purged items become orphans, which {@link OrphanReclaim}
+ * removes as usual. Single-threaded.
  */
 final class TrashExpiry {
   private static final int INODES_PER_STEP = 1000;
 
-  /** Steps through the trash in one search for blocks; the next one goes on there. */
+  /** Maximum number of batches scanned in one search for blocks. The next search resumes there. */
   private static final int STEPS_MAX = 50;
 
   /**
-   * So many blocks (1 GiB) are made free at least, and one of so many that files in the trash have:
-   * they rest before they are used, and who writes much shall not wait for each few of them.
+   * A purge frees at least this many blocks (1 GiB), and at least 1/{@code SHARE} of the trash.
+   * Freed blocks are quarantined before reuse, so small purges would stall a heavy writer
+   * repeatedly.
    */
   private static final int BLOCKS_MIN = 8 * VolumeLayout.GROUP_BLOCKS;
 
   private static final int SHARE = 8;
 
   /**
-   * Before more room is made: what has left the trash is seen to come free by then. (To a new
-   * leader all of it may be open until it has heard of the sessions.)
+   * Pause between purges for space, by the end of which the purged blocks are visibly being freed.
+   * (A new leader must assume that all files are open until its sessions have reported.)
    */
   private static final Duration PAUSE = Duration.ofSeconds(10);
 
-  /** A clock that differs by more than this was set. */
+  /** A larger difference means that the wall clock was reset. */
   private static final long SET_MILLIS_MIN = TimeUnit.MINUTES.toMillis(1);
 
   private static final long DOUBT_MILLIS = TimeUnit.DAYS.toMillis(1);
@@ -65,10 +66,13 @@ final class TrashExpiry {
   private final LongSupplier nanoTime;
   private final Map<Place, Search> searches = new HashMap<>();
 
-  /** What the time of day is ahead of the monotonic clock, as far as that is believed. */
+  /** The trusted offset of the wall clock from the monotonic clock. */
   private long believedLead;
 
-  /** The same as it was last seen, and since when on the monotonic clock. */
+  /**
+   * The last observed offset. {@code seenSince} is the monotonic time at which it was first
+   * observed.
+   */
   private long seenLead;
 
   private long seenSince;
@@ -76,14 +80,16 @@ final class TrashExpiry {
   private record Place(GroupId group, int fileSystem, String poolSet) {}
 
   /**
-   * The last search for blocks.
+   * The latest search for blocks.
    *
-   * @param pool as who needed them had named it
-   * @param last how far it came without finding enough; null: it has ended
+   * @param pool the pool named in the allocation request
+   * @param last the position reached without finding enough blocks, or null if the search has ended
    */
   private record Search(long nanos, Pool pool, TrashRows.@Nullable Aged last) {}
 
   /**
+   * Creates the task.
+   *
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    */
   TrashExpiry(WallClock clock, LongSupplier nanoTime) {
@@ -99,8 +105,8 @@ final class TrashExpiry {
   }
 
   /**
-   * The time of day. A clock that was set ahead is believed after a day: somebody's mistake must
-   * not empty the trash at once.
+   * Returns the trusted wall-clock time. A forward jump is trusted only after a day, so that a
+   * wrongly set clock does not empty the trash at once.
    */
   private long believedMillis() {
     long now = monotonicMillis();
@@ -116,9 +122,9 @@ final class TrashExpiry {
   }
 
   /**
-   * Lets some of one file system go in one group whose time is over.
+   * Purges a batch of expired items of one file system in one group.
    *
-   * @return whether there may be more
+   * @return whether more work may remain
    */
   boolean expire(DataGroup group, Leadership leadership, FileSystem fileSystem)
       throws RefusedException {
@@ -134,8 +140,8 @@ final class TrashExpiry {
   }
 
   /**
-   * Lets files go whose blocks are needed, if somebody has said so. Those who name different
-   * volumes of a pool set are served in turn: what goes for one most often helps the others.
+   * Purges files early if allocations have requested their blocks. Requests for different volumes
+   * of a pool set are served in turn, because a purge for one usually helps the others.
    */
   void makeRoom(DataGroup group, Leadership leadership, FileSystem fileSystem)
       throws RefusedException {
@@ -158,7 +164,7 @@ final class TrashExpiry {
     }
   }
 
-  /** A search that has not ended goes on; else it is another's turn, the largest want first. */
+  /** Continues an unfinished search. Otherwise picks another pool's request, the largest first. */
   private static Map.Entry<Pool, Integer> next(
       List<Map.Entry<Pool, Integer>> wants, @Nullable Search before) {
     Comparator<Map.Entry<Pool, Integer>> byTurn =
@@ -168,8 +174,10 @@ final class TrashExpiry {
   }
 
   /**
-   * @param after where the search goes on; null: with the oldest
-   * @return how far it came; null: to its end
+   * Purges the oldest files that have blocks in the pool.
+   *
+   * @param after the position at which to resume, or null to start with the oldest
+   * @return the position reached, or null if the search has ended
    */
   private TrashRows.@Nullable Aged makeRoom(
       DataGroup group,
@@ -207,14 +215,17 @@ final class TrashExpiry {
     return missing > 0 ? last : null;
   }
 
-  /** Directories stay, so that what is left can still be found by its path. */
+  /**
+   * Matches only regular files. Directories stay, so that the remaining items can still be found by
+   * path.
+   */
   private static boolean hasBlocksOf(Inode inode, Pool pool) {
     return inode.getType() == FileType.REGULAR
         && inode.getAllocated() > 0
         && TrashRows.poolSet(inode).equals(pool.poolSet());
   }
 
-  /** What is being restored would hold up all others of the entry. */
+  /** Adds an inode unless it is locked by a restore, which would block the whole entry. */
   private static void add(
       EmptyTrash.Builder empty, DataGroup group, FileSystem fileSystem, InodeId inode) {
     if (!Locks.isHeld(group.rows(), Keys.inode(fileSystem.getId(), inode.value()))) {

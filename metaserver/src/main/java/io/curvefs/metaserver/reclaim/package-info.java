@@ -1,4 +1,7 @@
-/** Background work of a group's leader: orphans, garbage, compaction. Talks to the object store. */
+/**
+ * Background work of a group's leader: orphan removal, garbage collection and compaction. Accesses
+ * the object store.
+ */
 @NullMarked
 package io.curvefs.metaserver.reclaim;
 

@@ -4,10 +4,11 @@ import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How a metaserver comes by its cluster's key.
+ * Configures how a metaserver obtains its cluster's key.
  *
- * @param open a new cluster gets none, and lets everybody in
- * @param tokenFile has an admin's token for joining, or gets one; null: the host's token files
+ * @param open whether a new cluster is created without a key, with authentication disabled
+ * @param tokenFile the file that holds an admin token for joining, or to which one is written; null
+ *     for the host's default token files
  */
 public record AccessConfig(boolean open, @Nullable Path tokenFile) {
   public static final AccessConfig OPEN = new AccessConfig(true, null);

@@ -15,22 +15,23 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
- * Whether a bucket has a file system's objects: it is the same bucket by another way, or a copy.
+ * Checks that a bucket contains a file system's objects, either as the same bucket at another
+ * endpoint or as a copy.
  *
- * @param place of the bucket, for messages
+ * @param place the bucket's location, for messages
  */
 record BucketMatch(FileSystem fileSystem, String place, ObjectStore store) {
   private static final S3Limits OLD_STORE = S3Limits.DEFAULTS.withTotalBound(Duration.ofSeconds(4));
   private static final int PAGE = 1000;
 
-  /** Of the 256 prefixes that blocks are scattered over, each so many. */
+  /** Samples every nth of the 256 prefixes over which blocks are spread. */
   private static final int PREFIX_STEP = 32;
 
   /**
-   * Looks for the marker, and for a sample of what is in the place that was used so far.
+   * Checks for the marker object and for a sample of the objects at the previous location.
    *
-   * @param before need not answer any more: then the marker is enough
-   * @throws IOException that tells what was found instead
+   * @param before the previous location; if it is unreachable, the marker is sufficient
+   * @throws IOException with a description of what was found instead
    */
   void requireObjectsOf(S3Location before) throws IOException {
     String marker = ObjectKeys.marker(fileSystem.getUuid());
@@ -67,7 +68,7 @@ record BucketMatch(FileSystem fileSystem, String place, ObjectStore store) {
     for (String key : expected) {
       if (!found.contains(key)
           && key.compareTo(last) <= 0
-          && !keys(old, key).isEmpty()) { // else it was deleted meanwhile
+          && !keys(old, key).isEmpty()) { // otherwise it was deleted concurrently
         throw new IOException(
             ("%s has an incomplete copy of file system '%s' (%s is missing, for example):"
                     + " complete the copy while nothing is mounted, then try again")
@@ -80,7 +81,7 @@ record BucketMatch(FileSystem fileSystem, String place, ObjectStore store) {
     try {
       return old.list(prefix, null, PAGE).objects().stream().map(ListPage.Item::key).toList();
     } catch (ObjectStoreException e) {
-      return List.of(); // it is away, which may be why there is another
+      return List.of(); // the old store is unavailable, which may be the reason for replacing it
     }
   }
 }

@@ -20,7 +20,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
-/** The object stores of the file systems, one client each, made when first needed. Thread-safe. */
+/** Holds one lazily created object store client per file system. Thread-safe. */
 final class Buckets implements ObjectStores, BucketAccess, AutoCloseable {
   private static final int OBJECTS_PER_STEP = 1000;
 
@@ -44,7 +44,8 @@ final class Buckets implements ObjectStores, BucketAccess, AutoCloseable {
     String uuid = fileSystem.getUuid();
     try {
       ObjectStoreConfig found = BucketFinder.found(fileSystem.getObjectStore(), uuid);
-      try (ObjectStore store = open(found)) { // it may turn out to be no good
+      // not cached, because the configuration may prove invalid
+      try (ObjectStore store = open(found)) {
         BucketProbe.check(store, ObjectKeys.prefix(uuid));
         String marker =
             "{\"format\": 1, \"name\": \"%s\", \"uuid\": \"%s\"}\n"
@@ -85,7 +86,7 @@ final class Buckets implements ObjectStores, BucketAccess, AutoCloseable {
       return !page.more();
     } catch (ObjectStoreException e) {
       if (e.kind() == ObjectStoreException.Kind.NO_SUCH_BUCKET) {
-        return true; // and of its objects none is left
+        return true; // no bucket, so no objects remain
       }
       throw e;
     }

@@ -17,9 +17,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
 /**
- * Reaches the leader of any group: a call when it is here, a request otherwise. Thread-safe.
+ * Sends requests to the leader of any group: by a direct call if it is this server, otherwise by
+ * RPC. Thread-safe.
  *
- * @param readers run reads of many rows
+ * @param readers the executor for large reads
  */
 record ClusterGroups(HostedGroups hosted, LeaderClient leaders, Executor readers)
     implements GroupPort {
@@ -39,7 +40,10 @@ record ClusterGroups(HostedGroups hosted, LeaderClient leaders, Executor readers
                     : CompletableFuture.failedFuture(failure));
   }
 
-  /** Rows stay locked until a transaction's end arrives: not even a hand-over may swallow that. */
+  /**
+   * Returns whether to retry on the current leader. Rows stay locked until a transaction's finish
+   * request arrives, so it must not be lost even during a leadership transfer.
+   */
   private static boolean isForLeader(ParticipateRequest request, Throwable failure) {
     boolean isBusy =
         failure instanceof RefusedException refused && refused.refusal() == Refusal.BUSY;

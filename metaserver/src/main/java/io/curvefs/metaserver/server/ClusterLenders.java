@@ -18,11 +18,14 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** Asks the leaders of raft groups for free blocks. Thread-safe. */
+/** Requests loans of free blocks from the leaders of other Raft groups. Thread-safe. */
 record ClusterLenders(ClusterMap map, GroupPort groups) implements Lenders {
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
-  /** Those behind the borrower come first, so that not all ask the same one. */
+  /**
+   * Lists the groups with a higher ID than the borrower first, so that borrowers spread over the
+   * lenders.
+   */
   @Override
   public List<GroupId> others(int fileSystem, GroupId borrower) {
     FileSystem found = map.activeFileSystems().get(fileSystem);

@@ -37,12 +37,14 @@ final class ClusterMap implements Placement {
   private volatile CoordinateReply latest = CoordinateReply.getDefaultInstance();
   private volatile Map<Integer, FileSystem> fileSystems = Map.of();
 
-  /** When the coordinator last said that there may be leases. Null: it never did. */
+  /** When the coordinator last reported that leases may exist, or null if it never has. */
   private volatile @Nullable Long leasesSeen;
 
   /**
-   * @param coordinator where to find it
-   * @param random chooses among partitions
+   * Creates an empty map.
+   *
+   * @param coordinator supplies the coordinator's addresses
+   * @param random used to choose partitions
    */
   ClusterMap(Supplier<List<HostPort>> coordinator, RandomGenerator random) {
     this.coordinator = coordinator;
@@ -77,7 +79,7 @@ final class ClusterMap implements Placement {
         .toList();
   }
 
-  /** Of the routing that this server has; 0: none yet. */
+  /** Returns the epoch of this server's routing, or 0 if it has none yet. */
   long epoch() {
     return latest.getRouting().getEpoch();
   }
@@ -86,12 +88,15 @@ final class ClusterMap implements Placement {
     return latest.getRouting().getGroupsList();
   }
 
-  /** Servers with a replica of the coordinator's group; none: they have never changed. */
+  /**
+   * Returns the servers with a replica of the coordinator's group. Empty if they have never
+   * changed.
+   */
   List<Integer> coordinators() {
     return latest.getRouting().getCoordinatorsList();
   }
 
-  /** Moves of replicas that are under way. */
+  /** Returns the replica moves in progress. */
   List<ReplicaMove> moves() {
     return latest.getRouting().getMovesList();
   }
@@ -107,7 +112,9 @@ final class ClusterMap implements Placement {
         .collect(Collectors.toUnmodifiableMap(FileSystem::getId, f -> f));
   }
 
-  /** Of a session that was live at the last beat, the file system and whether it only reads. */
+  /**
+   * Returns the file system and read-only flag of a session that was live at the last heartbeat.
+   */
   Optional<Session> session(int id) {
     return session(id, latest);
   }
@@ -127,10 +134,10 @@ final class ClusterMap implements Placement {
     return latest.getLiveSessionsList().contains(session.value());
   }
 
-  /** Whether anybody has the file system in use: it has a session. */
+  /** Returns whether the file system has any session. */
   boolean isInUse(int fileSystem) {
     CoordinateReply reply = latest;
-    // A coordinator of an older build names sessions alone.
+    // An older coordinator reports only sessions, not their file systems.
     return reply.getFileSystemsInUseCount() == 0
         ? reply.getLiveSessionsCount() > 0
         : reply.getFileSystemsInUseList().contains(fileSystem);
@@ -139,7 +146,7 @@ final class ClusterMap implements Placement {
   private FileSystem fileSystem(int id) throws RefusedException {
     FileSystem fileSystem = fileSystems.get(id);
     if (fileSystem == null) {
-      // New, and we have not heard of it yet; or gone, and then the client will hear so.
+      // Either it is new and not yet in our map, or it was deleted and the client will be notified.
       throw new RefusedException(Refusal.BUSY, "file system " + id + " is not known here yet");
     }
     return fileSystem;
@@ -148,7 +155,8 @@ final class ClusterMap implements Placement {
   @Override
   public GroupId groupOf(int fileSystem, int partition) throws RefusedException {
     FileSystem found = fileSystem(fileSystem);
-    if (partition >= found.getPartitionGroupsCount()) { // others have heard of it before this one
+    // other servers learned of the partition before this one
+    if (partition >= found.getPartitionGroupsCount()) {
       throw new RefusedException(Refusal.BUSY, "partition " + partition + " is not known here yet");
     }
     return new GroupId(found.getPartitionGroups(partition));
@@ -181,20 +189,21 @@ final class ClusterMap implements Placement {
   }
 
   /**
-   * Whether a session may have leases. Yes may be wrong, for what is known here may be old: {@link
-   * #mayHaveLeases(CoordinateReply)} knows better.
+   * Returns whether a session may hold leases. May return a false positive because the map can be
+   * stale; {@link #mayHaveLeases(CoordinateReply)} is more accurate.
    */
   boolean mayHaveLeases(SessionId session) {
     return !latest.getSessionsWithoutLeasesList().contains(session.value());
   }
 
   /**
-   * Sessions that may have leases of leaders whose terms were over when the coordinator was asked.
+   * Returns the sessions that may hold leases from leaders whose terms had ended when the
+   * coordinator was queried.
    */
   Set<SessionId> mayHaveLeases(CoordinateReply reply) {
     Long seen = leasesSeen;
     if (seen == null || System.nanoTime() - seen > LeaseTable.LEASE.toNanos()) {
-      return Set.of(); // some metaserver knows none
+      return Set.of(); // some metaserver does not support leases
     }
     Set<Integer> sessions = new HashSet<>(reply.getLiveSessionsList());
     reply.getSessionsWithoutLeasesList().forEach(sessions::remove);

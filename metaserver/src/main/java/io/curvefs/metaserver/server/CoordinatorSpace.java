@@ -14,7 +14,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** Asks the coordinator for block groups. Thread-safe. */
+/** Requests block groups from the coordinator. Thread-safe. */
 record CoordinatorSpace(LeaderClient leaders) implements BlockGroupSource {
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
@@ -37,7 +37,7 @@ record CoordinatorSpace(LeaderClient leaders) implements BlockGroupSource {
     return list(list, new ArrayList<>());
   }
 
-  /** One answer after the other, each from where the last one ended. */
+  /** Fetches all pages, each starting where the previous one ended. */
   private CompletableFuture<List<BlockGroup>> list(
       ListBlockGroupsRequest list, List<BlockGroup> found) {
     return leaders

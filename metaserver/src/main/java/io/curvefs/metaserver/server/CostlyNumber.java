@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 import java.util.function.LongSupplier;
 
-/** A number that is costly to find out: found out at most so often, and remembered in between. */
+/** Caches an expensive value for a fixed interval. */
 final class CostlyNumber implements LongSupplier {
   private final LongSupplier source;
   private final Duration validity;
@@ -20,6 +20,8 @@ final class CostlyNumber implements LongSupplier {
   private long value;
 
   /**
+   * Creates the gauge.
+   *
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    */
   CostlyNumber(LongSupplier source, Duration validity, LongSupplier nanoTime) {

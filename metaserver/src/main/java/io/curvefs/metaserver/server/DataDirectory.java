@@ -37,49 +37,54 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A server's directory: one process at a time, and never of another server or cluster once a file
- * system was made there. Holds {@code identity.properties}, {@code groups/N/} and {@code
- * groups/log/}. Thread-safe.
+ * A metaserver's data directory. Only one process may use it at a time, and once a file system has
+ * been created it can never be used by another server or cluster. Holds {@code
+ * identity.properties}, {@code groups/N/} and {@code groups/log/}. Thread-safe.
  */
 final class DataDirectory implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);
   private static final String IDENTITY = "identity.properties";
   private static final String GROUPS = "groups";
 
-  /** Behind the number of a group whose directory is being deleted. */
+  /** Suffix of a group directory that is being deleted. */
   private static final String GONE = ".gone";
 
   private static final String ID = "server.id";
   private static final String CLUSTER = "cluster.uuid";
 
-  /** The first servers of the cluster, as they were first named. Absent: this one joined later. */
+  /**
+   * The cluster's initial servers with their original addresses. Absent if this server joined
+   * later.
+   */
   private static final String PEERS = "peers";
 
-  /** What {@code --peers} said at the last start: what differs from it is news. */
+  /** The value of {@code --peers} at the last start, used to detect changes. */
   private static final String PEERS_LAST = "peers.last";
 
   private static final String RAFT_TAG = "raft.tag";
   private static final String RAFT_NAME = "raft.name";
 
-  /** Of the directory itself, when its server joins a cluster that runs. */
+  /** The UUID of the directory itself, set if its server joins an existing cluster. */
   private static final String UUID_JOINING = "directory.uuid";
 
-  /** With a server's id behind it: where it is, and its name in raft. */
+  /** Key prefix, followed by a server ID, for that server's address and Raft name. */
   private static final String KNOWN = "known.";
 
   /**
-   * There while this server has heard of no file system: what it was started as can be corrected.
+   * Present until this server learns of a file system. Until then, its ID and peers can be
+   * corrected.
    */
   private static final String UNUSED = "unused";
 
   /**
-   * There is no group of a higher number that this server may have had a replica of. Absent: that
-   * is not known, for the directory may have taken the place of one that was lost.
+   * The highest group number of which this server may have had a replica. Absent if unknown,
+   * because the directory may have replaced a lost one.
    */
   private static final String GROUPS_KNOWN = "groups.known";
 
   /**
-   * A {@link KeptKey} in base64. Absent: the cluster is open, or this server has not found out yet.
+   * A {@link KeptKey} in base64. Absent if authentication is disabled or this server does not know
+   * yet.
    */
   private static final String KEY = "key";
 
@@ -94,9 +99,9 @@ final class DataDirectory implements AutoCloseable {
   }
 
   /**
-   * Takes the directory, making it when absent.
+   * Locks and opens the directory, creating it if absent.
    *
-   * @throws IOException one line that names the directory and the remedy
+   * @throws IOException with a one-line message that names the directory and the fix
    */
   static DataDirectory open(MetaServerConfig config) throws IOException {
     Path root = config.dataDirectory();
@@ -122,7 +127,8 @@ final class DataDirectory implements AutoCloseable {
           begin(identity, config);
         }
       }
-      if (!identity.containsKey(RAFT_NAME)) { // of the first servers, or of an earlier version
+      // an initial server, or a directory of an earlier version
+      if (!identity.containsKey(RAFT_NAME)) {
         Map<ServerId, HostPort> first = MetaServerConfig.parsePeers(identity.getProperty(PEERS));
         identity.putIfAbsent(RAFT_TAG, tag(identity.getProperty(PEERS)));
         HostPort own =
@@ -148,7 +154,8 @@ final class DataDirectory implements AutoCloseable {
     if (config.join().isEmpty()) {
       identity.setProperty(PEERS, text(config.peers()));
       identity.setProperty(UNUSED, "true");
-      if (config.peers().size() == 1) { // else it would be a member again after losing its disk
+      // a tag derived from --peers would make it a member again after it loses its disk
+      if (config.peers().size() == 1) {
         identity.setProperty(RAFT_TAG, "curvefs-" + UUID.randomUUID());
       }
     } else {
@@ -158,8 +165,8 @@ final class DataDirectory implements AutoCloseable {
   }
 
   /**
-   * Part of every raft group's name on the wire, so that clusters cannot talk past each other. The
-   * first servers find it out before there is a cluster.
+   * Derives the tag that is part of every Raft group's name on the wire, so that different clusters
+   * cannot exchange messages. The initial servers compute it before the cluster exists.
    */
   private static String tag(String peers) {
     try {
@@ -186,9 +193,10 @@ final class DataDirectory implements AutoCloseable {
   }
 
   /**
-   * What {@code --peers} says for the first time is newer than what the cluster has told: servers
-   * may have moved while all were stopped. What it has said before may be old. Where this server is
-   * itself is remembered once that is accepted.
+   * Applies the addresses in {@code --peers} that changed since the last start. They override those
+   * learned from the cluster, because servers may have moved while all were stopped. Unchanged
+   * entries may be stale and are ignored. This server's own address is stored only once it has been
+   * accepted.
    */
   private static void takeNews(Properties identity, MetaServerConfig config) {
     String last = identity.getProperty(PEERS_LAST, identity.getProperty(PEERS, ""));
@@ -228,7 +236,7 @@ final class DataDirectory implements AutoCloseable {
     }
   }
 
-  /** Empty: the directory is missing, or nothing was started on it. */
+  /** Reads the identity, which is empty if the directory is missing or has never been used. */
   private static Properties read(Path root) throws IOException {
     Properties identity = new Properties();
     Path file = root.resolve(IDENTITY);
@@ -252,8 +260,8 @@ final class DataDirectory implements AutoCloseable {
   }
 
   /**
-   * A first start had a typing error. Nothing is deleted: the server may have copies of more than
-   * it has heard of.
+   * Moves the groups aside after a first start with a mistyped ID or peers. Deletes nothing,
+   * because the replicas may hold file systems that the server has not learned of.
    */
   private static void setAside(Path root, Properties identity, MetaServerConfig config)
       throws IOException {
@@ -313,7 +321,7 @@ final class DataDirectory implements AutoCloseable {
     Files.move(next, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
   }
 
-  /** Empty until the server has joined. */
+  /** Returns the cluster's UUID, which is empty until the server has joined. */
   synchronized String clusterUuid() {
     return identity.getProperty(CLUSTER, "");
   }
@@ -340,34 +348,40 @@ final class DataDirectory implements AutoCloseable {
     Disk.force(root);
   }
 
-  /** Whether this server came to a cluster that ran, or is about to. */
+  /** Returns whether this server has joined, or is about to join, an existing cluster. */
   boolean isJoining() {
     return !uuid().isEmpty();
   }
 
-  /** Of a server that joins or has joined; else empty. */
+  /**
+   * Returns the directory's UUID if this server joins or has joined an existing cluster, otherwise
+   * an empty string.
+   */
   synchronized String uuid() {
     return identity.getProperty(UUID_JOINING, "");
   }
 
-  /** With which the names of the cluster's raft groups begin. */
+  /** Returns the prefix of the cluster's Raft group names. */
   synchronized String raftTag() {
     return identity.getProperty(RAFT_TAG);
   }
 
-  /** What raft groups call this server. */
+  /** Returns this server's name in Raft groups. */
   synchronized HostPort raftName() {
     return HostPort.parse(identity.getProperty(RAFT_NAME));
   }
 
-  /** How raft names are in the cluster, which a server with a new disk cannot know by itself. */
+  /**
+   * Stores the cluster's Raft tag and this server's Raft name, which a server with a new disk must
+   * learn from another server.
+   */
   synchronized void adopt(String raftTag, HostPort raftName) throws IOException {
     identity.setProperty(RAFT_TAG, raftTag);
     identity.setProperty(RAFT_NAME, raftName.toString());
     save();
   }
 
-  /** The servers of the cluster, with their addresses and names in raft. */
+  /** Returns the cluster's servers with their addresses and Raft names. */
   synchronized List<ServerInfo> servers() {
     return servers(identity);
   }
@@ -381,7 +395,7 @@ final class DataDirectory implements AutoCloseable {
     }
   }
 
-  /** There is a file system: from now on the directory is this server's for ever. */
+  /** Records that a file system exists, which binds the directory to this server permanently. */
   synchronized void used() throws IOException {
     if (identity.remove(UNUSED) != null) {
       save();
@@ -392,7 +406,10 @@ final class DataDirectory implements AutoCloseable {
     return root.resolve(GROUPS).resolve(group.toString());
   }
 
-  /** For the raft logs of all groups, which go wherever the groups' directories go. */
+  /**
+   * Returns the directory of the shared Raft logs. It is beside the group directories so that they
+   * are moved together.
+   */
   Path logs() {
     return root.resolve(GROUPS).resolve("log");
   }
@@ -403,7 +420,7 @@ final class DataDirectory implements AutoCloseable {
     return known != null && group.value() > Integer.parseInt(known) && !has(group);
   }
 
-  /** This server hosts all that it is to host of the groups up to this one. */
+  /** Records that this server hosts all of its assigned groups up to the given number. */
   synchronized void hosts(int last) throws IOException {
     String known = Integer.toString(last);
     if (!known.equals(identity.setProperty(GROUPS_KNOWN, known))) {
@@ -416,14 +433,14 @@ final class DataDirectory implements AutoCloseable {
     return Files.exists(group(group));
   }
 
-  /** Deletes what this server has of a group that it does not host any more. */
+  /** Deletes the directory of a group that this server no longer hosts. */
   void forget(GroupId group) throws IOException {
     Path gone = root.resolve(GROUPS).resolve(group + GONE);
     Files.move(group(group), gone, StandardCopyOption.ATOMIC_MOVE);
     Disk.deleteTree(gone);
   }
 
-  /** What an end of the process has kept from being deleted. */
+  /** Finishes deletions that were interrupted by a process exit. */
   private static void deleteGone(Path root) throws IOException {
     for (Path group : Disk.list(root.resolve(GROUPS))) {
       if (group.toString().endsWith(GONE)) {

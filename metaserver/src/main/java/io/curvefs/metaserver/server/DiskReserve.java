@@ -8,19 +8,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps a part of the disk for what makes room: when all servers have filled theirs, which happens
- * together, not even a file could be removed. Thread-safe.
+ * Reserves part of the disk for operations that free space. All servers fill their disks at the
+ * same time, and without a reserve not even a file could be removed. Thread-safe.
  */
 final class DiskReserve {
   private static final Logger log = LoggerFactory.getLogger(DiskReserve.class);
 
-  /** Some million removals, and what RocksDB needs to merge its files. */
+  /** Enough for a few million removals and for RocksDB compactions. */
   static final long BYTES = 1L << 30;
 
   private final Disk disk;
   private volatile long free = Long.MAX_VALUE;
 
-  /** Tells the free bytes of the disk that the data directory is on. */
+  /** Reports the free bytes of the disk that holds the data directory. */
   @FunctionalInterface
   interface Disk {
     long free() throws IOException;
@@ -30,13 +30,13 @@ final class DiskReserve {
     this.disk = disk;
   }
 
-  /** To be called every second. */
+  /** Refreshes the free space. Must be called every second. */
   void look() {
     long before = free;
     try {
       free = disk.free();
     } catch (IOException e) {
-      return; // who writes to it finds out what is wrong
+      return; // a failing disk is reported by the code that writes to it
     }
     if (free < BYTES && before >= BYTES) {
       log.error(
@@ -46,14 +46,15 @@ final class DiskReserve {
     }
   }
 
-  /** Free bytes when it last looked. */
+  /** Returns the free bytes at the last refresh. */
   long free() {
     return free;
   }
 
   /**
-   * @throws RefusedException ENOSPC for what adds to the rows for good, when only the reserve is
-   *     left
+   * Checks that there is enough space for a change.
+   *
+   * @throws RefusedException ENOSPC if the change adds permanent rows and only the reserve is left
    */
   void require(MutateRequest change) throws RefusedException {
     boolean adds =

@@ -38,12 +38,12 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The way from a request to the service that answers it. Thread-safe.
+ * Routes each request to the service that handles it. Thread-safe.
  *
- * @param leaders the leader of a group as far as this server knows
- * @param cluster uuid of the one that this server belongs to; empty until it has joined
- * @param unreachable which of the given servers this one cannot reach at their Raft port
- * @param readers for what reads many rows or files
+ * @param leaders returns a group's leader, as far as this server knows
+ * @param cluster the UUID of this server's cluster; empty until it has joined
+ * @param unreachable returns those of the given servers whose Raft port this server cannot reach
+ * @param readers the executor for requests that read many rows or files
  */
 record Dispatcher(
     Function<GroupId, @Nullable DataGroup> groups,
@@ -123,12 +123,15 @@ record Dispatcher(
     };
   }
 
-  /** Whether a request for that cluster may be answered here. */
+  /** Returns whether a request with the given cluster mark is addressed to this cluster. */
   private boolean isMeant(long mark) {
     return mark == ClusterMark.ANY || mark == ClusterMark.of(cluster.get());
   }
 
-  /** BUSY, for the right one may come back: until then it is away, and nothing is known of it. */
+  /**
+   * Uses BUSY because the expected cluster may return. Until then it counts as unavailable, and its
+   * state is unknown.
+   */
   private RefusedException otherCluster() {
     HelloReply self = hello.apply(HelloRequest.getDefaultInstance());
     return new RefusedException(
@@ -150,7 +153,7 @@ record Dispatcher(
     GroupId id = new GroupId(number);
     DataGroup group = groups.apply(id);
     if (group == null) {
-      // Not started yet, or moved away: the asker tries the other members.
+      // The group has not started yet or has moved: the caller tries the other members.
       return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     if (group.leadership() != null) {
@@ -163,7 +166,7 @@ record Dispatcher(
     }
   }
 
-  /** Adds the leader's name, where it is known, to a refusal for not being it. */
+  /** Adds the leader's address, if known, to a not-leader error. */
   private <T extends MessageLite> CompletableFuture<T> hinted(
       GroupId group, CompletableFuture<T> answer) {
     return answer.exceptionallyCompose(

@@ -37,12 +37,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Judges each request by the token of its connection, before it is parsed as far as that can be.
- * What the coordinator is asked, that judges by its tables. Thread-safe.
+ * Authorizes each request by its connection's token, before parsing it where possible. The
+ * coordinator authorizes its own requests against its tables. Thread-safe.
  *
- * @param peers of {@code --peers}
- * @param beats know whose a session is
- * @param slow for what waits for a disk or a name
+ * @param peers the servers of {@code --peers}
+ * @param beats looks up the file system of a session
+ * @param slow the executor for work that blocks on disk I/O or DNS
  */
 record Doorkeeper(
     KeyKeeper keys,
@@ -74,10 +74,10 @@ record Doorkeeper(
     private final InetAddress from;
     private final boolean hasTls;
 
-    /** Without a grant until it has entered. */
+    /** The caller's identity, which has no grant until the connection has authenticated. */
     private Asker asker;
 
-    /** The last one that was found to be its own. */
+    /** The last session that this connection was verified to be allowed to use. */
     private volatile int session;
 
     Visitor(InetAddress from, boolean hasTls) {
@@ -128,7 +128,7 @@ record Doorkeeper(
         case KEEP_OPEN -> at(((KeepOpenRequest) request).getTarget(), method, request, deadline);
         case MUTATE -> {
           MutateRequest mutate = (MutateRequest) request;
-          boolean locks = mutate.hasSetLock() || mutate.hasReclaimLocks(); // readers lock too
+          boolean locks = mutate.hasSetLock() || mutate.hasReclaimLocks(); // readers take locks too
           if (grant.getReadOnly() && !locks) {
             throw new RefusedException(Refusal.EROFS, Grants.name(grant) + " is read-only");
           }
@@ -154,7 +154,10 @@ record Doorkeeper(
       }
     }
 
-    /** The file system must be the token's, and so must the session in whose name it is asked. */
+    /**
+     * Authorizes a request's target: the token must cover both the file system and the session that
+     * the request names.
+     */
     private CompletableFuture<? extends MessageLite> at(
         Target target, RpcMethod method, MessageLite request, Deadline deadline)
         throws RefusedException {
@@ -211,7 +214,10 @@ record Doorkeeper(
           });
     }
 
-    /** The address is all that the first servers know of each other. */
+    /**
+     * Sends the cluster key to an initial server. It is verified only by its address, which is all
+     * that the initial servers know about each other.
+     */
     private KeyReply forFounder(int server) throws IOException {
       HostPort named = keys.awaits(server) ? peers.get(new ServerId(server)) : null;
       if (named == null) {

@@ -25,10 +25,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The way of a server into its cluster, before it takes part in anything: whether those that run
- * are of the same cluster, where it is now, and, of a new one, whether it may join.
+ * The handshake before a server takes part in its cluster. Checks that the running servers belong
+ * to the same cluster, handles a change of this server's address, and requests admission for a new
+ * server.
  *
- * @param self this server, as the directory names it now
+ * @param self supplies this server's description, with its current name from the data directory
  * @param join see {@link MetaServerConfig#join}
  */
 record Entrance(
@@ -46,10 +47,10 @@ record Entrance(
   private static final long GREET_PAUSE_NANOS = 200_000_000;
 
   /**
-   * Returns when this server may take part.
+   * Runs the handshake, and returns once this server may take part.
    *
-   * @return whether there is a cluster already
-   * @throws IOException one line that names what is wrong and the remedy
+   * @return whether the cluster already exists
+   * @throws IOException with a one-line description of the problem and the fix
    */
   boolean pass() throws IOException {
     if (directory.isJoining() && directory.clusterUuid().isEmpty()) {
@@ -78,7 +79,10 @@ record Entrance(
     return isFormed;
   }
 
-  /** The others may be right, so it is no reason not to start. */
+  /**
+   * Logs a Raft tag mismatch. It does not prevent startup, because either server may be the
+   * misconfigured one.
+   */
   private void compareTags(ServerInfo other, HelloReply reply) {
     if (!directory.clusterUuid().isEmpty()
         && directory.clusterUuid().equals(reply.getClusterUuid())
@@ -92,7 +96,7 @@ record Entrance(
     }
   }
 
-  /** Where this server was, if that is somewhere else. */
+  /** Returns this server's previous address, if it has changed. */
   private Optional<HostPort> oldAddress(List<ServerInfo> known) {
     ServerInfo now = self.get();
     return known.stream()
@@ -102,7 +106,10 @@ record Entrance(
         .findFirst();
   }
 
-  /** Two of one name, each with a part of the log, would both vote. */
+  /**
+   * Checks that this server is not still running at its old address. Two servers with one name,
+   * each with part of the log, would both vote.
+   */
   private void requireStopped(HostPort old) throws IOException {
     int id = self.get().getId();
     Optional<HelloReply> there = others.greet(old);
@@ -127,7 +134,7 @@ record Entrance(
           "this data directory belongs to cluster %s, but %s belongs to cluster %s%s"
               .formatted(ours, address, theirs, ServerBeats.OTHER_CLUSTER_REMEDY));
     }
-    // In a cluster that runs, servers may have moved to where others were.
+    // In an existing cluster, a server may have moved to another server's former address.
     if (ours.isEmpty() && reply.getServer().getId() != expected.getId()) {
       throw new RefusedException(
           Refusal.OTHER_CLUSTER,
@@ -146,7 +153,10 @@ record Entrance(
     }
   }
 
-  /** A first server that has nothing on its disk, while its cluster runs: the disk is new. */
+  /**
+   * Adopts the cluster's Raft names if this is an initial server with an empty disk in an existing
+   * cluster, meaning that the disk was replaced.
+   */
   private void takeNames(HelloReply other) throws IOException {
     if (!directory.clusterUuid().isEmpty()
         || directory.has(GroupId.COORDINATOR)
@@ -196,7 +206,7 @@ record Entrance(
     log.info("this server has joined cluster {}", member.getClusterUuid());
   }
 
-  /** A server of the cluster that is to be joined; all may just be starting. */
+  /** Finds a server of the cluster to join. Retries, because all of them may still be starting. */
   private HelloReply member() throws IOException {
     Deadline deadline = Deadline.in(JOIN_MAX);
     while (true) {
@@ -217,7 +227,9 @@ record Entrance(
   }
 
   /**
-   * @param at of which metaserver that is known; empty: of the coordinator's leader
+   * Builds the error for a metaserver that is too old.
+   *
+   * @param at the server's address if known, or empty for the coordinator's leader
    */
   private static IOException older(String at) {
     return new IOException(

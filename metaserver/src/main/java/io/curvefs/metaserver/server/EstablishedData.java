@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * Whether a data directory is the one that a cluster was formed on. A disk that is not mounted yet
- * leaves an empty directory in its place, on which a metaserver would form an empty cluster.
+ * Checks that a data directory holds an existing cluster. A disk that is not mounted yet leaves an
+ * empty directory in its place, on which a metaserver would form an empty cluster.
  */
 public final class EstablishedData {
   private static final Path FSTAB = Path.of("/etc/fstab");
@@ -19,16 +19,16 @@ public final class EstablishedData {
   private EstablishedData() {}
 
   /**
-   * Returns when a server of a formed cluster has run on the directory, and its disk is mounted.
+   * Checks that a server of a formed cluster has run on the directory and that its disk is mounted.
    *
-   * @throws IOException one line that names the directory and the remedy
+   * @throws IOException with a one-line message that names the directory and the fix
    */
   public static void require(Path dataDirectory) throws IOException {
     require(dataDirectory, FSTAB, MOUNTS);
   }
 
   static void require(Path dataDirectory, Path fstab, Path mounts) throws IOException {
-    boolean isThere = DataDirectory.isEstablished(dataDirectory); // has an automount come
+    boolean isThere = DataDirectory.isEstablished(dataDirectory); // first, to trigger an automount
     Optional<String> unmounted = unmounted(dataDirectory, fstab, mounts);
     if (unmounted.isPresent()) {
       throw new IOException(
@@ -45,7 +45,7 @@ public final class EstablishedData {
     }
   }
 
-  /** The mount point that the directory should be on, when nothing is mounted there. */
+  /** Returns the mount point that should hold the directory, if nothing is mounted there. */
   private static Optional<String> unmounted(Path directory, Path fstab, Path mounts)
       throws IOException {
     Path real =
@@ -58,8 +58,8 @@ public final class EstablishedData {
   }
 
   /**
-   * The second field of each line, of fstab(5) as of /proc/self/mounts, but not the root. Strings:
-   * the process may have a locale in which some are no paths.
+   * Returns the mount points, except the root, from the second field of a table in fstab(5) format.
+   * They are strings because some may not be valid paths in the process's locale.
    */
   private static List<String> mountPoints(Path table) throws IOException {
     if (!Files.exists(table)) {

@@ -34,11 +34,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds out, for a server that is of no cluster yet, whether it needs a key, and gets it. Of the
- * servers of {@code --peers}, the one with the lowest id makes it; the others fetch it there. Who
- * comes later, or with a new disk, fetches it anywhere with an admin's token.
+ * Determines whether a server that belongs to no cluster yet needs a cluster key, and obtains it.
+ * The server with the lowest ID in {@code --peers} generates the key, and the others fetch it from
+ * there. A server that joins later or has a new disk fetches it from any server with an admin
+ * token.
  *
- * @param waiting told once, when this server listens and has to wait for another
+ * @param waiting called once if this server is listening but has to wait for another
  */
 record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
   private static final Logger log = LoggerFactory.getLogger(FirstKey.class);
@@ -54,7 +55,9 @@ record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
   }
 
   /**
-   * @throws IOException one line that names what is wrong and the remedy
+   * Obtains the key, or determines that none is needed.
+   *
+   * @throws IOException with a one-line description of the problem and the fix
    */
   void find() throws IOException {
     if (isSettled()) {
@@ -72,7 +75,9 @@ record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
     }
   }
 
-  /** No cluster is formed without all of {@code --peers} anyway. */
+  /**
+   * Waits without a timeout, because a cluster cannot form without all of {@code --peers} anyway.
+   */
   private void awaitFirst() throws IOException {
     String why =
         ("metaserver %s is waiting for metaserver %s at %s, which generates the key of a"
@@ -117,7 +122,7 @@ record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
       return fetch(others.keySet(), hasKey) || hasKey;
     }
     if (others.containsValue(Seen.OPEN) || (config.access().open() && config.join().isEmpty())) {
-      if (hasKey) { // it was started before the others
+      if (hasKey) { // this server started before the others, which have authentication disabled
         keys.keep(KeptKey.getDefaultInstance());
       }
       return true;
@@ -155,7 +160,9 @@ record FirstKey(MetaServerConfig config, KeyKeeper keys, Runnable waiting) {
   }
 
   /**
-   * @param hasKey of an earlier start: it may be the right one
+   * Fetches the key from a server that requires authentication.
+   *
+   * @param hasKey whether a key from an earlier start is stored, which may be the right one
    */
   private boolean fetch(Set<HostPort> closed, boolean hasKey) throws IOException {
     HostPort maker = config.peers().get(first());

@@ -29,21 +29,24 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has other members lead groups that this server leads: one group on command, all before it ends.
- * Thread-safe.
+ * Transfers the leadership of this server's groups to other members: one group on command, or all
+ * groups before shutdown. Thread-safe.
  */
 final class HandOver {
   private static final Logger log = LoggerFactory.getLogger(HandOver.class);
 
-  /** Of all groups, before this server ends. */
+  /** Timeout for transferring all groups before shutdown. */
   private static final Duration END_MAX = Duration.ofSeconds(10);
 
-  /** Each is an election, for which all members write to their disks. */
+  /**
+   * Maximum number of concurrent transfers. Each is an election, for which all members write to
+   * disk.
+   */
   private static final int AT_ONCE = 16;
 
   /**
-   * Entries that the next leader may not have applied yet: until it has, the group does nothing
-   * else. What it has said is some milliseconds old.
+   * Maximum number of entries that the next leader may still have to apply, during which the group
+   * is blocked. Its reported position is a few milliseconds old.
    */
   private static final long BEHIND_MAX = 1000;
 
@@ -54,9 +57,11 @@ final class HandOver {
   private volatile boolean ending;
 
   /**
-   * @param servers of the cluster, as far as they are known
-   * @param groups that this server has a replica of
-   * @param greet asks a server who it is; within a second or so
+   * Creates the service.
+   *
+   * @param servers the cluster's servers, as far as they are known
+   * @param groups the groups of which this server has a replica
+   * @param greet sends a hello request to a server, with a timeout of about a second
    */
   HandOver(
       ServerInfo self,
@@ -69,12 +74,12 @@ final class HandOver {
     this.greet = greet;
   }
 
-  /** Whether this server is about to end: nobody should hand anything to it. */
+  /** Returns whether this server is shutting down and must not be given any leadership. */
   boolean isEnding() {
     return ending;
   }
 
-  /** What the coordinator has a group's leader do. */
+  /** Handles a command from the coordinator to a group's leader. */
   CompletableFuture<SteerReply> handle(SteerRequest request) {
     RaftGroup<?> group =
         groups.get().stream()
@@ -121,8 +126,8 @@ final class HandOver {
   }
 
   /**
-   * Has any other member lead a group that this server is to leave. Fails with BUSY while they
-   * catch up.
+   * Transfers the leadership of a group that this server is leaving to any other member. Fails with
+   * BUSY while the members are catching up.
    */
   private CompletableFuture<Boolean> giveWay(RaftGroup<?> group) {
     Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked = askOthers();
@@ -156,14 +161,17 @@ final class HandOver {
     return asked;
   }
 
-  /** Null: it does not answer. */
+  /** Sends a hello request. The result is null if the server does not respond. */
   private CompletableFuture<@Nullable HelloReply> hello(ServerInfo server) {
     return greet
         .apply(LeaderClient.address(server))
         .<@Nullable HelloReply>handle((reply, failure) -> reply);
   }
 
-  /** Why a server cannot lead a group at once, BUSY when it soon can; null: it can. */
+  /**
+   * Returns why a server cannot lead a group right now, or null if it can. The error is BUSY if it
+   * will be able to soon.
+   */
   private static @Nullable RefusedException obstacle(
       RaftGroup<?> group, ServerInfo server, @Nullable HelloReply hello) {
     String name = "server " + server.getId();
@@ -174,7 +182,7 @@ final class HandOver {
       return refused(name + " is shutting down");
     }
     if (hello.getReplicasCount() == 0) {
-      return null; // of an earlier version: it may be behind
+      return null; // an earlier version does not report its position, so it may be lagging
     }
     for (GroupLoad replica : hello.getReplicasList()) {
       if (replica.getGroup() == group.id().value()) {
@@ -191,8 +199,8 @@ final class HandOver {
   }
 
   /**
-   * Hands over all that is led here, so that no group waits for an election when this server is
-   * gone. Returns when that is done, or cannot be; without other servers at once.
+   * Transfers the leadership of all groups, so that none waits for an election after this server
+   * stops. Returns when that is done or has failed, and immediately if there are no other servers.
    */
   void beforeEnd() {
     ending = true;
@@ -255,7 +263,7 @@ final class HandOver {
   private static CompletableFuture<Boolean> toOneOf(RaftGroup<?> group, List<ServerInfo> servers) {
     return group
         .handOver(RaftNames.of(servers.get(0)))
-        .thenComposeAsync( // not on the thread of the group that goes on
+        .thenComposeAsync( // not on the group's own thread, which must keep running
             leads ->
                 leads || servers.size() == 1
                     ? CompletableFuture.completedFuture(leads)

@@ -47,6 +47,8 @@ final class HostedGroups implements AutoCloseable {
   private volatile @Nullable RaftGroup<CoordinatorOutcome> coordinatorGroup;
 
   /**
+   * Creates an empty set of groups.
+   *
    * @param mayHaveLeases see {@link ClusterMap#mayHaveLeases(SessionId)}
    */
   HostedGroups(
@@ -66,9 +68,10 @@ final class HostedGroups implements AutoCloseable {
   private boolean closed;
 
   /**
-   * Starts a group unless it runs, or this server ends.
+   * Starts a group, unless it is already running or this server is shutting down.
    *
-   * @param members raft addresses; meant for a group that is new here. None: it waits to be added
+   * @param members the Raft addresses, used only if the group is new on this server; if empty, the
+   *     replica waits to be added
    */
   synchronized void ensure(GroupId id, List<HostPort> members) throws IOException {
     if (closed || raft(id) != null) {
@@ -92,7 +95,7 @@ final class HostedGroups implements AutoCloseable {
     log.info("group {} is hosted here", id);
   }
 
-  /** Stops a group here. What its directory holds stays. */
+  /** Stops this server's replica of a group, keeping its directory. */
   synchronized void stop(GroupId id) {
     RaftGroup<?> raft = raft(id);
     if (raft == null) {
@@ -107,7 +110,7 @@ final class HostedGroups implements AutoCloseable {
     raft.close();
   }
 
-  /** Deletes what this server has of a group that is stopped here. */
+  /** Deletes the directory and log of a stopped group. */
   synchronized void forget(GroupId id) throws IOException {
     directory.forget(id);
     if (!closed) {
@@ -127,7 +130,7 @@ final class HostedGroups implements AutoCloseable {
     return group == null ? null : group.raft();
   }
 
-  /** All replicas in raft, that of the coordinator too. */
+  /** Returns all Raft replicas, including the coordinator's. */
   List<RaftGroup<?>> rafts() {
     return Stream.<RaftGroup<?>>concat(
             Stream.ofNullable(coordinatorGroup), groups.values().stream().map(DataGroup::raft))
@@ -138,7 +141,10 @@ final class HostedGroups implements AutoCloseable {
     return groups.values();
   }
 
-  /** Leaderships here that wait for sessions which may have leases of earlier leaders. */
+  /**
+   * Returns the leader states that are waiting for sessions that may hold leases from earlier
+   * leaders.
+   */
   Set<Leadership> unsettled() {
     return groups.values().stream()
         .map(DataGroup::leadership)
@@ -154,7 +160,7 @@ final class HostedGroups implements AutoCloseable {
         .toList();
   }
 
-  /** What each group weighs, as its rows here say. */
+  /** Returns each group's load according to this server's rows. */
   List<GroupLoad> loads() {
     return Stream.concat(
             Stream.ofNullable(coordinatorGroup).map(group -> replica(group).build()),
@@ -162,12 +168,13 @@ final class HostedGroups implements AutoCloseable {
         .toList();
   }
 
-  /** Where a replica is, without what its rows say. */
+  /** Returns a replica's position and size, without the counters from its rows. */
   static GroupLoad.Builder replica(RaftGroup<?> group) {
     GroupPosition position = group.position();
     StateStore.Figures figures = group.figures();
     long term = group.ledTerm();
-    // Of a follower what it has applied: with a log that is only copied it could not lead.
+    // A follower reports its applied index, because it cannot lead with entries that are only
+    // replicated.
     GroupLoad.Builder replica =
         GroupLoad.newBuilder()
             .setGroup(group.id().value())

@@ -29,7 +29,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** This server's copy of the cluster's key, and how far it has shut strangers out. Thread-safe. */
+/**
+ * Holds this server's copy of the cluster key and the current stage of authentication enforcement.
+ * Thread-safe.
+ */
 final class KeyKeeper implements HeartbeatCredentials {
   private static final Logger log = LoggerFactory.getLogger(KeyKeeper.class);
   private final DataDirectory directory;
@@ -37,7 +40,7 @@ final class KeyKeeper implements HeartbeatCredentials {
   private final WallClock clock;
   private final SecureRandom random;
 
-  /** With which this server asks the others. */
+  /** The credentials that this server presents to the other servers. */
   private final Passport passport = Passport.none();
 
   private volatile KeptKey kept;
@@ -61,7 +64,7 @@ final class KeyKeeper implements HeartbeatCredentials {
     return kept.getClosure();
   }
 
-  /** As another server is to keep it. */
+  /** Returns the key state in the form that another server should store. */
   KeptKey forOthers() {
     return kept.toBuilder().clearAwaited().build();
   }
@@ -82,7 +85,10 @@ final class KeyKeeper implements HeartbeatCredentials {
     return new PeerGuard(this::closure, this::tls);
   }
 
-  /** Without a key, one that proves nothing: it hides the real one while that is handed over. */
+  /**
+   * Returns the TLS context. Without a cluster key it uses a throwaway key, which authenticates
+   * nothing but encrypts the transfer of the real one.
+   */
   synchronized Tls tls() {
     if (tls == null) {
       tls = Tls.of(kept.hasKey() ? new ClusterKey(kept.getKey()) : ClusterKey.generate(random));
@@ -90,7 +96,7 @@ final class KeyKeeper implements HeartbeatCredentials {
     return tls;
   }
 
-  /** Makes the key of a new cluster, for the other servers of {@code --peers} to fetch. */
+  /** Generates the key of a new cluster, which the other servers of {@code --peers} then fetch. */
   void found() throws IOException {
     List<Integer> others =
         config.peers().keySet().stream()
@@ -104,7 +110,7 @@ final class KeyKeeper implements HeartbeatCredentials {
     return KeptKey.newBuilder().setKey(key).setClosure(Closure.CLOSURE_CLOSED).build();
   }
 
-  /** Whatever there was before. */
+  /** Stores the key state, unconditionally replacing the previous one. */
   synchronized void keep(KeptKey next) throws IOException {
     directory.keep(next);
     if (!next.getKey().equals(kept.getKey())) {
@@ -114,7 +120,7 @@ final class KeyKeeper implements HeartbeatCredentials {
     revoked = Set.copyOf(next.getRevokedList());
   }
 
-  /** Takes a step of {@code curvefs cluster close}; there is no way back. */
+  /** Applies one step of {@code curvefs cluster close}. Steps cannot be reverted. */
   synchronized void advance(KeptKey step) throws IOException {
     if (!step.hasKey() || step.getClosure() == Closure.UNRECOGNIZED) {
       throw new RefusedException(Refusal.BAD_REQUEST);
@@ -127,14 +133,17 @@ final class KeyKeeper implements HeartbeatCredentials {
               + " has a different cluster key: is 'curvefs cluster enable-auth' running elsewhere?");
     }
     if (step.getClosureValue() > kept.getClosureValue()) {
-      Tls next = Tls.of(new ClusterKey(step.getKey())); // what is no key is not kept
+      Tls next = Tls.of(new ClusterKey(step.getKey())); // validates the key before it is stored
       keep(kept.toBuilder().setKey(step.getKey()).setClosure(step.getClosure()).build());
       tls = next;
       begin();
     }
   }
 
-  /** Uses the key as far as it is due; says so if strangers are let in. */
+  /**
+   * Starts using the key as the current stage requires, and warns if unauthenticated clients are
+   * accepted.
+   */
   synchronized void begin() {
     ClusterKey key = key();
     if (key != null) {
@@ -158,7 +167,10 @@ final class KeyKeeper implements HeartbeatCredentials {
     }
   }
 
-  /** Who runs a metaserver has everything anyway: so no cluster ever loses its last admin. */
+  /**
+   * Saves an admin token on this host, so that a cluster never loses its last admin. A metaserver's
+   * operator has full access anyway.
+   */
   private @Nullable Grant keepOwnToken(ClusterKey key) {
     Path named = config.access().tokenFile();
     Path file =
@@ -204,9 +216,9 @@ final class KeyKeeper implements HeartbeatCredentials {
   }
 
   /**
-   * The first of some tokens that is valid.
+   * Returns the grant of the first valid token.
    *
-   * @throws RefusedException BAD_TOKEN with what is wrong with the first
+   * @throws RefusedException BAD_TOKEN with the first token's problem if none is valid
    */
   Grant admit(List<SignedGrant> tokens) throws RefusedException {
     KeptKey now = kept;
@@ -259,7 +271,10 @@ final class KeyKeeper implements HeartbeatCredentials {
     return kept.getAwaitedList().contains(server);
   }
 
-  /** A server has shown that it has the key: nobody gets it in its name any more. */
+  /**
+   * Records that a server has proved that it has the key, so the key is no longer given to callers
+   * that claim its ID.
+   */
   synchronized void arrived(int server) throws IOException {
     List<Integer> others = kept.getAwaitedList().stream().filter(id -> id != server).toList();
     keep(kept.toBuilder().clearAwaited().addAllAwaited(others).build());

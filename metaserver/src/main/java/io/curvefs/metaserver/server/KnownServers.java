@@ -22,8 +22,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The cluster's servers and where they are, as far as this one has heard. The data directory
- * remembers them, and raft finds them by it. Thread-safe.
+ * This server's view of the cluster's servers and their addresses. It is persisted in the data
+ * directory, and Raft resolves member names through it. Thread-safe.
  */
 final class KnownServers {
   private static final Logger log = LoggerFactory.getLogger(KnownServers.class);
@@ -35,13 +35,15 @@ final class KnownServers {
   @GuardedBy("this")
   private final Map<Integer, ServerInfo> servers = new TreeMap<>();
 
-  /** Where servers are no longer, although the coordinator may not have heard of it yet. */
+  /** Former addresses of servers that have moved, which the coordinator may still report. */
   @GuardedBy("this")
   private final Map<Integer, HostPort> left = new HashMap<>();
 
   /**
-   * @param raft is kept up to date
-   * @param configured addresses to ask when no other answers
+   * Loads the servers from the data directory.
+   *
+   * @param raft the address table to keep up to date
+   * @param configured the addresses to try when no known server responds
    */
   KnownServers(DataDirectory directory, RaftAddresses raft, Collection<HostPort> configured) {
     this.directory = directory;
@@ -61,7 +63,7 @@ final class KnownServers {
                     (one, other) -> other)));
   }
 
-  /** A server says itself where it is. */
+  /** Records the address that a server reports for itself. */
   synchronized void heard(ServerInfo server) {
     ServerInfo known = servers.put(server.getId(), server);
     if (server.equals(known)) {
@@ -78,7 +80,7 @@ final class KnownServers {
     remember();
   }
 
-  /** The coordinator says which servers there are; first ones may not have registered yet. */
+  /** Applies the coordinator's server list. Initial servers may not have registered yet. */
   synchronized void update(Routing routing) {
     Map<Integer, ServerInfo> before = Map.copyOf(servers);
     Set<Integer> members = new HashSet<>();
@@ -91,7 +93,7 @@ final class KnownServers {
     }
   }
 
-  /** Another server says what it knows of all. */
+  /** Merges another server's list of all servers. */
   synchronized void learn(List<ServerInfo> all) {
     take(all);
     remember();
@@ -115,7 +117,7 @@ final class KnownServers {
     }
   }
 
-  /** All but one. */
+  /** Returns all servers except the given one. */
   synchronized List<ServerInfo> others(int self) {
     return servers.values().stream().filter(server -> server.getId() != self).toList();
   }
@@ -124,20 +126,20 @@ final class KnownServers {
     return List.copyOf(servers.values());
   }
 
-  /** Where one may find the coordinator. */
+  /** Returns the addresses at which the coordinator may be found. */
   synchronized List<HostPort> addresses() {
     return Stream.concat(servers.values().stream().map(LeaderClient::address), configured.stream())
         .distinct()
         .toList();
   }
 
-  /** What raft calls a server, which nobody may have heard of yet. */
+  /** Returns a server's Raft name, derived from its address if the server is not known yet. */
   synchronized HostPort raftName(ServerId id, HostPort address) {
     ServerInfo known = servers.get(id.value());
     return known == null ? RaftNames.first(address) : RaftNames.of(known);
   }
 
-  /** The server that raft calls so. */
+  /** Returns the server with the given Raft name. */
   synchronized Optional<ServerInfo> named(HostPort raftName) {
     return servers.values().stream()
         .filter(server -> RaftNames.of(server).equals(raftName))

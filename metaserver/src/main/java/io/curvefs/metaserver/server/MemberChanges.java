@@ -15,17 +15,20 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** What the coordinator has a group's leader do with its members. Stateless. */
+/** Handles the coordinator's membership change commands on a group's leader. Stateless. */
 final class MemberChanges {
-  /** Who asks again hears how it is: a new member may have to be sent all that the group has. */
+  /**
+   * A new member may need all of the group's data, so the request times out early and a retry
+   * reports the current state.
+   */
   private static final Duration ANSWER_MAX = Duration.ofSeconds(2);
 
   private MemberChanges() {}
 
   /**
-   * Fails with BUSY while members change.
+   * Changes or reports the members. Fails with BUSY during a membership change.
    *
-   * @param giveWay has another member lead
+   * @param giveWay transfers leadership to another member
    */
   static CompletableFuture<SteerReply> handle(
       RaftGroup<?> group, ChangeMembers change, Supplier<CompletableFuture<Boolean>> giveWay) {
@@ -33,7 +36,8 @@ final class MemberChanges {
     HostPort removed = change.hasRemoved() ? RaftNames.of(change.getRemoved()) : null;
     CompletableFuture<Set<HostPort>> members =
         change.getLook()
-            ? group.readBarrier().thenCompose(passed -> group.members()) // no old leader's
+            // the barrier rules out a stale leader's view
+            ? group.readBarrier().thenCompose(passed -> group.members())
             : group.replaceMember(added, removed, giveWay);
     return members
         .thenApply(

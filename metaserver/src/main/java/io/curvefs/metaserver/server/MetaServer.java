@@ -65,7 +65,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One metaserver process, wired. */
+/** Wires together and runs the components of one metaserver process. */
 public final class MetaServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MetaServer.class);
   private static final int CORES = Runtime.getRuntime().availableProcessors();
@@ -74,13 +74,10 @@ public final class MetaServer implements AutoCloseable {
   private static final int PROBE_THREADS = 16;
   private static final Duration HELLO_MAX = Duration.ofSeconds(1);
 
-  /** Requests that wait for a thread of one kind. */
+  /** Maximum number of requests queued for each thread pool. */
   private static final int POOL_QUEUE_MAX = 1024;
 
-  /**
-   * Changes across groups that can be under way at once; each waits on the network most of the
-   * time.
-   */
+  /** Maximum number of concurrent cross-group transactions. Each mostly waits for the network. */
   private static final int TRANSACTION_THREADS = 64;
 
   private final Deque<AutoCloseable> open = new ArrayDeque<>();
@@ -94,11 +91,12 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /**
-   * Starts a metaserver. It answers when this returns; its groups elect their leaders a little
-   * later.
+   * Starts a metaserver. It serves requests when this returns, and its groups elect their leaders
+   * shortly after.
    *
-   * @param fatal told when the server finds out later that it must not run; one line for a person
-   * @throws IOException one line that names what is wrong and the remedy
+   * @param fatal receives a one-line message for the operator if the server later finds that it
+   *     must stop
+   * @throws IOException with a one-line description of the problem and the fix
    */
   public static MetaServer start(
       MetaServerConfig config, MeterRegistry registry, Consumer<String> fatal) throws IOException {
@@ -106,9 +104,10 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /**
-   * As {@link #start(MetaServerConfig, MeterRegistry, Consumer)}.
+   * Like {@link #start(MetaServerConfig, MeterRegistry, Consumer)}.
    *
-   * @param waiting told when it listens, but must wait for another server before this returns
+   * @param waiting called if the server is listening but must wait for another server before this
+   *     returns
    */
   public static MetaServer start(
       MetaServerConfig config, MeterRegistry registry, Runnable waiting, Consumer<String> fatal)
@@ -117,8 +116,8 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /**
-   * As {@link #start(MetaServerConfig, MeterRegistry, Consumer)}, for tests that do not wait until
-   * freed blocks have rested.
+   * Like {@link #start(MetaServerConfig, MeterRegistry, Consumer)}, for tests that skip the
+   * quarantine of freed blocks.
    *
    * @param caretakerTime the monotonic clock of background work
    */
@@ -166,7 +165,8 @@ public final class MetaServer implements AutoCloseable {
       judgeTwo(isFormed);
     }
     boolean coordinates = !directory.isJoining() || directory.has(GroupId.COORDINATOR);
-    boolean isNoneYet = isFormed && !directory.has(GroupId.COORDINATOR); // or none any more
+    // or no longer has a replica
+    boolean isNoneYet = isFormed && !directory.has(GroupId.COORDINATOR);
     if (coordinates && isNoneYet && !servers.others(config.id().value()).isEmpty()) {
       rejoining.awaitCoordinator();
     }
@@ -196,9 +196,10 @@ public final class MetaServer implements AutoCloseable {
             .toList();
     if (coordinates) {
       hosted.ensure(
-          GroupId.COORDINATOR, isNoneYet ? List.of() : raftPeers); // its leader knows the members
+          // its leader supplies the members
+          GroupId.COORDINATOR, isNoneYet ? List.of() : raftPeers);
     }
-    for (GroupId known : directory.groups()) { // its log knows its members, if it is not empty
+    for (GroupId known : directory.groups()) { // a non-empty log determines the members
       hosted.ensure(known, directory.isJoining() ? List.of() : raftPeers);
     }
 
@@ -349,7 +350,10 @@ public final class MetaServer implements AutoCloseable {
     log.info("metaserver {} listens on {}", config.id(), config.listen());
   }
 
-  /** Earlier versions took two: such clusters go on. */
+  /**
+   * Rejects a new cluster of two servers. Earlier versions allowed that, so an existing one only
+   * gets a warning.
+   */
   private static void judgeTwo(boolean isFormed) throws IOException {
     String why =
         "--peers lists two metaservers: if either is down, nothing can be read or"
@@ -360,7 +364,7 @@ public final class MetaServer implements AutoCloseable {
     log.warn("{}. Three would survive the loss of one", why);
   }
 
-  /** If the directory was restored since the last start. */
+  /** Initializes the server from a backup if the directory was restored since the last start. */
   private void beginFromBackup(DataDirectory directory, KeyKeeper keys) throws IOException {
     TreeMap<Integer, HostPort> servers = new TreeMap<>();
     config.peers().forEach((id, address) -> servers.put(id.value(), RaftNames.first(address)));
@@ -377,12 +381,12 @@ public final class MetaServer implements AutoCloseable {
     }
   }
 
-  /** Where others reach this server. */
+  /** Returns the address at which other servers reach this one. */
   private HostPort address() {
     return Objects.requireNonNull(config.peers().get(config.id()), "checked by the configuration");
   }
 
-  /** Metaservers that were named when this one was started. */
+  /** Returns the metaserver addresses given at startup. */
   private List<HostPort> configured() {
     return Stream.concat(config.join().stream(), config.peers().values().stream()).toList();
   }
@@ -399,7 +403,7 @@ public final class MetaServer implements AutoCloseable {
         .build();
   }
 
-  /** Another server of the cluster may say where it is. */
+  /** Records the address that another server of the cluster reports in its hello request. */
   private void hear(HelloRequest request, DataDirectory directory, KnownServers servers) {
     if (request.hasServer()
         && request.getServer().getId() != config.id().value()
@@ -417,10 +421,10 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /**
-   * The leader of a group, as far as it is known here.
+   * Returns a group's leader, as far as this server knows.
    *
-   * @param group null: it has no replica here
-   * @param asked who has answered this server for it
+   * @param group the local replica, or null if there is none
+   * @param asked the server that last served this server's requests to the group
    */
   private static Optional<ServerInfo> leader(
       @Nullable RaftGroup<?> group, KnownServers servers, Optional<HostPort> asked) {
@@ -449,7 +453,9 @@ public final class MetaServer implements AutoCloseable {
     return Executors.newScheduledThreadPool(threads, new DefaultThreadFactory(name, true));
   }
 
-  /** What exceeds the queue is refused: its client asks again. */
+  /**
+   * Creates a bounded pool. Requests that overflow the queue are rejected, and their clients retry.
+   */
   private static ExecutorService pool(String name, int threads) {
     return new ThreadPoolExecutor(
         threads,
@@ -461,9 +467,9 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /**
-   * Has other servers lead all groups that this one leads, as far as they are able to, so that
-   * nobody waits for elections when it ends. To be called before {@link #close}; takes some seconds
-   * at most.
+   * Transfers the leadership of this server's groups to other servers where possible, so that
+   * clients do not wait for elections when it stops. Call before {@link #close}. Takes a few
+   * seconds at most.
    */
   public void handOver() {
     if (handOver != null) {
@@ -473,12 +479,13 @@ public final class MetaServer implements AutoCloseable {
 
   @Override
   public void close() {
-    metrics.close(); // its readers outlive the server, and read what is closed below
+    // first, because metric readers outlive the server and would read the resources closed below
+    metrics.close();
     while (!open.isEmpty()) {
       AutoCloseable next = open.pop();
       try {
         next.close();
-      } catch (Exception e) { // the others are to be closed all the same
+      } catch (Exception e) { // continue closing the remaining resources
         log.warn("closing {} failed", next, e);
       }
     }

@@ -10,20 +10,21 @@ import java.util.TreeMap;
 import java.util.regex.Pattern;
 
 /**
- * How one metaserver is run.
+ * The configuration of one metaserver.
  *
- * @param id of this server; unique in the cluster and for ever
- * @param listen address for clients; raft uses the next port
- * @param dataDirectory of this server alone
- * @param peers the first servers of the cluster with their addresses; or this one alone
- * @param join addresses of metaservers whose cluster a new server is to join; none: it is one of
- *     the first
- * @param zone where it stands: replicas of a group are kept in different ones; empty: it has none
- * @param dataGroups raft groups for partitions, made when the cluster is formed, 1 to 1000
- * @param blockCacheBytes for rows read from disk, of all groups together
- * @param writeBufferBytes for rows not yet flushed, of all groups together
- * @param raft how groups are run
- * @param access who may enter
+ * @param id this server's ID, which is permanent and unique in the cluster
+ * @param listen the address for clients; Raft uses the next port
+ * @param dataDirectory this server's exclusive data directory
+ * @param peers the cluster's initial servers with their addresses, or only this server
+ * @param join addresses of metaservers whose cluster a new server joins; empty for an initial
+ *     server
+ * @param zone the server's failure domain, or empty for none; a group's replicas are placed in
+ *     different zones
+ * @param dataGroups the number of data groups created when the cluster is formed, 1 to 1000
+ * @param blockCacheBytes the cache size for rows read from disk, shared by all groups
+ * @param writeBufferBytes the buffer size for unflushed rows, shared by all groups
+ * @param raft the Raft settings
+ * @param access the authentication settings
  */
 public record MetaServerConfig(
     ServerId id,

@@ -18,8 +18,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This server's part in moves of replicas: it begins empty ones that wait for their group's leader,
- * and removes those that are no members any more. For one thread.
+ * This server's part in replica moves: creates empty replicas that wait for their group's leader,
+ * and removes replicas that are no longer members. Single-threaded.
  */
 record MovingReplicas(
     ServerInfo self,
@@ -31,9 +31,9 @@ record MovingReplicas(
   private static final Duration ANSWER_MAX = Duration.ofSeconds(2);
 
   /**
-   * Does what the cluster map says now.
+   * Creates and removes replicas to match the cluster map.
    *
-   * @return whether there is a new replica here
+   * @return whether a replica was created
    */
   boolean follow() throws IOException {
     boolean hasBegun = false;
@@ -61,9 +61,9 @@ record MovingReplicas(
   }
 
   /**
-   * Removes the replica of a group that has none here.
+   * Removes the local replica if this server is no longer a member of the group.
    *
-   * @param members servers; none: not known
+   * @param members the member servers, or empty if unknown
    */
   private void leave(GroupId group, List<Integer> members) throws IOException {
     if (groups.raft(group) != null
@@ -75,8 +75,9 @@ record MovingReplicas(
   }
 
   /**
-   * What a member has confirmed it must not forget. So the leader is asked again once the replica
-   * cannot confirm anything any more: who is added after that begins with what is there by then.
+   * Stops and deletes a replica. A member must never lose entries that it has acknowledged, so the
+   * leader is queried again after the replica has stopped and can acknowledge nothing more. If the
+   * server is re-added later, it starts from the state that exists then.
    */
   private void remove(GroupId group) throws IOException {
     groups.stop(group);
@@ -84,11 +85,11 @@ record MovingReplicas(
       groups.forget(group);
       log.info("the replica of group {} was removed from this server", group);
     } else {
-      groups.ensure(group, List.of()); // its log knows the members
+      groups.ensure(group, List.of()); // its log determines the members
     }
   }
 
-  /** Whether the group's leader says that this server is no member. */
+  /** Returns whether the group's leader confirms that this server is not a member. */
   private boolean isOut(GroupId group) {
     SteerRequest look =
         SteerRequest.newBuilder()

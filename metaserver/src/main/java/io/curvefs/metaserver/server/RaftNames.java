@@ -5,8 +5,8 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.rpc.HostPort;
 
 /**
- * What raft groups call a server, for ever: configurations in their logs have it. Of the first
- * servers of a cluster it is where their raft listened at first.
+ * A server's permanent name in Raft groups, as stored in the configurations in their logs. For a
+ * cluster's initial servers, it is their original Raft address.
  */
 final class RaftNames {
   private RaftNames() {}
@@ -17,17 +17,22 @@ final class RaftNames {
         : HostPort.parse(server.getRaftName());
   }
 
-  /** Of one that is there when the cluster is formed, with this address. */
+  /** Returns the name of an initial server that had this address when the cluster was formed. */
   static HostPort first(HostPort server) {
     return MetaServerConfig.raftAddress(server);
   }
 
-  /** Where one was at first that nothing else is known of. */
+  /**
+   * Returns the original client address of an initial server, for use when only its name is known.
+   */
   static HostPort firstAddress(HostPort name) {
     return new HostPort(name.host(), name.port() - 1);
   }
 
-  /** Of one that joins later. Leads nowhere: others know where it is. */
+  /**
+   * Returns the name of a server that joins later. It is not a real address; other servers resolve
+   * it.
+   */
   static HostPort joined(ServerId server) {
     return new HostPort("server-" + server, 1);
   }

@@ -11,7 +11,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
-/** The port beside that of clients, which firewalls tend to forget. */
+/**
+ * Checks connectivity to the Raft port, which is next to the client port and is often missing from
+ * firewall rules.
+ */
 final class RaftPort {
   private static final int CONNECT_MILLIS_MAX = 1000;
 
@@ -36,7 +39,10 @@ final class RaftPort {
         .thenApply(done -> probes.stream().flatMap(probe -> probe.join().stream()).toList());
   }
 
-  /** Why this server cannot connect to another one's, for a person; null: it can. */
+  /**
+   * Returns a user-facing reason why this server cannot connect to another server's Raft port, or
+   * null if it can.
+   */
   static @Nullable String problem(ServerInfo server) {
     HostPort address = MetaServerConfig.raftAddress(LeaderClient.address(server));
     try (Socket socket = new Socket()) {

@@ -26,11 +26,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * When a server may take part in a group of which it has nothing on its disk. That may be a new
- * group. But it may also be one whose entries the server has confirmed and lost: by its vote a
- * server that was behind would become the leader, and what only the others have would be gone. So
- * it stays out until the others have committed an entry without it: then a majority of them has all
- * that was before. For one thread.
+ * Decides when a server may take part in a group for which it has no data on disk. The group may be
+ * new, or the server may have acknowledged entries and then lost them. In that case its vote could
+ * elect a lagging server, losing the entries that only the others have. So it stays out until the
+ * others have committed an entry without it, which proves that a majority has all earlier entries.
+ * Single-threaded.
  */
 final class Rejoining {
   private static final Logger log = LoggerFactory.getLogger(Rejoining.class);
@@ -43,7 +43,7 @@ final class Rejoining {
   private final RpcClient rpc;
   private final LeaderClient leaders;
 
-  /** Groups of which it was said that they wait. */
+  /** Groups whose wait has been logged. */
   private final Set<GroupId> waiting = new HashSet<>();
 
   /** Groups that are moving here and whose wait has been logged. */
@@ -58,8 +58,8 @@ final class Rejoining {
   }
 
   /**
-   * What another server says of itself; empty: it does not answer. If it is of this cluster it
-   * knows then where this one is.
+   * Sends a hello request, which also gives this server's address to a server of the same cluster.
+   * The result is empty if the server does not respond.
    */
   Optional<HelloReply> greet(HostPort other) {
     HelloRequest hello =
@@ -70,7 +70,7 @@ final class Rejoining {
     return answer(rpc.call(other, RpcMethod.HELLO, hello, HelloReply.class, HELLO_MAX));
   }
 
-  /** Returns when the coordinator group, which is not new, may be started here. */
+  /** Waits until the existing coordinator group may be started on this server. */
   void awaitCoordinator() {
     while (!coordinatorCommits()) {
       sayOnce(GroupId.COORDINATOR);
@@ -81,19 +81,20 @@ final class Rejoining {
   }
 
   private boolean coordinatorCommits() {
-    CoordinateRequest.Builder nothing = // ends a session that never was
+    CoordinateRequest.Builder nothing = // a no-op entry: closes a session that never existed
         CoordinateRequest.newBuilder()
             .setCloseSession(CloseSessionRequest.newBuilder().setSession(NO_SESSION));
     return answer(leaders.coordinate(nothing, LEADER_MAX)).isPresent();
   }
 
   /**
-   * Whether a data group may be started here now.
+   * Returns whether a data group may be started on this server now.
    *
-   * @param others its other members
+   * @param others the addresses of its other members
    */
   boolean mayStart(GroupId group, Collection<HostPort> others) {
-    if (directory.isNew(group)) { // one of the others may have died before it could begin
+    // do not wait for the others: one may have failed before it started the group
+    if (directory.isNew(group)) {
       return true;
     }
     boolean isNew =
@@ -108,7 +109,9 @@ final class Rejoining {
     return false;
   }
 
-  /** Whether this server may begin an empty replica of a group that it is to be added to. */
+  /**
+   * Returns whether this server may create an empty replica of a group that it is being added to.
+   */
   boolean mayJoin(GroupId group) {
     if (isSafeToStart(group)) {
       arriving.remove(group);
@@ -128,7 +131,7 @@ final class Rejoining {
     if (group.equals(GroupId.COORDINATOR)) {
       return coordinatorCommits();
     }
-    ParticipateRequest nothing = // ends loans of no file system: an entry without any effect
+    ParticipateRequest nothing = // a no-op entry: ends the loans of no file system
         ParticipateRequest.newBuilder()
             .setGroup(group.value())
             .setEndLoans(EndLoans.getDefaultInstance())

@@ -31,17 +31,23 @@ import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Tells the coordinator of this server, and this server of the cluster, every second. */
+/**
+ * Sends a heartbeat with this server's status to the coordinator every second, and applies the
+ * cluster state in the response.
+ */
 final class ServerBeats implements LiveSessions {
   private static final Logger log = LoggerFactory.getLogger(ServerBeats.class);
   private static final int BEAT_MILLIS = 1000;
 
-  /** Until the coordinator has said who has no leases, a new leader waits for them. */
+  /**
+   * Poll interval for an early heartbeat. A new leader waits for all sessions until the coordinator
+   * reports which ones have no leases.
+   */
   private static final int SETTLE_MILLIS = 50;
 
   private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
 
-  /** Whoever empties a data directory loses what is in it: nothing here may suggest that. */
+  /** Must not suggest emptying a data directory, which would lose its data. */
   static final String OTHER_CLUSTER_REMEDY =
       ": is the disk of each server's --data-dir mounted? If so, set --peers to the"
           + " servers of its own cluster";
@@ -61,12 +67,14 @@ final class ServerBeats implements LiveSessions {
   private final LongSupplier nanoTime;
   private final long started;
 
-  /** Those that the coordinator was last asked for. */
+  /** The leader states for which lease holders were last requested from the coordinator. */
   private volatile Set<Leadership> settling = Set.of();
 
   /**
-   * @param nanoTime the monotonic clock by which this server has been up
-   * @param fatal ends the process: this server does not belong here
+   * Creates the sender.
+   *
+   * @param nanoTime the monotonic clock that measures this server's uptime
+   * @param fatal stops the process, for example if this server does not belong to the cluster
    */
   ServerBeats(
       ServerInfo self,
@@ -115,9 +123,9 @@ final class ServerBeats implements LiveSessions {
       beatOnce().join();
       hostNewGroups();
       if (moving.follow()) {
-        beatOnce().join(); // the coordinator waits to hear of it
+        beatOnce().join(); // the coordinator is waiting for the report of the new replica
       }
-    } catch (IOException e) { // the disk does not do as it is told
+    } catch (IOException e) { // local disk failure
       fatal.accept(String.valueOf(e.getMessage()));
     } catch (RuntimeException e) {
       Throwable cause = RefusalReply.unwrap(e);
@@ -174,7 +182,8 @@ final class ServerBeats implements LiveSessions {
           reply.getRouting().getServersList().stream()
               .anyMatch(server -> !server.getDirectory().isEmpty());
       if (reply.getFileSystemTableCount() > 0 || hasGrown) {
-        directory.used(); // before the map knows the file system, and anything is stored in it
+        // before the map lists the file system, and so before anything is stored in it
+        directory.used();
       }
       keys.revoke(reply.getRevokedTokensList());
       if (reply.getRouting().getOneHost()) {
@@ -206,7 +215,10 @@ final class ServerBeats implements LiveSessions {
     }
   }
 
-  /** Until every member has registered its address, the group cannot be told its members. */
+  /**
+   * Starts a new group if that is allowed now. Its configuration is unknown until every member has
+   * registered its address.
+   */
   private boolean hostNew(GroupInfo group) throws IOException {
     List<ServerInfo> members = map.servers(group);
     List<HostPort> others =
@@ -224,8 +236,9 @@ final class ServerBeats implements LiveSessions {
   }
 
   /**
-   * What we know may be a second old: a session that we do not know may be new. Then the answer to
-   * a question asked now decides; what we know may by then stem from an older one that was slower.
+   * Returns whether the session is live. The cluster map may be a second old, so an unknown session
+   * may just be new. In that case the response to a fresh heartbeat decides, not the map, which a
+   * slower, older response may have overwritten.
    */
   @Override
   public CompletableFuture<Boolean> isLive(SessionId session) {
@@ -234,7 +247,7 @@ final class ServerBeats implements LiveSessions {
         : beatOnce().thenApply(reply -> reply.getLiveSessionsList().contains(session.value()));
   }
 
-  /** See {@link ClusterMap#session(int)}; as sure as {@link #isLive}. */
+  /** Like {@link ClusterMap#session(int)}, with the freshness guarantee of {@link #isLive}. */
   CompletableFuture<Optional<Session>> find(int session) {
     Optional<Session> known = map.session(session);
     return known.isPresent()

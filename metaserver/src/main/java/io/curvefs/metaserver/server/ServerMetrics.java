@@ -41,11 +41,12 @@ import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 
 /**
- * The meters of a metaserver; docs/reference/metrics.md lists them. They can be read at any time:
- * after {@link #close}, which comes before that of the stores, the gauges are NaN. Thread-safe.
+ * The meters of a metaserver, listed in docs/reference/metrics.md. They can be read at any time:
+ * after {@link #close}, which is called before the stores are closed, the gauges return NaN.
+ * Thread-safe.
  */
 final class ServerMetrics implements AutoCloseable {
-  /** Rows that are counted at most, and how often: they are walked through. */
+  /** Limits on the number of rows counted and on how often, because counting scans them. */
   private static final int ROWS_COUNTED_MAX = 10_000;
 
   private static final Duration ROWS_COUNTED_EVERY = Duration.ofSeconds(10);
@@ -53,7 +54,10 @@ final class ServerMetrics implements AutoCloseable {
   private final MeterRegistry registry;
   private final Map<String, Timer> requests = new ConcurrentHashMap<>();
 
-  /** Shared by those who read a gauge: most ask RocksDB, whose memory may be gone after the end. */
+  /**
+   * Read-locked while a gauge is read. Most gauges query RocksDB, whose native memory may be freed
+   * after close.
+   */
   private final ReentrantReadWriteLock reading = new ReentrantReadWriteLock();
 
   private boolean closed;
@@ -68,9 +72,7 @@ final class ServerMetrics implements AutoCloseable {
     gauge("curvefs.server.disk.total.bytes", config.dataDirectory().toFile()::getTotalSpace);
   }
 
-  /**
-   * A request has been answered, or refused, so long after it arrived. Those that wait are none.
-   */
+  /** Records the latency of a completed or rejected request. Long polls are excluded. */
   void answered(RpcMethod method, MessageLite request, long nanos) {
     if (method == RpcMethod.KEEP_OPEN && ((KeepOpenRequest) request).getWaitMillis() > 0) {
       return;
@@ -93,7 +95,7 @@ final class ServerMetrics implements AutoCloseable {
     };
   }
 
-  /** For a group that is going to be hosted here. */
+  /** Creates the metrics of a group that is about to be hosted on this server. */
   GroupMetrics group(GroupId group) {
     String tag = group.toString();
     Map<LogEntry.BodyCase, Counter> entries = new ConcurrentHashMap<>();
@@ -126,7 +128,7 @@ final class ServerMetrics implements AutoCloseable {
     };
   }
 
-  /** A group is hosted here. */
+  /** Registers the gauges of a hosted group. */
   void host(RaftGroup<?> group) {
     position("curvefs.raft.leader", group, position -> position.leads() ? 1 : 0);
     gauge("curvefs.raft.leader.known", group.id(), () -> group.leader().isPresent() ? 1 : 0);
@@ -141,8 +143,8 @@ final class ServerMetrics implements AutoCloseable {
   }
 
   /**
-   * A data group is hosted here. What its leader alone may tell is 0 elsewhere, so that the sum
-   * over all servers is right.
+   * Registers the gauges of a hosted data group. Leader-only values are 0 on followers, so that the
+   * sum over all servers is correct.
    */
   void host(DataGroup group, Supplier<GroupLoad> load) {
     host(group.raft());
@@ -163,7 +165,7 @@ final class ServerMetrics implements AutoCloseable {
         });
   }
 
-  /** Bytes of the block groups that the group holds, of all file systems. */
+  /** Registers a gauge of bytes in the group's block groups, across all file systems. */
   private void space(String what, DataGroup group, ToLongFunction<SpaceRows.Held> blocks) {
     LongSupplier bytes =
         () ->
@@ -201,7 +203,7 @@ final class ServerMetrics implements AutoCloseable {
         gauge(name, Tags.of("group", group.toString()), () -> hosted.get(group) == ofGroup, value));
   }
 
-  /** Of the whole process. */
+  /** Registers a process-wide gauge. */
   void gauge(String name, LongSupplier value) {
     gauge(name, Tags.empty(), () -> true, value);
   }
@@ -210,7 +212,7 @@ final class ServerMetrics implements AutoCloseable {
     return Gauge.builder(name, () -> whileOpen(isThere, value)).tags(tags).register(registry);
   }
 
-  /** A group is going to be closed here. Returns when nobody reads its gauges any more. */
+  /** Removes the gauges of a group that is about to be closed. Waits for reads in progress. */
   void leave(GroupId group) {
     reading.writeLock().lock();
     try {
@@ -232,12 +234,12 @@ final class ServerMetrics implements AutoCloseable {
     }
   }
 
-  /** Everything metered, as {@code name{tag=value,...}}. */
+  /** Returns all meter values, keyed by {@code name{tag=value,...}}. */
   Map<String, Double> values() {
     return MeterValues.of(registry);
   }
 
-  /** Returns when nobody reads a gauge any more. */
+  /** Disables the gauges. Waits for reads in progress. */
   @Override
   public void close() {
     reading.writeLock().lock();

@@ -1,4 +1,4 @@
-/** Wiring of one metaserver process, its identity and its command. */
+/** The wiring, identity and command of one metaserver process. */
 @NullMarked
 package io.curvefs.metaserver.server;
 

@@ -12,9 +12,9 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets sessions into a group before they change or open anything in it. A session that the
- * coordinator has ended is never let in again, so requests of it that were under way are refused
- * for ever.
+ * Admits sessions to a group before they modify or open anything in it. A session that the
+ * coordinator has ended is never admitted again, so its in-flight requests are permanently
+ * rejected.
  */
 record Admission(LiveSessions liveSessions) {
   static boolean isAdmitted(DataGroup group, SessionId session) {
@@ -41,7 +41,7 @@ record Admission(LiveSessions liveSessions) {
                   LogEntry.newBuilder()
                       .setAdmitSession(AdmitSession.newBuilder().setSession(session.value()))
                       .build();
-              // It may have ended since it was said to be live.
+              // The session may have ended since it was reported live.
               return group
                   .propose(leadership, entry)
                   .thenCompose(

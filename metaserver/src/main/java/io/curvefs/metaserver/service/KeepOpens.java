@@ -19,11 +19,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 /**
- * What sessions tell a group's leader of the files they hold open, and how they hear of what they
- * must not rely on any more. Thread-safe.
+ * Receives sessions' reports of their open files on a group's leader, and delivers lease recalls in
+ * the responses. Thread-safe.
  */
 record KeepOpens(Placement placement, Admission admission) {
-  /** Clients give up an attempt after 4 s. */
+  /** Below the clients' 4 s timeout per attempt. */
   private static final int WAIT_MILLIS_MAX = 3000;
 
   CompletableFuture<KeepOpenReply> handle(DataGroup group, KeepOpenRequest request) {
@@ -53,7 +53,8 @@ record KeepOpens(Placement placement, Admission admission) {
               if (request.getLeaseTermMin() >= leadership.term()) {
                 leases.reported(session);
               }
-              leases.forgotten(session, request.getForgotten()); // what of it is open is noted
+              // only now that the open files among the recalled inodes are recorded
+              leases.forgotten(session, request.getForgotten());
               boolean known =
                   opens.isReported(session)
                       && (request.getWhole() || request.getTerm() == leadership.term());
@@ -66,7 +67,8 @@ record KeepOpens(Placement placement, Admission admission) {
   }
 
   /**
-   * Answers when there is something to forget. A server that does not lead any more renews nothing.
+   * Renews the lease and long-polls for recalls. A server that is no longer the leader renews
+   * nothing.
    */
   private static CompletableFuture<KeepOpenReply> lease(
       DataGroup group,
@@ -84,7 +86,7 @@ record KeepOpens(Placement placement, Admission admission) {
         .barrier(leadership)
         .thenCompose(
             passed ->
-                renewal.isNew() // it is waited for
+                renewal.isNew() // the session is waiting for its new lease
                     ? CompletableFuture.completedFuture(null)
                     : leases
                         .awaitForget(session)
@@ -92,7 +94,8 @@ record KeepOpens(Placement placement, Admission admission) {
                             null, Math.min(waitMillis, WAIT_MILLIS_MAX), TimeUnit.MILLISECONDS))
         .thenCompose(
             waited -> {
-              if (group.leadership() != leadership) { // whoever leads now waits for the session
+              // the new leader is waiting for this session's report
+              if (group.leadership() != leadership) {
                 return CompletableFuture.failedFuture(new NotLeaderException(null));
               }
               LeaseTable.Forget forget = leases.toForget(session);

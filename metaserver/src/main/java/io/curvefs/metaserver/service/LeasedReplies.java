@@ -11,20 +11,25 @@ import io.curvefs.proto.ReadRequest;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Says of an answer what the session may repeat without asking. */
+/**
+ * Grants leases on the inodes in a read response, so that the session may serve them from its
+ * cache.
+ */
 final class LeasedReplies {
   private LeasedReplies() {}
 
   /**
-   * @param reading taken from the leases before any row was read, and before any lock on one was
-   *     looked at
+   * Leases the inodes in a response and marks those that are not leased.
+   *
+   * @param reading the timestamp taken from the lease table before any row or row lock was read
    */
   static ReadReply lease(LeaseTable leases, ReadRequest request, long reading, ReadReply reply) {
     if (request.getLease() == 0) {
       return reply;
     }
     List<InodeId> told = new ArrayList<>();
-    List<InodeId> nameless = new ArrayList<>(); // they go without a word when nobody has them open
+    // never leased: they are removed without a recall once they are closed
+    List<InodeId> nameless = new ArrayList<>();
     if (request.hasLookup()) {
       told.add(new InodeId(request.getLookup().getParent()));
     }

@@ -3,12 +3,12 @@ package io.curvefs.metaserver.service;
 import io.curvefs.id.SessionId;
 import java.util.concurrent.CompletableFuture;
 
-/** The coordinator's word on sessions. */
+/** Queries the coordinator about session liveness. */
 @FunctionalInterface
 public interface LiveSessions {
   /**
-   * Whether the session has a lease. Yes may be a moment old. No is the coordinator's answer to a
-   * question asked after the call; a session that has no lease will never have one again.
+   * Returns whether the session's lease is valid. True may be slightly stale. False always comes
+   * from a query sent after the call, and is final: a session never regains its lease.
    */
   CompletableFuture<Boolean> isLive(SessionId session);
 }

@@ -17,12 +17,15 @@ import io.curvefs.time.WallClock;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Tells a mount whether a request that was in flight when its session expired was applied. The
- * answer is final: once a group has expired a session, it applies no more of its requests.
+ * Reports to a mount whether a request that was in flight when its session expired was applied. The
+ * result is final: once a group has expired a session, it applies no more of its requests.
  * Thread-safe.
  */
 record LostReplies(Placement placement, LiveSessions liveSessions) {
-  /** Earlier mounts count from 1, so a client of another file system could guess their requests. */
+  /**
+   * Older mounts start their sequence numbers at 1, so a client of another file system could guess
+   * their request IDs.
+   */
   private static final long SEQUENCE_MIN = 1L << 32;
 
   CompletableFuture<ReadReply> handle(DataGroup group, ReadRequest request) {
@@ -66,7 +69,7 @@ record LostReplies(Placement placement, LiveSessions liveSessions) {
       return CompletableFuture.completedFuture(
           ReadReply.newBuilder().setLostReply(Mutations.repeated(outcome)).build());
     }
-    // Read after the slot: replies that are kept now were kept then.
+    // Checked after the slot: if the replies are still kept now, they were kept when it was read.
     return Slots.keptUntil(group.rows(), lost.getSession()) == 0
         ? RefusalReply.refused(Refusal.EIO, "the replies of the expired session were not kept")
         : CompletableFuture.completedFuture(ReadReply.getDefaultInstance());

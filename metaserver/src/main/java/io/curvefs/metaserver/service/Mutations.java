@@ -47,15 +47,15 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Changes of the namespace. A request is planned on the rows as they are; its effects carry the
- * conditions under which the plan holds. When one fails, the state has moved on and the request is
- * planned again. Thread-safe.
+ * Executes namespace changes optimistically. A request is planned on the current rows, and its
+ * effects carry the plan's preconditions. If one fails, the state has changed and the request is
+ * replanned. Thread-safe.
  */
 final class Mutations {
-  /** How soon a request looks again whether a transaction has let go of its rows. */
+  /** Delay before a request checks again whether a transaction has released its rows. */
   private static final int LOCKED_PAUSE_MICROS = 500;
 
-  /** Sessions have forgotten what was changed before it was. */
+  /** Empty lease information, for changes whose leases were all recalled beforehand. */
   private static final LeaseTable.Told NOBODY_TOLD = new LeaseTable.Told(List.of(), 0, List.of());
 
   private final Placement placement;
@@ -67,8 +67,11 @@ final class Mutations {
   private final ScheduledExecutorService timer;
 
   /**
-   * @param readers run reads of many rows
-   * @param transactionThreads run changes that wait for other groups; blocked most of the time
+   * Creates the service.
+   *
+   * @param readers the executor for large reads
+   * @param transactionThreads the executor for changes that wait for other groups; its threads are
+   *     mostly blocked
    */
   Mutations(
       Placement placement,
@@ -94,7 +97,7 @@ final class Mutations {
     return new Request(group, request, deadline).attempt();
   }
 
-  /** One request on its way. */
+  /** One in-flight request. */
   private final class Request {
     private final DataGroup group;
     private final MutateRequest request;
@@ -103,13 +106,18 @@ final class Mutations {
     private final int fileSystem;
     private final SessionId session;
 
-    /** Who asks for blocks can write to these. */
+    /** The volumes that a client requesting blocks can write to. */
     private final VolumeSet volumes;
 
-    /** There was too little space, or it was in too many pieces. */
+    /**
+     * Whether more space has been requested because free space was insufficient or too fragmented.
+     */
     private volatile boolean askedForMore;
 
-    /** Blocks had come free when others had none to lend. */
+    /**
+     * Whether the request was already retried because blocks became free while no other group could
+     * lend any.
+     */
     private volatile boolean lookedAgain;
 
     Request(DataGroup group, MutateRequest request, Deadline deadline) {
@@ -182,7 +190,7 @@ final class Mutations {
       Mutation.Builder mutation =
           TransactionDriver.mutation(plan, request, id, effects(plan))
               .setEra(placement.haveEras() ? leadership.era() : 0);
-      // A row that lives here is answered as it is then, not as it was planned.
+      // A row in this group is returned as it is after applying, not as planned.
       return plan.replyInode() == null ? mutation : mutation.clearReplyValue();
     }
 
@@ -212,7 +220,7 @@ final class Mutations {
       Pool pool = new Pool(fileSystem, lack.poolSet(), volumes);
       boolean moving = request.getReserve().getMoving();
       if (moving && askedForMore) {
-        // What is still in too many pieces will stay so.
+        // Space that is still too fragmented will stay so.
         return refuseForLack(leadership, pool, lack.blocks(), Loans.Supplied.NONE);
       }
       askedForMore = true;
@@ -224,7 +232,7 @@ final class Mutations {
                 boolean free = leadership.space().free(pool) >= lack.blocks();
                 boolean came = supplied == Loans.Supplied.SOME;
                 boolean again = !came && free && !moving && !lookedAgain;
-                lookedAgain |= again; // once: free blocks may lie in too many pieces
+                lookedAgain |= again; // only once, because the free blocks may be too fragmented
                 return came || again
                     ? attempt()
                     : refuseForLack(leadership, pool, lack.blocks(), supplied);
@@ -274,7 +282,7 @@ final class Mutations {
 
     private void runAcrossGroups(Leadership leadership, CompletableFuture<Outcome> done) {
       try {
-        if (deadline.hasPassed()) { // the client has asked again meanwhile
+        if (deadline.hasPassed()) { // the client has already retried
           throw new RefusedException(Refusal.BUSY, "the request timed out");
         }
         done.complete(transactions.run(group, leadership, request, id, deadline));
@@ -288,7 +296,9 @@ final class Mutations {
     }
 
     /**
-     * @param told what the session is to know of the inodes, if they have changed
+     * Responds or retries, depending on the outcome.
+     *
+     * @param told the lease information to return to the session if inodes have changed
      */
     private CompletableFuture<MutateReply> conclude(
         Leadership leadership, Outcome outcome, LeaseTable.Told told) {
@@ -319,9 +329,9 @@ final class Mutations {
     }
 
     /**
-     * Answers with an errno, once it is sure that this server still led when it looked, and that
-     * the reason is not the request itself, which arrived before and has been carried out
-     * meanwhile.
+     * Responds with an errno after verifying that this server was still the leader when it read the
+     * rows, and that the error was not caused by an earlier, already applied delivery of the same
+     * request.
      */
     private CompletableFuture<MutateReply> refuse(Leadership leadership, RefusedException refusal) {
       return group
@@ -335,7 +345,10 @@ final class Mutations {
               });
     }
 
-    /** Whether blocks are scarce where some were reserved; sees to it that there will be more. */
+    /**
+     * Returns whether free blocks are scarce in the pool of a reservation, and requests more in
+     * advance.
+     */
     private boolean isScarce(Leadership leadership, Outcome outcome) {
       Pool whole =
           outcome.getReservedCount() == 0
@@ -354,8 +367,9 @@ final class Mutations {
     }
 
     /**
-     * Who plans again chooses another id. When it is unknown what became of the entry, the term is
-     * over, and the table with it.
+     * Undoes the open of a file whose creation was not applied, because replanning allocates
+     * another ID. If the entry's outcome is unknown, the term has ended and the table is discarded
+     * anyway.
      */
     private void closeUnlessApplied(
         Leadership leadership, OpenTable.@Nullable File created, @Nullable Outcome outcome) {
@@ -364,7 +378,10 @@ final class Mutations {
       }
     }
 
-    /** Returns what is open now; null: nobody has asked for it. */
+    /**
+     * Records the new file as open and returns it, or returns null if the request did not ask to
+     * open it.
+     */
     private OpenTable.@Nullable File openIfAsked(Leadership leadership, Inode inode) {
       long number = request.getCreate().getOpenNumber();
       if (number == 0) {

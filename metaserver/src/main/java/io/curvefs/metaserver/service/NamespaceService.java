@@ -15,7 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 
-/** What clients ask of a data group. Never blocks. Thread-safe. */
+/** Serves client requests to a data group. Never blocks. Thread-safe. */
 public final class NamespaceService {
   private final Reads reads;
   private final Mutations mutations;
@@ -23,9 +23,12 @@ public final class NamespaceService {
   private final LostReplies lostReplies;
 
   /**
-   * @param readers run reads of many rows
-   * @param checkers run what reads all rows of a file system, for minutes
-   * @param transactionThreads run changes that wait for other groups; blocked most of the time
+   * Creates the service.
+   *
+   * @param readers the executor for large reads
+   * @param checkers the executor for scans of all rows of a file system, which take minutes
+   * @param transactionThreads the executor for changes that wait for other groups; its threads are
+   *     mostly blocked
    * @param timer runs short tasks only
    */
   public NamespaceService(

@@ -45,26 +45,26 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Linearizable reads of the namespace at the group's leader. Thread-safe.
+ * Serves linearizable namespace reads on the group's leader. Thread-safe.
  *
- * @param readers run reads of many rows
+ * @param readers the executor for large reads
  */
 record Reads(
     Admission admission, SpaceReads space, Executor readers, ScheduledExecutorService timer) {
-  /** Most directory entries of one reply. */
+  /** Maximum number of directory entries per response. */
   static final int ENTRIES_MAX = 4096;
 
-  /** Chunks that come with an open: enough for a file of 256 MiB. */
+  /** Number of chunks returned with an open, enough for a 256 MiB file. */
   private static final int CHUNKS_WITH_OPEN = 4;
 
   private static final int CHUNKS_MAX = 1024;
 
-  /** Inodes of one GET_FILES, and chunks of each. */
+  /** Maximum number of inodes per GET_FILES request, and of chunks per inode. */
   private static final int FILES_MAX = 1000;
 
   private static final int CHUNKS_PER_FILE_MAX = 64;
 
-  /** With the file that reaches so many extents, an answer to GET_FILES ends: some 2 MiB. */
+  /** A GET_FILES response ends with the file that reaches this many extents, about 2 MiB. */
   static final int EXTENTS_OF_FILES_MAX = 32_768;
 
   private static final int LOCKED_PAUSE_MICROS = 500;
@@ -98,7 +98,7 @@ record Reads(
         || request.hasGetShared();
   }
 
-  /** Reads, and again in a moment while a transaction is about to change what is read. */
+  /** Performs the read, retrying after a short pause while a transaction has locked the rows. */
   private CompletableFuture<ReadReply> attempt(
       DataGroup group, Leadership leadership, ReadRequest request, Deadline deadline) {
     try {
@@ -118,7 +118,7 @@ record Reads(
       Leadership leadership,
       Deadline deadline,
       Supplier<CompletableFuture<T>> again) {
-    if (group.leadership() != leadership) { // the rows here may stay as they are
+    if (group.leadership() != leadership) { // this replica's rows may never be unlocked
       return CompletableFuture.failedFuture(new NotLeaderException(null));
     }
     if (deadline.hasPassed()) {
@@ -129,7 +129,10 @@ record Reads(
     return pause.thenCompose(passed -> again.get());
   }
 
-  /** Null: a transaction is about to change, or to make, what is asked for. */
+  /**
+   * Performs the read. Returns null if a transaction is about to change or create the requested
+   * rows.
+   */
   private static @Nullable ReadReply read(DataGroup group, ReadRequest request)
       throws RefusedException {
     int fileSystem = request.getTarget().getFileSystem();
@@ -137,7 +140,7 @@ record Reads(
       if (Locks.isHeld(group.rows(), Keys.inode(fileSystem, inode))) {
         return null;
       }
-      // A rename is acknowledged before the group of its new directory has carried it out.
+      // A rename is acknowledged before the destination directory's group has applied it.
       if (showsNames(request) && Locks.isAnyNameHeld(group.rows(), fileSystem, inode)) {
         return null;
       }
@@ -199,12 +202,15 @@ record Reads(
     };
   }
 
-  /** Whether the answer shows a directory's names, or counts and times that change with them. */
+  /**
+   * Returns whether the response contains a directory's entries, or counts and timestamps that
+   * change with them.
+   */
   private static boolean showsNames(ReadRequest request) {
     return request.hasListDirectory() || request.hasGetInodes();
   }
 
-  /** Inodes whose rows the answer shows. */
+  /** Returns the inodes whose rows the response contains. */
   private static List<Long> inodesOf(ReadRequest request) {
     return switch (request.getKindCase()) {
       case LOOKUP -> List.of(request.getLookup().getParent());
@@ -241,7 +247,8 @@ record Reads(
     Dentry dentry = namespace.dentry(parent, lookup.getName());
     if (dentry == null) {
       Inode directory = namespace.inode(parent);
-      if (directory == null || directory.getNlink() == 0) { // its name may lead to another by now
+      // its path may resolve to another directory by now
+      if (directory == null || directory.getNlink() == 0) {
         throw new RefusedException(Refusal.ESTALE);
       }
       if (lookup.getMayBeAbsent() && directory.getType() == FileType.DIRECTORY) {
@@ -343,7 +350,10 @@ record Reads(
     return inode;
   }
 
-  /** Notes the open first, then looks: an unlink in between keeps the file for the opener. */
+  /**
+   * Records the open before reading the inode, so that a concurrent unlink keeps the file for the
+   * opener.
+   */
   private CompletableFuture<ReadReply> open(
       DataGroup group, Leadership leadership, ReadRequest request, Deadline deadline) {
     SessionId session = new SessionId(request.getTarget().getSession());
@@ -373,7 +383,8 @@ record Reads(
         .barrier(leadership)
         .thenCompose(
             passed -> {
-              if (!Admission.isAdmitted(group, session)) { // its end came before the note
+              // the session ended before the open was recorded
+              if (!Admission.isAdmitted(group, session)) {
                 leadership.forget(session);
                 return RefusalReply.refused(
                     Refusal.SESSION_EXPIRED, "session " + session + " has expired");
@@ -389,7 +400,8 @@ record Reads(
               long reading = leadership.leases().reading();
               Namespace namespace = new Namespace(group.rows(), fileSystem);
               Inode inode = namespace.inode(file.inode());
-              // Without a name it can only be opened again by who has it open (/proc/self/fd).
+              // An unlinked file can be reopened only by a session that has it open
+              // (/proc/self/fd).
               if (inode == null || (inode.getNlink() == 0 && !heldAlready)) {
                 giveUp(leadership, file, session, open, heldAlready);
                 return CompletableFuture.failedFuture(new RefusedException(Refusal.ENOENT));
@@ -427,8 +439,9 @@ record Reads(
   private record WithChunks(Inode inode, List<IndexedChunk> chunks) {}
 
   /**
-   * An inode and chunks of the same version, although changes are applied meanwhile; null: there is
-   * none. The old length over the chunks of a truncated file would read as zeros.
+   * Reads an inode and its chunks at the same data version despite concurrent changes, or returns
+   * null if the inode does not exist. The old length combined with the chunks of a truncated file
+   * would read as zeros.
    */
   private static @Nullable WithChunks oneVersion(
       Namespace namespace, InodeId id, Function<Inode, List<IndexedChunk>> chunks) {
@@ -444,7 +457,7 @@ record Reads(
     return null;
   }
 
-  /** What there is of the chunks whose index is below {@code count}. */
+  /** Returns the existing chunks whose index is below {@code count}. */
   private static List<IndexedChunk> firstChunks(Namespace namespace, Inode inode, int count) {
     if (inode.getType() != FileType.REGULAR || inode.getLength() == 0) {
       return List.of();

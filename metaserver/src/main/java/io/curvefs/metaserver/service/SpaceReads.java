@@ -31,12 +31,12 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
-/** What the leader of a group says of its space on volumes. Thread-safe. */
+/** Serves queries about a group's volume space on its leader. Thread-safe. */
 final class SpaceReads {
-  /** Checks whose answers are kept for those who ask again. */
+  /** Number of check results kept for retried requests. */
   private static final int CHECKS_KEPT = 16;
 
-  /** Of one answer: each has a bitmap of 4 KiB. */
+  /** Maximum number of block groups per response. Each has a 4 KiB bitmap. */
   static final int BLOCK_GROUPS_MAX = 1024;
 
   private final Executor readers;
@@ -44,13 +44,15 @@ final class SpaceReads {
 
   private record CheckId(GroupId group, int fileSystem, long number) {}
 
-  /** The newest checks, running or done. An asker's patience is shorter than some of them take. */
+  /** The latest checks, running or finished. Some take longer than the caller's timeout. */
   @GuardedBy("this")
   private final Map<CheckId, CompletableFuture<ReadReply>> checks = new LinkedHashMap<>();
 
   /**
-   * @param readers run reads of many rows
-   * @param checkers run what reads all rows of a file system
+   * Creates the service.
+   *
+   * @param readers the executor for large reads
+   * @param checkers the executor for scans of all rows of a file system
    */
   SpaceReads(Executor readers, Executor checkers) {
     this.readers = readers;
@@ -77,7 +79,10 @@ final class SpaceReads {
             readers);
   }
 
-  /** Behind a barrier: a server that leads no more, and does not know it, must hand out nothing. */
+  /**
+   * Hands out blocks to discard, after a read barrier: a deposed leader that does not know it yet
+   * must not hand out any.
+   */
   private CompletableFuture<ReadReply> discards(
       DataGroup group, Leadership leadership, ReadRequest request) {
     int fileSystem = request.getTarget().getFileSystem();

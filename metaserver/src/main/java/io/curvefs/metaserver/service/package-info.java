@@ -1,4 +1,7 @@
-/** Requests from outside: who may answer, which operation, which reply. */
+/**
+ * Handles external requests: checks that this server may serve them, selects the operation and
+ * builds the response.
+ */
 @NullMarked
 package io.curvefs.metaserver.service;
 

@@ -22,30 +22,31 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which sessions repeat without asking what the leader of one term has told them of inodes, and of
- * the names in them. Invariant: no inode changes before all who may rely on it have forgotten it,
- * or their leases have run out. What earlier leaders have told counts as forgotten when every
- * session has reported, or after the time of a lease. Pure but for the clock. Thread-safe.
+ * Tracks, for one leader term, which sessions hold leases to cache inodes and their directory
+ * entries. Invariant: an inode does not change until every holder has invalidated it or the
+ * holder's lease has expired. Leases from earlier leaders count as invalidated once every session
+ * has reported, or after one lease period. Has no external dependency except the clock.
+ * Thread-safe.
  *
- * <p>Holders are known by ranges of 256 inode numbers, which are mostly files that were written and
- * are read together: a record for each file and session would be billions. For each inode it is
- * known whether anybody relies on it.
+ * <p>Holders are tracked per range of 256 inode numbers, mostly files that are written and read
+ * together, because a record per file and session would mean billions of records. Each inode also
+ * records whether it is leased at all.
  */
 public final class LeaseTable {
   /**
-   * How long a lease runs from the question that renewed it. Sessions count a tenth less from when
-   * they have asked.
+   * The lease duration, measured from the renewal request. Sessions use a tenth less, measured from
+   * when they sent the request.
    */
   public static final Duration LEASE = Duration.ofSeconds(10);
 
-  /** 4 million inodes; what lies in others is not leased. */
+  /** Covers 4 million inodes. Inodes in further ranges are not leased. */
   private static final int RANGES_MAX = 1 << 14;
 
   private final LongSupplier nanoTime;
   private final Consumer<SessionId> silent;
   private final long leaseNanos;
 
-  /** Of leases and recalls: no other leader of the group uses the same. */
+  /** The last lease or recall number. No other leader of the group uses the same numbers. */
   @GuardedBy("this")
   private long lastNumber;
 
@@ -67,7 +68,7 @@ public final class LeaseTable {
   @GuardedBy("this")
   private final RecentChanges changes;
 
-  /** Sessions that may rely on what earlier leaders have told them. */
+  /** Sessions that may still hold leases from earlier leaders. */
   @GuardedBy("this")
   private final Set<SessionId> earlier;
 
@@ -87,7 +88,7 @@ public final class LeaseTable {
     final Deque<Recall> recalls = new ArrayDeque<>();
     long until;
 
-    /** Completes when there is something to forget. */
+    /** Completes when there is a recall for this holder. */
     CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
 
     Holder(SessionId session, long lease, int index) {
@@ -102,7 +103,7 @@ public final class LeaseTable {
     final Collection<File> files;
     final CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
 
-    /** Holders that have not forgotten the files yet. */
+    /** Number of holders that have not acknowledged the recall yet. */
     int left;
 
     Recall(long number, Collection<File> files) {
@@ -112,11 +113,13 @@ public final class LeaseTable {
   }
 
   /**
-   * @param term of the leader
-   * @param earlier sessions that may have leases of earlier leaders
+   * Creates the table for a term.
+   *
+   * @param term the leader's term
+   * @param earlier the sessions that may hold leases from earlier leaders
    * @param nanoTime the monotonic clock
-   * @param silent told of a session whose lease has run out while somebody waited for it: nothing
-   *     is known of it any more. Called before what waited goes on; must not call back
+   * @param silent notified when a session's lease expires during a recall, leaving its state
+   *     unknown; called before the waiting change proceeds, and must not call back into this table
    */
   public LeaseTable(
       long term, Collection<SessionId> earlier, LongSupplier nanoTime, Consumer<SessionId> silent) {
@@ -135,15 +138,15 @@ public final class LeaseTable {
   // ---- leases ----
 
   /**
-   * What a session is answered that asks for a lease.
+   * The result of a lease request.
    *
-   * @param lease its number
-   * @param renewed whether it runs anew from when the session has asked
-   * @param isNew whether the session has just got it
+   * @param lease the lease number
+   * @param renewed whether the lease period restarts from the time of the request
+   * @param isNew whether the lease was just granted
    */
   public record Renewal(long lease, boolean renewed, boolean isNew) {}
 
-  /** Gives a session a lease, or renews it, unless there is something that it has not forgotten. */
+  /** Grants a session a lease, or renews it unless the session has unacknowledged recalls. */
   public synchronized Renewal renew(SessionId session) {
     Holder holder = holders.get(session);
     boolean isNew = holder == null;
@@ -160,17 +163,17 @@ public final class LeaseTable {
     return new Renewal(holder.lease, renewed, isNew);
   }
 
-  /** To be taken before rows are read that are to be leased. */
+  /** Returns a timestamp, which must be taken before reading rows that are to be leased. */
   public long reading() {
     return nanoTime.getAsLong();
   }
 
   /**
-   * A session is about to be told of inodes.
+   * Leases inodes that are about to be returned to a session.
    *
-   * @param lease of the session
+   * @param lease the session's lease number
    * @param reading see {@link #reading}
-   * @return those that it must not rely on
+   * @return the inodes that were not leased and must not be cached
    */
   public List<InodeId> lease(long lease, long reading, int fileSystem, Collection<InodeId> inodes) {
     List<InodeId> refused = leaseSome(lease, reading, fileSystem, inodes);
@@ -215,7 +218,7 @@ public final class LeaseTable {
     return true;
   }
 
-  /** Takes back what was leased first, if there is no room for more. */
+  /** Recalls the oldest leased range if the table is full. */
   private void makeRoom() {
     int fileSystem;
     List<InodeId> inodes;
@@ -245,16 +248,16 @@ public final class LeaseTable {
     return LeasedRange.place(file.inode().value());
   }
 
-  // ---- what is to be forgotten ----
+  // ---- recalls ----
 
   /**
-   * What a session is to forget.
+   * The inodes that a session must invalidate.
    *
-   * @param number to be named in {@link #forgotten}
+   * @param number the recall number to pass to {@link #forgotten}
    */
   public record Forget(List<InodeId> inodes, long number) {}
 
-  /** All that the session has not said to have forgotten. */
+  /** Returns all recalls that the session has not acknowledged. */
   public synchronized Forget toForget(SessionId session) {
     Holder holder = holders.get(session);
     if (holder == null || holder.recalls.isEmpty()) {
@@ -270,8 +273,9 @@ public final class LeaseTable {
   }
 
   /**
-   * Completes when there is something for the session to forget, or the term is over; or when this
-   * is called again, for a session waits once. The caller may complete it before.
+   * Returns a future that completes when the session has a recall, when the term ends, or when this
+   * method is called again, because a session has only one waiter. The caller may complete it
+   * earlier.
    */
   public CompletableFuture<@Nullable Void> awaitForget(SessionId session) {
     CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
@@ -288,7 +292,7 @@ public final class LeaseTable {
     return woken;
   }
 
-  /** The session has forgotten all up to this number. */
+  /** Records that the session has acknowledged all recalls up to this number. */
   public void forgotten(SessionId session, long number) {
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     synchronized (this) {
@@ -321,14 +325,17 @@ public final class LeaseTable {
     done.add(recall.done);
   }
 
-  /** Outside of the lock: it puts entries into the log, and sends answers. */
+  /**
+   * Must be called outside the lock, because the continuations append to the log and send
+   * responses.
+   */
   private static void goOn(List<CompletableFuture<@Nullable Void>> done) {
     done.forEach(waiting -> waiting.complete(null));
   }
 
   // ---- changes ----
 
-  /** A change of inodes. Nobody is leased them until it has ended. */
+  /** An in-progress change of inodes. They are not leased to other sessions until it ends. */
   public final class Change {
     private final int changer;
     private final long began = nanoTime.getAsLong();
@@ -344,17 +351,23 @@ public final class LeaseTable {
       this.nanosMax = nanosMax;
     }
 
-    /** Completes when nobody relies on what the inodes were; from then on they may change. */
+    /**
+     * Returns a future that completes when all leases on the inodes are recalled, after which they
+     * may change.
+     */
     public CompletableFuture<@Nullable Void> free() {
       return free;
     }
 
-    /** When {@link LeaseTable#expire} is to be called, if it is not free before. */
+    /**
+     * Returns the delay after which {@link LeaseTable#expire} must be called if the recalls have
+     * not completed.
+     */
     public long nanosMax() {
       return nanosMax;
     }
 
-    /** The inodes have changed, or they will not. To be called once. */
+    /** Ends the change, whether or not it was applied. Must be called exactly once. */
     public void end() {
       end(0);
     }
@@ -376,9 +389,10 @@ public final class LeaseTable {
     }
 
     /**
-     * The same; the session that has made the change is about to be told what the inodes are now.
+     * Ends the change and leases the inodes to the session that made it, which is about to receive
+     * their new state.
      *
-     * @param lease of the session
+     * @param lease the session's lease number
      */
     public Told end(long lease) {
       synchronized (LeaseTable.this) {
@@ -406,10 +420,10 @@ public final class LeaseTable {
   }
 
   /**
-   * What the session that has changed inodes is told of them.
+   * The lease information returned to the session that changed inodes.
    *
-   * @param lease 0: it must not rely on any of that
-   * @param refused those of which it must not
+   * @param lease the lease number, or 0 if none of the inodes is leased
+   * @param refused the inodes that are not leased
    */
   public record Told(List<InodeId> changed, long lease, List<InodeId> refused) {}
 
@@ -419,10 +433,10 @@ public final class LeaseTable {
   }
 
   /**
-   * The same for a session that needs not be told, if nobody else relies on them: it forgets what
-   * they were when it is answered.
+   * Begins a change for a session that needs no recall if it is the only holder, because it
+   * invalidates the inodes when it gets the response.
    *
-   * @param changer null: nobody is answered so
+   * @param changer the requesting session, or null if no session gets such a response
    */
   public Change begin(int fileSystem, Collection<InodeId> inodes, @Nullable SessionId changer) {
     int session = changer == null ? RecentChanges.SEVERAL : changer.value();
@@ -467,7 +481,7 @@ public final class LeaseTable {
     }
     Recall recall = new Recall(++lastNumber, relied);
     relied.forEach(file -> changes.begin(file, RecentChanges.SEVERAL));
-    recall.left = 1; // until all are told
+    recall.left = 1; // an extra count, held until the recall is queued for all holders
     for (Holder holder : holders.values()) {
       if (reliers.get(holder.index)) {
         recall.left++;
@@ -478,7 +492,7 @@ public final class LeaseTable {
     }
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     forgotten(recall, done);
-    if (!done.isEmpty()) { // those who relied on it are gone
+    if (!done.isEmpty()) { // all holders are gone
       return new Change(session, files, settled, wait);
     }
     CompletableFuture<@Nullable Void> free =
@@ -486,9 +500,9 @@ public final class LeaseTable {
     return new Change(session, files, free, wait);
   }
 
-  // ---- ends ----
+  // ---- expiry and shutdown ----
 
-  /** A session relies on nothing that earlier leaders have told it. */
+  /** Records that a session no longer holds leases from earlier leaders. */
   public void reported(SessionId session) {
     boolean all;
     synchronized (this) {
@@ -499,12 +513,12 @@ public final class LeaseTable {
     }
   }
 
-  /** Whether nobody is waited for any more who may rely on what earlier leaders have told. */
+  /** Returns whether the wait for holders of earlier leaders' leases is over. */
   public boolean isSettled() {
     return settled.isDone();
   }
 
-  /** No others than these may rely on what earlier leaders have told them. */
+  /** Records that only these sessions may hold leases from earlier leaders. */
   public void settle(Set<SessionId> holders) {
     boolean all;
     synchronized (this) {
@@ -516,7 +530,7 @@ public final class LeaseTable {
     }
   }
 
-  /** The session is over, and relies on nothing any more. */
+  /** Releases all leases of an ended session. */
   public void forget(SessionId session) {
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     synchronized (this) {
@@ -529,11 +543,12 @@ public final class LeaseTable {
     reported(session);
   }
 
-  /** Ends leases that have run out and that somebody waits for. */
+  /** Ends expired leases that have pending recalls. */
   public void expire() {
     long now = nanoTime.getAsLong();
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
-    for (Holder holder : holders()) { // one by one: there may be many, and others need the lock
+    // lock per holder: there may be many, and other threads need the lock
+    for (Holder holder : holders()) {
       synchronized (this) {
         if (!holder.recalls.isEmpty() && holder.until - now <= 0) {
           silent.accept(holder.session);
@@ -563,7 +578,7 @@ public final class LeaseTable {
     done.add(holder.woken);
   }
 
-  /** The term is over: nobody is to wait for anything. */
+  /** Releases all waiters at the end of the term. */
   public void close() {
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     synchronized (this) {

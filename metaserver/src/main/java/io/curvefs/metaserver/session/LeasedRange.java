@@ -3,30 +3,32 @@ package io.curvefs.metaserver.session;
 import java.util.BitSet;
 import java.util.stream.IntStream;
 
-/** Which holders of leases rely on each of 256 consecutive inode numbers. Not thread-safe. */
+/** Tracks the lease holders of each of 256 consecutive inode numbers. Not thread-safe. */
 final class LeasedRange {
   static final int BITS = 8;
 
-  /** Holders are known by numbers below this. */
+  /** Holder indexes must be below this. */
   static final int HOLDERS_MAX = Short.MAX_VALUE;
 
-  /** With so many inodes that have changed, all are taken back at once. */
+  /**
+   * Once this many inodes of the range have been recalled, all of its leases are recalled together.
+   */
   private static final int CHANGES_MAX = 3;
 
   private static final short NOBODY = 0;
 
-  /** One of all holders of the range, or several. */
+  /** The inode may be leased by any one or more of the range's holders. */
   private static final short SEVERAL = -1;
 
-  /** The only holder, from 1 on; or one of the above. */
+  /** Per inode: the sole holder's index plus one, {@code NOBODY} or {@code SEVERAL}. */
   private final short[] reliers = new short[1 << BITS];
 
-  /** Inodes that were taken back from somebody. */
+  /** Inodes whose leases have been recalled. */
   private final BitSet recalled = new BitSet(1 << BITS);
 
   private final BitSet holders = new BitSet();
 
-  /** Of an inode within its range. */
+  /** Returns an inode's offset within its range. */
   static int place(long inode) {
     return (int) inode & ((1 << BITS) - 1);
   }
@@ -37,16 +39,19 @@ final class LeasedRange {
     holders.set(holder);
   }
 
-  /** Whether anybody relies on an inode but for one holder; -1: but for none. */
+  /**
+   * Returns whether an inode is leased by any holder other than the given one. Pass -1 to exclude
+   * none.
+   */
   boolean isRelied(int place, int but) {
     return reliers[place] != NOBODY && reliers[place] != but + 1;
   }
 
   /**
-   * An inode is about to change that others rely on.
+   * Determines the recall for an inode that is about to change and is leased by other holders.
    *
-   * @param reliers takes those who are to forget something
-   * @return what is to be forgotten: the inode, or all that others rely on
+   * @param reliers receives the holders that must be sent the recall
+   * @return the offsets to recall: the inode alone, or all inodes that other holders lease
    */
   int[] recall(int place, int but, BitSet reliers) {
     recalled.set(place);
@@ -64,17 +69,17 @@ final class LeasedRange {
     return places;
   }
 
-  /** Those that somebody relies on. */
+  /** Returns the offsets of the leased inodes. */
   IntStream relied() {
     return IntStream.range(0, reliers.length).filter(place -> reliers[place] != NOBODY);
   }
 
-  /** Nobody relies on an inode any more. */
+  /** Clears all leases on an inode. */
   void forget(int place) {
     reliers[place] = NOBODY;
   }
 
-  /** A holder relies on nothing any more. */
+  /** Removes all leases of a holder. */
   void end(int holder) {
     if (holders.get(holder)) {
       holders.clear(holder);

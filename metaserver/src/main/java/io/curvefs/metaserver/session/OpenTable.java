@@ -15,9 +15,9 @@ import java.util.Set;
 import java.util.function.Predicate;
 
 /**
- * Which sessions hold which inodes open, as the leader of one term knows it. What was opened before
- * the term is known once every session that the group had admitted has reported; until then any
- * inode may be open. Thread-safe.
+ * Tracks which sessions have which inodes open, for one leader term. Opens from before the term are
+ * known only once every admitted session has reported; until then any inode may be open.
+ * Thread-safe.
  */
 public final class OpenTable {
   /** How long {@link #retain} lasts: as long as a mount waits for the metaservers by default. */
@@ -30,30 +30,42 @@ public final class OpenTable {
   @GuardedBy("this")
   private final Map<File, Map<SessionId, Long>> opens = new HashMap<>();
 
-  /** Files that count as open for a mount that has lost its session, and since when. */
+  /**
+   * Files that count as open for a mount that has lost its session, with the time at which they
+   * were retained.
+   */
   @GuardedBy("this")
   private final Map<File, Long> retained = new HashMap<>();
 
-  /** Files that so many changes are being made to under the promise that nobody holds them open. */
+  /**
+   * Files that cannot be opened, with the number of in-flight changes that require them to stay
+   * closed.
+   */
   @GuardedBy("this")
   private final Map<File, Integer> shut = new HashMap<>();
 
-  /** Sessions that may hold anything open: they have not reported in this term, or not since. */
+  /**
+   * Sessions that may have any file open, because they have not reported in this term or since
+   * {@link #doubt}.
+   */
   @GuardedBy("this")
   private final Set<SessionId> unreported;
 
   /**
-   * @param admitted sessions that the group had admitted when the term began
+   * Creates the table for a term.
+   *
+   * @param admitted the sessions that the group had admitted when the term began
    */
   public OpenTable(Collection<SessionId> admitted) {
     unreported = new HashSet<>(admitted);
   }
 
   /**
-   * Notes an open.
+   * Records an open.
    *
-   * @param number of this open; a close with a smaller one does not undo it
-   * @return false when the file is shut just now: ask again in a moment
+   * @param number the open's sequence number; a close with a smaller number does not undo it
+   * @return false if opens of the file are currently blocked, in which case the caller retries
+   *     shortly
    */
   public synchronized boolean open(File file, SessionId session, long number) {
     if (shut.containsKey(file)) {
@@ -64,10 +76,10 @@ public final class OpenTable {
   }
 
   /**
-   * Notes several opens of a session.
+   * Records several opens of a session.
    *
-   * @param files with the number of each open
-   * @return false when one of them is shut just now: the others are noted
+   * @param files the files, each with its open's sequence number
+   * @return false if opens of one of the files are currently blocked; the others are still recorded
    */
   public synchronized boolean open(SessionId session, Map<File, Long> files) {
     boolean all = true;
@@ -77,7 +89,7 @@ public final class OpenTable {
     return all;
   }
 
-  /** Notes a close of an open with this or a smaller number. */
+  /** Records the close of an open with this or a smaller sequence number. */
   public synchronized void close(File file, SessionId session, long number) {
     Map<SessionId, Long> openers = opens.get(file);
     if (openers == null) {
@@ -90,9 +102,10 @@ public final class OpenTable {
   }
 
   /**
-   * Takes what a session says it held open for the whole truth about it.
+   * Replaces a session's open files with its complete report.
    *
-   * @param upTo number of the session's last open when it said so; later ones are known already
+   * @param upTo the sequence number of the session's last open at the time of the report; later
+   *     opens are already recorded
    * @return as {@link #open(SessionId, Map)}
    */
   public synchronized boolean report(SessionId session, Map<File, Long> held, long upTo) {
@@ -113,16 +126,16 @@ public final class OpenTable {
     return !unreported.contains(session);
   }
 
-  /** The session may have opened files that nobody was told of: until it reports. */
+  /** Marks a session as possibly having unreported open files until its next report. */
   public synchronized void doubt(SessionId session) {
     unreported.add(session);
   }
 
   /**
-   * Before {@link #forget}: some files of a session stay open until another session reports them,
-   * or for {@link #RETAINED}.
+   * Keeps some of a session's files open until another session reports them, or for {@link
+   * #RETAINED}. Call before {@link #forget}.
    *
-   * @param which may block; called without the monitor
+   * @param which selects the files; may block, and is called without the monitor
    */
   public void retain(SessionId session, Predicate<File> which, long nowNanos) {
     List<File> files = openBy(session).stream().filter(which).toList();
@@ -147,7 +160,7 @@ public final class OpenTable {
     retained.values().removeIf(since -> nowNanos - since >= RETAINED.toNanos());
   }
 
-  /** The session is over; it holds nothing open. */
+  /** Removes all opens of an ended session. */
   public synchronized void forget(SessionId session) {
     unreported.remove(session);
     closeAll(session, Long.MAX_VALUE);
@@ -166,11 +179,11 @@ public final class OpenTable {
   }
 
   /**
-   * Begins a change that nobody may hold the file open for: the removal of a link that may be the
-   * last, a move of its blocks.
+   * Blocks opens for a change that requires the file to be closed, such as removing a link that may
+   * be the last or moving its blocks.
    *
-   * @return whether the file is shut: it cannot be opened until {@link #unshut}. If not, it may be
-   *     open somewhere
+   * @return true if opens are now blocked until {@link #unshut}; false if the file may already be
+   *     open
    */
   public synchronized boolean shut(File file) {
     if (mayBeOpen(file)) {
@@ -180,7 +193,7 @@ public final class OpenTable {
     return true;
   }
 
-  /** The change has been carried out, or not. */
+  /** Unblocks opens after the change has been applied or has failed. */
   public synchronized void unshut(File file) {
     shut.computeIfPresent(file, (f, changes) -> changes == 1 ? null : changes - 1);
   }
@@ -189,7 +202,10 @@ public final class OpenTable {
     return !unreported.isEmpty() || isOpen(file);
   }
 
-  /** Whether some session is known to hold the file open; more may turn out to. */
+  /**
+   * Returns whether a session is known to have the file open. Sessions that have not reported are
+   * ignored.
+   */
   public synchronized boolean isOpen(File file) {
     return opens.containsKey(file) || retained.containsKey(file);
   }

@@ -5,35 +5,38 @@ import java.time.Duration;
 import java.util.Arrays;
 
 /**
- * Which inodes change, or have just changed, and by whom: they are not leased to others. Inodes
- * share cells: at worst, one is not leased that might be. Not thread-safe.
+ * Tracks which inodes are changing or have just changed, and by which session, so that they are not
+ * leased to other sessions. Inodes share hash cells; at worst, a collision denies a lease
+ * unnecessarily. Not thread-safe.
  */
 final class RecentChanges {
-  /** What was changed is likely to change again: it is not leased for so long. */
+  /** A changed inode is not leased for this long, because it is likely to change again. */
   static final Duration PAUSE = Duration.ofSeconds(3);
 
-  /** No session has this number. */
+  /** Stands for several sessions. Never a real session ID. */
   static final int SEVERAL = 0;
 
   private static final int CELLS = 1 << 16;
 
-  /** Changes that have not ended. */
+  /** Number of changes in progress, per cell. */
   private final int[] changing = new int[CELLS];
 
-  /** The session that makes all of these; else {@link #SEVERAL}. */
+  /** The session that is making all of these changes, or {@link #SEVERAL}. */
   private final int[] changingBy = new int[CELLS];
 
-  /** When a change ended last. */
+  /** The time at which the latest change ended. */
   private final long[] changed = new long[CELLS];
 
-  /** The session that has made it; else {@link #SEVERAL}. */
+  /** The session that made the latest change, or {@link #SEVERAL}. */
   private final int[] changedBy = new int[CELLS];
 
-  /** When a change by another than that ended last. */
+  /** The time at which the latest change by a different session ended. */
   private final long[] changedBefore = new long[CELLS];
 
   /**
-   * @param now on the monotonic clock, as all times here
+   * Creates an empty table.
+   *
+   * @param now the current time on the monotonic clock, which all times here use
    */
   RecentChanges(long now) {
     Arrays.fill(changed, now - PAUSE.toNanos());
@@ -45,9 +48,9 @@ final class RecentChanges {
   }
 
   /**
-   * An inode is about to change, or to be forgotten by those who rely on it.
+   * Records the start of a change or a lease recall of an inode.
    *
-   * @param session that changes it; or {@link #SEVERAL}
+   * @param session the session that makes the change, or {@link #SEVERAL}
    */
   void begin(File file, int session) {
     int cell = cell(file);
@@ -55,7 +58,7 @@ final class RecentChanges {
     changing[cell]++;
   }
 
-  /** All have forgotten it. */
+  /** Records that all holders have acknowledged a recall. */
   void end(File file) {
     changing[cell(file)]--;
   }
@@ -69,7 +72,7 @@ final class RecentChanges {
     changedBefore[cell] += Math.max(0, pauseStart - changedBefore[cell]);
   }
 
-  /** It has changed, or it will not. */
+  /** Records the end of a change, whether or not it was applied. */
   void end(File file, int session, long now) {
     int cell = cell(file);
     changing[cell]--;
@@ -81,8 +84,8 @@ final class RecentChanges {
   }
 
   /**
-   * Whether an inode that was read at a time changes by others than a session, or had just done so.
-   * What the session changes itself while it is told, it hears of by the answer to that.
+   * Returns whether another session is changing the inode, or changed it after or shortly before
+   * the read. The session learns of its own concurrent changes from their responses.
    */
   boolean isChangedByOthers(File file, int session, long reading) {
     int cell = cell(file);

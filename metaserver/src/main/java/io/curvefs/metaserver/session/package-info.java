@@ -1,4 +1,7 @@
-/** What clients hold open at a group's leader. Volatile: clients tell a new leader again. */
+/**
+ * The files that clients have open, as tracked by a group's leader. The state is volatile: clients
+ * report it again to a new leader.
+ */
 @NullMarked
 package io.curvefs.metaserver.session;
 

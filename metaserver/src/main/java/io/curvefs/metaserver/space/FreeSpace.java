@@ -26,54 +26,62 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The free blocks that the leader of one term may deal out. Invariant: a block that is free here
- * has a clear bit in the rows, and no entry that would set it is on its way. The other way round a
- * block may be in use here and free in the rows for a moment. Thread-safe.
+ * The free blocks that the leader of one term may allocate. Invariant: a block that is free here
+ * has a clear bit in the stored bitmap, and no log entry that would set the bit is in flight.
+ * Conversely, a block may briefly be in use here while it is free in the stored bitmap.
+ * Thread-safe.
  *
- * <p>Who names a pool without some of its volumes gets, and hears of, blocks of the others only.
+ * <p>If a pool is restricted to some of its volumes, allocations and counts cover only those
+ * volumes.
  */
 public final class FreeSpace {
   private static final Logger log = LoggerFactory.getLogger(FreeSpace.class);
 
-  /** Space is scarce when less than one of so many blocks is free, ... */
+  /** Space is scarce when the free fraction of the blocks is below one divided by this number. */
   private static final int SCARCE_PART = 16;
 
-  /** ... or when so many requests like the present one would use it up. */
+  /** Space is also scarce when this many requests of the current size would exhaust it. */
   private static final int SCARCE_REQUESTS = 8;
 
   private record GroupAddress(int fileSystem, long address) {}
 
-  /** Of whole pools, as all here that does not say otherwise. */
+  /** Keyed by unrestricted pools, like all fields here unless stated otherwise. */
   @GuardedBy("this")
   private final Map<Pool, SpaceAllocator> allocators = new HashMap<>();
 
   @GuardedBy("this")
   private final Map<GroupAddress, Pool> pools = new HashMap<>();
 
-  /** Blocks of the group's own block groups, by volume. */
+  /** Number of blocks in this Raft group's own block groups, by volume. */
   @GuardedBy("this")
   private final Map<Pool, Map<VolumeNumber, Long>> totals = new HashMap<>();
 
-  /** Block groups of other raft groups, of which some blocks are lent to this one. */
+  /** Block groups of other Raft groups from which this group has borrowed blocks. */
   @GuardedBy("this")
   private final Set<GroupAddress> borrowed = new HashSet<>();
 
-  /** Pools of which borrowed blocks are wanted back as soon as they are free. */
+  /** Pools whose borrowed blocks should be returned as soon as they are free. */
   @GuardedBy("this")
   private final Set<Pool> wantedBack = new HashSet<>();
 
   /**
-   * How many blocks somebody needs that only files in the trash have; of pools as they named them.
+   * Number of blocks to reclaim from the trash, keyed by the pool as requested (possibly
+   * restricted).
    */
   @GuardedBy("this")
   private final Map<Pool, Integer> wantedOfTrash = new HashMap<>();
 
-  /** Pools, as they were named, of which the coordinator had no block group left the last time. */
+  /**
+   * Pools, as requested (possibly restricted), for which the coordinator last reported no block
+   * group left.
+   */
   @GuardedBy("this")
   private final Set<Pool> exhausted = new HashSet<>();
 
   /**
-   * @param rows of all that earlier terms have done; nothing of this one may be under way
+   * Loads the free space from the stored rows.
+   *
+   * @param rows must reflect all earlier terms; no entry of the current term may be in flight
    */
   public FreeSpace(View rows) {
     byte @Nullable [] behind = null;
@@ -91,7 +99,10 @@ public final class FreeSpace {
     }
   }
 
-  /** Of full block groups there may be millions, and the term cannot begin before. */
+  /**
+   * Avoids reading the bitmaps of full block groups: there may be millions, and the term cannot
+   * start until all are loaded.
+   */
   private static Bitmap used(SpaceRows space, SpaceRows.Held held) {
     int blocks = held.group().getBlocks();
     if (held.group().getUsed() < blocks) {
@@ -141,11 +152,11 @@ public final class FreeSpace {
   }
 
   /**
-   * Takes blocks. They are the caller's until they are in the rows, or given back.
+   * Allocates blocks. The caller owns them until they are recorded in the rows or released.
    *
-   * @return what is wanted; no more than what is needed when space is scarce; less than that only
-   *     when it would be in too many ranges, and need not be whole; nothing when there is too
-   *     little
+   * @return the desired number of blocks; only the minimum when space is scarce; less than the
+   *     minimum only if it would take too many ranges and the request allows a partial result;
+   *     empty if there is too little space
    */
   public synchronized List<BlockRange> take(Pool pool, Want want) {
     SpaceAllocator allocator = allocators.get(pool.whole());
@@ -168,16 +179,19 @@ public final class FreeSpace {
   }
 
   /**
-   * Takes blocks for another raft group, out of block groups that are this one's own. As {@link
-   * #take}.
+   * Like {@link #take}, but allocates blocks to lend to another Raft group, from this group's own
+   * block groups only.
    *
-   * @param blocks as many at most, and no more than are free
+   * @param blocks the maximum number to allocate; capped at the number of free blocks
    */
   public synchronized List<BlockRange> takeToLend(Pool pool, int blocks, int rangesMax) {
     return takeOf(pool, false, blocks, rangesMax);
   }
 
-  /** Takes borrowed blocks that are free, to be returned. As {@link #take}. */
+  /**
+   * Like {@link #take}, but allocates the free borrowed blocks so that they can be returned to
+   * their lenders.
+   */
   public synchronized List<BlockRange> takeBorrowed(Pool pool, int rangesMax) {
     return takeOf(pool, true, Integer.MAX_VALUE, rangesMax);
   }
@@ -223,22 +237,27 @@ public final class FreeSpace {
     return free;
   }
 
-  /** Somebody needs blocks: those that were borrowed are better given back to their lenders. */
+  /**
+   * Requests that free borrowed blocks be returned to their lenders, because another group needs
+   * space.
+   */
   public synchronized void wantBack(Pool pool) {
     wantedBack.add(pool.whole());
   }
 
-  /** Whether {@link #wantBack} was called since this was last asked. */
+  /** Returns whether {@link #wantBack} was called for the pool, and clears the request. */
   public synchronized boolean takeWantedBack(Pool pool) {
     return wantedBack.remove(pool);
   }
 
-  /** Nothing is left but what files in the trash have: the oldest of them must go. */
+  /**
+   * Requests that the oldest files in the trash be purged, because they hold the only space left.
+   */
   public synchronized void wantOfTrash(Pool pool, int blocks) {
     wantedOfTrash.merge(pool, blocks, Math::max);
   }
 
-  /** What {@link #wantOfTrash} was called with for a file system since this was last asked. */
+  /** Returns and clears the pending {@link #wantOfTrash} requests of a file system. */
   public synchronized Map<Pool, Integer> takeWantedOfTrash(int fileSystem) {
     Map<Pool, Integer> wanted = new HashMap<>(wantedOfTrash);
     wanted.keySet().removeIf(pool -> pool.fileSystem() != fileSystem);
@@ -246,14 +265,17 @@ public final class FreeSpace {
     return wanted;
   }
 
-  /** Whether those who have blocks that they do not need should give them back. */
+  /**
+   * Whether space is so scarce that clients should return the reserved blocks that they do not
+   * need.
+   */
   public synchronized boolean isScarce(Pool pool, int blocksWanted) {
     long free = free(pool);
     return exhausted.contains(pool)
         && (free < total(pool) / SCARCE_PART || free < (long) SCARCE_REQUESTS * blocksWanted);
   }
 
-  /** What the coordinator last said: whether it has no block group left. */
+  /** Records whether the coordinator last reported that it has no block group left. */
   public synchronized void setExhausted(Pool pool, boolean nothingLeft) {
     if (nothingLeft) {
       exhausted.add(pool);
@@ -262,13 +284,13 @@ public final class FreeSpace {
     }
   }
 
-  /** How many blocks can be taken. */
+  /** Returns the number of blocks that can be allocated. */
   public synchronized long free(Pool pool) {
     SpaceAllocator allocator = allocators.get(pool.whole());
     return allocator == null ? 0 : allocator.free(pool.volumes());
   }
 
-  /** The length of the longest range that can be taken. */
+  /** Returns the length of the longest range that can be allocated. */
   public synchronized int longestFree(Pool pool) {
     SpaceAllocator allocator = allocators.get(pool);
     return allocator == null ? 0 : allocator.longestFree();
@@ -279,17 +301,20 @@ public final class FreeSpace {
     return pools.get(new GroupAddress(fileSystem, SpaceRows.groupOf(address)));
   }
 
-  /** Pools of a file system that block groups are held of. */
+  /** Returns the pools of a file system in which this Raft group holds block groups. */
   public synchronized List<Pool> pools(int fileSystem) {
     return allocators.keySet().stream().filter(pool -> pool.fileSystem() == fileSystem).toList();
   }
 
-  /** The file system is being dropped: nothing of it is dealt out any more. */
+  /** Stops allocating for a file system that is being dropped. */
   public void forget(int fileSystem) {
     forget(one -> one == fileSystem);
   }
 
-  /** The term is over: nothing is dealt out any more, whoever still knows this. */
+  /**
+   * Stops all allocation at the end of the term, even for callers that still hold a reference to
+   * this object.
+   */
   public void end() {
     forget(any -> true);
   }
@@ -305,7 +330,8 @@ public final class FreeSpace {
   }
 
   /**
-   * Blocks are free whose bits are clear, in all of these ranges; those not held are passed over.
+   * Marks ranges as free. Their bits must already be clear in the stored bitmap. Ranges in block
+   * groups that are not held are skipped.
    */
   public synchronized void release(int fileSystem, Collection<BlockRange> ranges) {
     for (BlockRange range : ranges) {
@@ -319,8 +345,8 @@ public final class FreeSpace {
   }
 
   /**
-   * Gives back blocks that the rows did not take. Those that are in use there after all are never
-   * dealt out in this term.
+   * Releases allocated blocks that were not recorded in the rows. Ranges that the rows show as in
+   * use are not allocated again in this term.
    */
   public void giveBackFree(int fileSystem, Collection<BlockRange> ranges, View rows) {
     SpaceRows space = new SpaceRows(rows, fileSystem);
@@ -340,12 +366,12 @@ public final class FreeSpace {
     return pool == null ? null : allocators.get(pool);
   }
 
-  /** A block group is held, or has grown. */
+  /** Registers a block group that is newly held or has grown. */
   public synchronized void hold(Pool pool, long address, int blocks) {
     count(pool, address, grow(pool, address, blocks));
   }
 
-  /** Returns how many blocks it has that were not known yet. */
+  /** Adds or extends a block group and returns the number of new blocks. */
   @GuardedBy("this")
   private int grow(Pool pool, long address, int blocks) {
     SpaceAllocator allocator =
@@ -365,9 +391,10 @@ public final class FreeSpace {
   }
 
   /**
-   * Blocks of the block group are going to be borrowed; all others of it are in use.
+   * Registers a block group from which blocks are about to be borrowed. All its other blocks count
+   * as in use.
    *
-   * @param blocks that it has; it may have grown
+   * @param blocks the size of the block group, which may have grown
    */
   public synchronized void holdBorrowed(Pool pool, long address, int blocks) {
     int more = grow(pool, address, blocks);
@@ -380,7 +407,7 @@ public final class FreeSpace {
     }
   }
 
-  /** No block of it is borrowed any more. */
+  /** Removes a block group from which no block is borrowed any more. */
   public synchronized void forgetBorrowed(int fileSystem, long address) {
     GroupAddress group = new GroupAddress(fileSystem, address);
     Pool pool = pools.get(group);
@@ -391,7 +418,10 @@ public final class FreeSpace {
     }
   }
 
-  /** Block groups without a block in use, by address; borrowed ones are not the group's to give. */
+  /**
+   * Returns the addresses of the block groups with no block in use. Excludes borrowed ones, which
+   * this group cannot give to the coordinator.
+   */
   public synchronized List<Long> empty(Pool pool) {
     SpaceAllocator allocator = allocators.get(pool);
     List<Long> empty = new ArrayList<>();
@@ -406,9 +436,9 @@ public final class FreeSpace {
   }
 
   /**
-   * Deals out nothing more of a block group.
+   * Stops allocating from a block group.
    *
-   * @return false when a block of it is in use
+   * @return false if one of its blocks is in use
    */
   public synchronized boolean close(Pool pool, long address) {
     SpaceAllocator allocator = allocators.get(pool);
@@ -421,7 +451,7 @@ public final class FreeSpace {
     return true;
   }
 
-  /** A block group that was closed is held no more, or else it is open again. */
+  /** Removes a closed block group if it was dropped, and reopens it otherwise. */
   public synchronized void closed(int fileSystem, long address, boolean dropped) {
     GroupAddress group = new GroupAddress(fileSystem, address);
     Pool pool = pools.get(group);

@@ -3,16 +3,16 @@ package io.curvefs.metaserver.space;
 import io.curvefs.space.VolumeSet;
 
 /**
- * The volumes of one class of medium of one file system, or those of them that somebody can write
- * to.
+ * The volumes of one poolset of a file system, optionally restricted to those that a client can
+ * write to.
  */
 public record Pool(int fileSystem, String poolSet, VolumeSet volumes) {
-  /** All of its volumes. */
+  /** Creates a pool with all volumes of the poolset. */
   public Pool(int fileSystem, String poolSet) {
     this(fileSystem, poolSet, VolumeSet.ANY);
   }
 
-  /** All volumes of the class. */
+  /** Returns this pool without its restriction to certain volumes. */
   Pool whole() {
     return new Pool(fileSystem, poolSet);
   }

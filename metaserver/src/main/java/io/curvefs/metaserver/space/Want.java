@@ -1,13 +1,14 @@
 package io.curvefs.metaserver.space;
 
 /**
- * How many blocks somebody wants.
+ * A request to allocate blocks.
  *
- * @param blocks that would be used sooner or later
- * @param blocksMin that are needed now, 1 to {@code blocks}
- * @param behind address of a block behind which they are best; 0: anywhere
- * @param rangesMax in how many ranges at most, 1 or more
- * @param whole all of {@code blocksMin} in these ranges, or none
+ * @param blocks the desired number of blocks, including those for later use
+ * @param blocksMin the number of blocks needed now, 1 to {@code blocks}
+ * @param behind locality hint: the address of the block that the allocation should follow; 0 for
+ *     none
+ * @param rangesMax the maximum number of ranges, at least 1
+ * @param whole whether to allocate nothing unless all of {@code blocksMin} fit in that many ranges
  */
 public record Want(int blocks, int blocksMin, long behind, int rangesMax, boolean whole) {
   public Want {

@@ -1,6 +1,6 @@
 /**
- * The free blocks of the block groups that a raft group holds, as its leader deals them out. Knows
- * the rows it is made from; no raft, no requests, no coordinator.
+ * The leader's allocator for the free blocks in the block groups that a Raft group holds. Depends
+ * only on the stored rows, not on Raft, requests or the coordinator.
  */
 @NullMarked
 package io.curvefs.metaserver.space;

@@ -10,25 +10,25 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** What stores, logs and data directories do with files. */
+/** File operations shared by stores, logs and data directories. */
 public final class Disk {
   private Disk() {}
 
-  /** Waits until a file's bytes, or a directory's names, are on disk. */
+  /** Fsyncs a file or a directory. */
   public static void force(Path path) throws IOException {
     try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
       channel.force(true);
     }
   }
 
-  /** Gives what was written its name, in one step that outlives a loss of power. */
+  /** Fsyncs a file and renames it atomically and durably. */
   public static void publish(Path written, Path name) throws IOException {
     force(written);
     Files.move(written, name, StandardCopyOption.ATOMIC_MOVE);
     force(name.resolveSibling("."));
   }
 
-  /** What is in a directory, by name; nothing when there is none. */
+  /** Lists a directory, sorted by name. Empty if the directory does not exist. */
   public static List<Path> list(Path directory) throws IOException {
     if (!Files.exists(directory)) {
       return List.of();
@@ -45,7 +45,7 @@ public final class Disk {
     }
   }
 
-  /** Deletes a directory, if it is there, with all below it. */
+  /** Deletes a directory recursively, if it exists. */
   public static void deleteTree(Path tree) throws IOException {
     if (Files.exists(tree)) {
       try (Stream<Path> files = Files.walk(tree)) {

@@ -54,7 +54,10 @@ public final class Keys {
 
   private static final int TRANSACTION_BYTES = 1 + 4 + 8 + 8;
 
-  /** No name has one, so that what follows it does not disturb the order of names. */
+  /**
+   * Terminates a name in a key. Names never contain this byte, so the fields that follow do not
+   * affect the order of names.
+   */
   private static final byte NAME_END = 0;
 
   private Keys() {}
@@ -127,7 +130,9 @@ public final class Keys {
     return table(PARTITION, fileSystem);
   }
 
-  /** Prefixes of every table that holds rows of a file system's files, partitions aside. */
+  /**
+   * Prefixes of every table that holds rows of a file system's files, except the partition table.
+   */
   public static List<byte[]> tablesOf(int fileSystem) {
     return List.of(
         table(DENTRY, fileSystem),
@@ -150,7 +155,7 @@ public final class Keys {
         table(RECOUNT, fileSystem));
   }
 
-  /** The objects of a slice that a shared chunk of a file refers to. */
+  /** Key of the row that lists the objects of a slice that a file's shared chunk references. */
   public static byte[] sharedSlice(int fileSystem, long slice, long inode) {
     return key(SHARED_SLICE, fileSystem, slice, 8).putLong(inode).array();
   }
@@ -164,7 +169,7 @@ public final class Keys {
     return ByteBuffer.wrap(key).getLong(1 + 4 + 8);
   }
 
-  /** The log index of the last entry by which a file took objects of another. */
+  /** Key of the log index of the last entry that made a file share another file's objects. */
   public static byte[] lastSharing(int fileSystem) {
     return table(LAST_SHARING, fileSystem);
   }
@@ -173,7 +178,7 @@ public final class Keys {
     return key(FILE_LOCKS, fileSystem, inode, 0).array();
   }
 
-  /** Prefix of all files of a group that have locks. */
+  /** Prefix of the file lock rows of all files in a group. */
   public static byte[] fileLocks() {
     return new byte[] {FILE_LOCKS};
   }
@@ -182,37 +187,40 @@ public final class Keys {
     return key(QUOTA_USE, fileSystem, directory, 0).array();
   }
 
-  /** Prefix of the quotas of a file system that a group counts for. */
+  /** Prefix of a group's quota usage rows for one file system. */
   public static byte[] quotaUses(int fileSystem) {
     return table(QUOTA_USE, fileSystem);
   }
 
-  /** Says that what a directory has may count for other quotas than it should. */
+  /**
+   * Key of the marker that a directory's entries may be charged to the wrong quotas and need a
+   * recount.
+   */
   public static byte[] recount(int fileSystem, long directory) {
     return key(RECOUNT, fileSystem, directory, 0).array();
   }
 
-  /** Prefix of those of a file system. */
+  /** Prefix of the recount markers of a file system. */
   public static byte[] recounts(int fileSystem) {
     return table(RECOUNT, fileSystem);
   }
 
-  /** Stands for no row: what a move of a directory locks, one for each file system. */
+  /** Key that a directory move locks, one per file system. No row is stored under it. */
   public static byte[] renameLock(int fileSystem) {
     return table(RENAME_LOCK, fileSystem);
   }
 
   /**
-   * Garbage of an inode.
+   * Key of a garbage row of an inode.
    *
-   * @param number tells several of one inode apart: the log index of the entry that made it, or
-   *     that reserved the slice which it is
+   * @param number distinguishes the rows of one inode: the log index of the entry that created the
+   *     row or reserved its slice
    */
   public static byte[] garbage(int fileSystem, long inode, long number) {
     return key(GARBAGE, fileSystem, inode, 8).putLong(number).array();
   }
 
-  /** What tells several garbage rows of one inode apart. */
+  /** Returns the number that distinguishes the garbage rows of one inode. */
   public static long garbageNumberOf(byte[] garbageKey) {
     return ByteBuffer.wrap(garbageKey).getLong(1 + 4 + 8);
   }
@@ -233,9 +241,9 @@ public final class Keys {
   }
 
   /**
-   * A piece of the bitmap of a block group; absent when all of its bits are clear.
+   * Key of a segment of a block group's bitmap. The row is absent when all its bits are clear.
    *
-   * @param address of the piece's first block
+   * @param address the address of the segment's first block
    */
   public static byte[] bitmapSegment(int fileSystem, long address) {
     return key(BITMAP, fileSystem, address, 0).array();
@@ -269,7 +277,7 @@ public final class Keys {
         .array();
   }
 
-  /** Prefix of all reservations that a group knows. */
+  /** Prefix of all reservations in a group. */
   public static byte[] reservations() {
     return new byte[] {RESERVATION};
   }
@@ -289,9 +297,9 @@ public final class Keys {
   }
 
   /**
-   * Blocks that rest before they are used again.
+   * Key of a range of freed blocks in quarantine.
    *
-   * @param number log index of the entry that put them there
+   * @param number log index of the entry that quarantined them
    */
   public static byte[] quarantine(int fileSystem, long number, long address) {
     return key(QUARANTINE, fileSystem, number, 8).putLong(address).array();
@@ -312,17 +320,17 @@ public final class Keys {
     return ByteBuffer.wrap(key).getLong(key.length - 8);
   }
 
-  /** Says that rows of chunks which were cut off a file are still there. */
+  /** Key of the marker that a truncated file still has chunk rows to be removed. */
   public static byte[] cutFile(int fileSystem, long inode) {
     return key(CUT_FILE, fileSystem, inode, 0).array();
   }
 
-  /** Prefix of all files that a group has cut chunks off. */
+  /** Prefix of all pending truncation markers in a group. */
   public static byte[] cutFiles() {
     return new byte[] {CUT_FILE};
   }
 
-  /** Prefix of those of one file system. */
+  /** Prefix of the pending truncation markers of one file system. */
   public static byte[] cutFiles(int fileSystem) {
     return table(CUT_FILE, fileSystem);
   }
@@ -339,7 +347,7 @@ public final class Keys {
     return table(ORPHAN, fileSystem);
   }
 
-  /** Finds an inode in the trash by the last name that it had. */
+  /** Key that indexes an inode in the trash by its last name. */
   public static byte[] trashedName(int fileSystem, long parent, byte[] name, long inode) {
     return key(TRASHED_NAME, fileSystem, parent, name.length + 1 + 8)
         .put(name)
@@ -348,12 +356,12 @@ public final class Keys {
         .array();
   }
 
-  /** Prefix of what had one name of a directory. */
+  /** Prefix of the trashed inodes that had the given name in a directory. */
   public static byte[] trashedName(int fileSystem, long parent, byte[] name) {
     return key(TRASHED_NAME, fileSystem, parent, name.length + 1).put(name).put(NAME_END).array();
   }
 
-  /** Prefix of what had a name of a directory. */
+  /** Prefix of the trashed inodes that were removed from a directory. */
   public static byte[] trashedNames(int fileSystem, long parent) {
     return key(TRASHED_NAME, fileSystem, parent, 0).array();
   }
@@ -363,7 +371,7 @@ public final class Keys {
     return table(TRASHED_NAME, fileSystem);
   }
 
-  /** Finds an inode in the trash by the time since when it is there. */
+  /** Key that indexes an inode in the trash by the time it was moved there. */
   public static byte[] trashedTime(int fileSystem, long time, long inode) {
     return key(TRASHED_TIME, fileSystem, time, 8).putLong(inode).array();
   }
@@ -383,12 +391,12 @@ public final class Keys {
     return ByteBuffer.wrap(key).getLong(key.length - 8);
   }
 
-  /** The file system in a key of any table that is kept by file system. */
+  /** The file system in a key of any table that is keyed by file system. */
   public static int fileSystemOf(byte[] key) {
     return ByteBuffer.wrap(key).getInt(1);
   }
 
-  /** The inode in a key of any table that is kept by file system and inode. */
+  /** The inode in a key of any table that is keyed by file system and inode. */
   public static long inodeOf(byte[] key) {
     return ByteBuffer.wrap(key).getLong(1 + 4);
   }
@@ -416,7 +424,10 @@ public final class Keys {
     return table(SLOT, session);
   }
 
-  /** Says that a group has heard of the session's end: it is never admitted (again). */
+  /**
+   * Key of the marker that a group was notified of a session's end. The group never admits that
+   * session afterwards.
+   */
   public static byte[] expiredSession(int session) {
     return table(EXPIRED_SESSION, session);
   }
@@ -513,7 +524,9 @@ public final class Keys {
   }
 
   /**
-   * @param name ASCII
+   * Key of a cache cluster.
+   *
+   * @param name must be ASCII
    */
   public static byte[] cacheCluster(String name) {
     byte[] ascii = name.getBytes(StandardCharsets.US_ASCII);
@@ -525,9 +538,9 @@ public final class Keys {
   }
 
   /**
-   * A block group that the coordinator has given to a raft group.
+   * Key of a block group that the coordinator has assigned to a Raft group.
    *
-   * @param address of its first block
+   * @param address the address of its first block
    */
   public static byte[] assignedBlockGroup(int fileSystem, long address) {
     return key(ASSIGNED_BLOCK_GROUP, fileSystem, address, 0).array();
@@ -538,7 +551,10 @@ public final class Keys {
     return table(ASSIGNED_BLOCK_GROUP, fileSystem);
   }
 
-  /** Says that an assigned block group has more blocks than its raft group was told. */
+  /**
+   * Key of the marker that an assigned block group has grown beyond the size reported to its Raft
+   * group.
+   */
   public static byte[] grownBlockGroup(int fileSystem, long address) {
     return key(GROWN_BLOCK_GROUP, fileSystem, address, 0).array();
   }
@@ -561,7 +577,8 @@ public final class Keys {
   }
 
   /**
-   * The number in a key of a table that is kept by one number: session, server, group, file system.
+   * The number in a key of a table that is keyed by one number: session, server, group or file
+   * system.
    */
   public static int numberOf(byte[] key) {
     return ByteBuffer.wrap(key).getInt(1);
@@ -572,13 +589,17 @@ public final class Keys {
         && Arrays.equals(key, 0, prefix.length, prefix, 0, prefix.length);
   }
 
-  /** The first key behind all that begin with a prefix; every key begins with the empty one. */
+  /**
+   * Returns the exclusive upper bound of the keys that start with a prefix. The empty prefix
+   * matches every key.
+   */
   static byte[] behind(byte[] prefix) {
     if (prefix.length == 0) {
       return new byte[] {(byte) 0xff};
     }
     int last = prefix.length - 1;
-    while (prefix[last] == (byte) 0xff) { // of a negative number; the table's byte is none
+    // 0xff comes from a negative number; the table byte is never 0xff
+    while (prefix[last] == (byte) 0xff) {
       last--;
     }
     byte[] behind = Arrays.copyOf(prefix, last + 1);

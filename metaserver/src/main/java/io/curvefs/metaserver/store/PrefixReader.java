@@ -12,9 +12,9 @@ import org.rocksdb.RocksIterator;
 import org.rocksdb.Slice;
 
 /**
- * Reads the rows whose keys begin with a prefix. RocksDB is told where they end: it would go on
- * through the remains of deleted rows, of which there may be thousands, until it meets a row that
- * is there. One thread.
+ * Reads the rows whose keys start with a prefix. Sets iterator bounds, because RocksDB would
+ * otherwise step through possibly thousands of tombstones until it finds a live row. Not
+ * thread-safe.
  */
 final class PrefixReader implements AutoCloseable {
   private final Slice first;
@@ -23,7 +23,9 @@ final class PrefixReader implements AutoCloseable {
   private final RocksIterator rows;
 
   /**
-   * @param like options besides the bounds
+   * Opens an iterator over the prefix.
+   *
+   * @param like the read options to copy; the bounds are added
    */
   PrefixReader(RocksDB db, ReadOptions like, byte[] prefix) {
     first = new Slice(prefix);

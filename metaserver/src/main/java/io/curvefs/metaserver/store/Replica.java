@@ -3,19 +3,19 @@ package io.curvefs.metaserver.store;
 import io.curvefs.proto.LogEntry;
 
 /**
- * A replicated state machine: rows in, rows out.
+ * A replicated state machine that reads and updates rows.
  *
- * @param <O> what it answers
+ * @param <O> the result of applying an entry
  */
 @FunctionalInterface
 public interface Replica<O> {
   /**
-   * Applies a committed entry. Called by one thread, in log order, on every server of the group:
-   * the result may depend on the rows and the entry only.
+   * Applies a committed entry. Called by one thread, in log order, on every server of the group, so
+   * the result must depend only on the rows and the entry.
    *
-   * @param index of the entry in the log
-   * @param rows what entries before this one left; changes go here
-   * @throws IllegalStateException when an invariant is broken: the replica stops
+   * @param index the entry's log index
+   * @param rows the state after all earlier entries; receives the changes
+   * @throws IllegalStateException if an invariant is violated, which stops the replica
    */
   O apply(LogEntry entry, long index, WriteSet rows);
 }

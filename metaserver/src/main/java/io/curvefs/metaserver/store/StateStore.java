@@ -19,12 +19,13 @@ import org.rocksdb.WriteBatch;
 import org.rocksdb.WriteOptions;
 
 /**
- * The rows of one group's replica. RocksDB without its write-ahead log: the raft log is that. Rows
- * written after the last flush are lost with the process and come back from the raft log, which is
- * why the applied index travels in the same batch. Thread-safe; one writer.
+ * Stores the rows of one group's replica in RocksDB. The write-ahead log is disabled because the
+ * Raft log serves that purpose. Rows written after the last flush are lost in a crash and are
+ * replayed from the Raft log, so the applied index is written in the same batch as the rows.
+ * Thread-safe, with a single writer.
  */
 public final class StateStore implements View, AutoCloseable {
-  /** RocksDB's file that names the list of the others. */
+  /** The RocksDB file that names the current manifest. */
   private static final String CURRENT = "CURRENT";
 
   private final Path directory;
@@ -56,11 +57,11 @@ public final class StateStore implements View, AutoCloseable {
   }
 
   /**
-   * Opens the store in a directory, creating it when absent. What a restore that was interrupted
-   * has left there is removed.
+   * Opens the store in a directory, creating it if absent. Removes the leftovers of an interrupted
+   * restore.
    *
-   * @param onDamage told why rows cannot be read, each time; must not wait for the store
-   * @throws IOException when another process has it open, or it is damaged
+   * @param onDamage called with the reason each time a read fails; must not block on the store
+   * @throws IOException if another process has the store open, or it is damaged
    */
   public static StateStore open(Path directory, StoreResources resources, Consumer<String> onDamage)
       throws IOException {
@@ -110,7 +111,9 @@ public final class StateStore implements View, AutoCloseable {
     }
   }
 
-  /** The rows for the one who writes them: what it has read is found again without RocksDB. */
+  /**
+   * Returns the view for the store's writer, which adds the rows that it reads to the row cache.
+   */
   public View ofWriter() {
     return new View() {
       @Override
@@ -161,11 +164,11 @@ public final class StateStore implements View, AutoCloseable {
   }
 
   /**
-   * The rows as they are now, while others go on writing. To be closed soon: it keeps old rows on
-   * the disk.
+   * Takes a snapshot of the rows without blocking writes. Close it promptly, because it keeps old
+   * rows on disk.
    *
-   * @throws IllegalStateException when the store is closed; reading it after the store was closed
-   *     or restored throws it too
+   * @throws IllegalStateException if the store is closed; reading the snapshot also throws it once
+   *     the store is closed or restored
    */
   public FrozenRows freeze() {
     replacing.readLock().lock();
@@ -176,7 +179,7 @@ public final class StateStore implements View, AutoCloseable {
     }
   }
 
-  /** All rows of one moment. Thread-safe. */
+  /** A point-in-time snapshot of all rows. Thread-safe. */
   public final class FrozenRows implements View, AutoCloseable {
     private final RocksDB frozen;
     private final Snapshot snapshot;
@@ -246,15 +249,15 @@ public final class StateStore implements View, AutoCloseable {
   }
 
   /**
-   * What the rows take.
+   * Size statistics of a store.
    *
-   * @param fileBytes of table files in use
-   * @param memoryBytes of rows that are not flushed
-   * @param rows about how many there are
+   * @param fileBytes the size of the live SST files
+   * @param memoryBytes the size of the unflushed rows
+   * @param rows the estimated number of rows
    */
   public record Figures(long fileBytes, long memoryBytes, long rows) {}
 
-  /** What the rows take now, by RocksDB's own account. */
+  /** Returns the current size statistics, as reported by RocksDB. */
   public Figures figures() {
     replacing.readLock().lock();
     try {
@@ -270,9 +273,9 @@ public final class StateStore implements View, AutoCloseable {
     }
   }
 
-  /** Writes all changes at once. Nobody may change the set, nor what is in it, afterwards. */
+  /** Writes all changes atomically. Neither the set nor its contents may be modified afterwards. */
   public void write(WriteSet changes) {
-    // In this order: who has read one new row must not find an old one.
+    // Invalidate first: a reader that has seen one new row must not find an old one in the cache.
     changes.forEach((key, value) -> recent.remove(this, key), key -> recent.remove(this, key));
     writeThrough(changes);
     changes.forEach(
@@ -291,12 +294,12 @@ public final class StateStore implements View, AutoCloseable {
     }
   }
 
-  /** Has what was written so far brought to the disk in the background. */
+  /** Starts a background flush of all writes so far. */
   public void flushSoon() {
     flush(false);
   }
 
-  /** Returns when all that was written is on the disk. */
+  /** Flushes all writes to disk and waits for completion. */
   public void flush() {
     flush(true);
   }
@@ -331,9 +334,9 @@ public final class StateStore implements View, AutoCloseable {
   }
 
   /**
-   * Throws every row away and takes those of a checkpoint instead. When it fails, or the process
-   * dies meanwhile, the store is empty when it is opened next: CURRENT, without which there is no
-   * store, goes first and comes last.
+   * Replaces all rows with those of a checkpoint. After a failure or a crash during the restore,
+   * the store is empty at the next open: CURRENT, without which RocksDB sees no store, is deleted
+   * first and written last.
    */
   public void restore(Path checkpoint) throws IOException {
     replacing.writeLock().lock();
@@ -359,7 +362,10 @@ public final class StateStore implements View, AutoCloseable {
     }
   }
 
-  /** Table files never change and may be shared; the others are written to when opened. */
+  /**
+   * Hard-links SST files, which are immutable. Copies the other files, because opening the store
+   * modifies them.
+   */
   private static void take(Path file, Path target) throws IOException {
     if (file.toString().endsWith(".sst")) {
       Files.createLink(target, file);

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.store;
 import java.io.Serial;
 import java.nio.file.Path;
 
-/** The disk under a store failed, or its files are damaged. The replica must stop, not go on. */
+/** Thrown when a store's disk fails or its files are damaged. The replica must stop. */
 public final class StoreFailedException extends RuntimeException {
   @Serial private static final long serialVersionUID = 1;
 

@@ -15,13 +15,15 @@ import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
 import org.rocksdb.WriteBufferManager;
 
-/** Memory that all stores of a process share. Thread-safe. Close after every store. */
+/**
+ * Memory shared by all stores of a process. Thread-safe. Close it only after all stores are closed.
+ */
 public final class StoreResources implements AutoCloseable {
   private static final int BLOCK_BYTES = 16 << 10;
   private static final int BLOOM_BITS_PER_KEY = 10;
   private static final int BACKGROUND_JOBS = 2;
 
-  /** Of RocksDB's own log, of each store. */
+  /** Number of RocksDB info log files kept per store. */
   public static final int LOG_FILES_KEPT = 2;
 
   public static final long LOG_FILE_BYTES_MAX = 16L << 20;
@@ -36,8 +38,10 @@ public final class StoreResources implements AutoCloseable {
   private final BloomFilter bloomFilter = new BloomFilter(BLOOM_BITS_PER_KEY);
 
   /**
-   * @param blockCacheBytes for blocks read from disk, of all stores together
-   * @param writeBufferBytes for rows not yet flushed, of all stores together
+   * Creates the shared caches.
+   *
+   * @param blockCacheBytes the limit for blocks read from disk, across all stores
+   * @param writeBufferBytes the limit for unflushed rows, across all stores
    */
   public StoreResources(long blockCacheBytes, long writeBufferBytes) {
     blockCache = new LRUCache(blockCacheBytes);
@@ -45,8 +49,8 @@ public final class StoreResources implements AutoCloseable {
   }
 
   /**
-   * RocksDB unpacks its library for each process, 16 MiB, and deletes it at the end; a killed
-   * process would leave it behind. Once loaded it needs no name.
+   * Loads the native library and deletes its file immediately. RocksDB unpacks the library (16 MiB)
+   * for each process and deletes it only on exit, so a killed process would leak the file.
    */
   private static void loadLibrary() {
     try {
@@ -63,7 +67,7 @@ public final class StoreResources implements AutoCloseable {
               + ": free up space there, or set CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR",
           e);
     }
-    RocksDB.loadLibrary(); // finds it loaded
+    RocksDB.loadLibrary(); // finds the library already loaded
   }
 
   Options options() {
@@ -87,7 +91,9 @@ public final class StoreResources implements AutoCloseable {
     return recentRows;
   }
 
-  /** Bytes of blocks in memory, and of unflushed rows, which are charged to them. */
+  /**
+   * Returns the block cache's usage in bytes, including the unflushed rows that are charged to it.
+   */
   public long blockCacheBytes() {
     return blockCache.getUsage();
   }

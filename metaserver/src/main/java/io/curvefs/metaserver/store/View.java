@@ -18,17 +18,19 @@ public interface View {
   }
 
   /**
-   * Rows whose keys begin with a prefix, in order.
+   * Returns the rows whose keys start with a prefix, in key order.
    *
-   * @param after only rows behind this key; null: from the first
-   * @param limit most rows to return
+   * @param after the exclusive start key; null to start at the first row
+   * @param limit the maximum number of rows
    */
   List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit);
 
-  /** The row with the greatest key before this one, of those that begin with a prefix; or null. */
+  /**
+   * Returns the row with the greatest key below the given key among those with the prefix, or null.
+   */
   @Nullable Row lower(byte[] prefix, byte[] key);
 
-  /** Reads a stored value; one that cannot be read stops the replica. */
+  /** Parses a stored value. A corrupt value stops the replica. */
   static <T extends MessageLite> T parse(byte[] bytes, Parser<T> parser) {
     try {
       return parser.parseFrom(bytes);

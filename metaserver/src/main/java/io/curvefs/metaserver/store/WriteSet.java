@@ -11,13 +11,13 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Changes that are not in the store yet, readable as if they were. One thread. A failed step is
- * undone by {@link #rollback} to where {@link #mark} was called.
+ * An overlay of changes that are not in the store yet; reads see them. Not thread-safe. {@link
+ * #rollback} undoes a failed step back to the last {@link #mark}.
  */
 public final class WriteSet implements View {
   private static final Comparator<byte[]> UNSIGNED = Arrays::compareUnsigned;
 
-  /** Stands for no value; told by identity. */
+  /** Tombstone for a deleted row; compared by identity. */
   private static final byte[] DELETED = new byte[0];
 
   private final View below;
@@ -25,7 +25,7 @@ public final class WriteSet implements View {
   /** The new value of each changed key. */
   private final NavigableMap<byte[], byte[]> changes = new TreeMap<>(UNSIGNED);
 
-  /** What {@link #changes} held before each change since the mark; null: nothing. */
+  /** The value in {@link #changes} before each change since the mark; null if there was none. */
   private final List<Undo> undo = new ArrayList<>();
 
   @SuppressWarnings("ArrayRecordComponent") // never compared
@@ -50,7 +50,7 @@ public final class WriteSet implements View {
     if (changed.isEmpty()) {
       return below.scan(prefix, after, limit);
     }
-    // Deletions hide rows below, so ask for as many more.
+    // Deletions hide stored rows, so fetch one extra row per change.
     List<Row> stored = below.scan(prefix, after, limit + changed.size());
     NavigableMap<byte[], byte[]> merged = new TreeMap<>(UNSIGNED);
     for (Row row : stored) {
@@ -82,7 +82,8 @@ public final class WriteSet implements View {
   public @Nullable Row lower(byte[] prefix, byte[] key) {
     Row stored = below.lower(prefix, key);
     Map.Entry<byte[], byte[]> change = changes.lowerEntry(key);
-    // Both downwards at once: no deleted row below the answer is looked at.
+    // Step backwards through the changes and the stored rows together, so that no deleted row below
+    // the result is visited.
     while (change != null && Keys.startsWith(change.getKey(), prefix)) {
       int order = stored == null ? 1 : UNSIGNED.compare(change.getKey(), stored.key());
       if (order < 0) {
@@ -124,7 +125,7 @@ public final class WriteSet implements View {
     undo.add(new Undo(key, changes.put(key, DELETED)));
   }
 
-  /** Everything up to here stays, whatever is rolled back later. */
+  /** Sets a savepoint: later rollbacks keep all changes made so far. */
   public void mark() {
     undo.clear();
   }
@@ -153,12 +154,12 @@ public final class WriteSet implements View {
     }
   }
 
-  /** Is told of a new value. */
+  /** Receives a row's new value. */
   public interface Put<E extends Exception> {
     void accept(byte[] key, byte[] value) throws E;
   }
 
-  /** Is told of a row that goes. */
+  /** Receives the key of a deleted row. */
   public interface Delete<E extends Exception> {
     void accept(byte[] key) throws E;
   }

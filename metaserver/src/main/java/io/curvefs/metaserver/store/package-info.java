@@ -1,6 +1,6 @@
 /**
- * Rows in RocksDB: the key layout, a replica's store, and the overlay an entry writes into. Knows
- * no meaning of a row and no raft.
+ * Row storage in RocksDB: the key layout, a replica's store, and the overlay that a log entry
+ * writes into. Does not interpret rows or depend on Raft.
  */
 @NullMarked
 package io.curvefs.metaserver.store;

@@ -26,26 +26,29 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps what a raft group holds and what the coordinator has given to it the same, and gives back
- * what is not needed: first the group drops a block group, then the coordinator hears of it. Who
- * dies in between leaves one that is given but not held; the next leader takes it again, under a
- * new number, so that what the dead one has sent finds it no more. Never blocks. Called by one
- * thread.
+ * Reconciles the block groups that a Raft group holds with those that the coordinator has assigned
+ * to it, and releases unneeded ones. The group first drops a block group and then notifies the
+ * coordinator. A crash in between leaves a block group that is assigned but not held. The next
+ * leader has it reassigned under a new assignment number, so that a delayed release from the old
+ * leader no longer matches. Never blocks. Called by one thread.
  */
 public final class BlockGroupKeeper {
   private static final Logger log = LoggerFactory.getLogger(BlockGroupKeeper.class);
 
-  /** Block groups in one request. */
+  /** Maximum number of block groups per request. */
   private static final int GROUPS_MAX = 1000;
 
-  /** So many free blocks stay when empty block groups go: more than is asked for ahead of need. */
+  /**
+   * Number of free blocks kept when empty block groups are released. Exceeds the amount that is
+   * requested in advance.
+   */
   static final int FREE_BLOCKS_KEPT = VolumeLayout.GROUP_BLOCKS;
 
   private final BlockGroupSource source;
 
   private record Line(GroupId group, Pool pool) {}
 
-  /** Block groups that were empty in the last round already. */
+  /** Block groups that were already empty in the previous round. */
   private final Map<Line, Set<Long>> emptyBefore = new HashMap<>();
 
   public BlockGroupKeeper(BlockGroupSource source) {
@@ -53,7 +56,8 @@ public final class BlockGroupKeeper {
   }
 
   /**
-   * Holds what the coordinator has given to the group and the group does not know, or not as large.
+   * Adopts the block groups that the coordinator has assigned to the group but that the group does
+   * not hold, or holds with a smaller size.
    */
   public CompletableFuture<@Nullable Void> reconcile(
       DataGroup group, Leadership leadership, int fileSystem) {
@@ -72,7 +76,8 @@ public final class BlockGroupKeeper {
     Map<String, List<Long>> unknown = new HashMap<>();
     for (BlockGroup one : given) {
       HeldBlockGroup held = space.heldBlockGroup(one.getAddress());
-      // One that has grown may be on its way back: it needs a new number as well.
+      // A release of a grown block group may be in flight, so it also needs a new assignment
+      // number.
       if (held == null || held.getBlocks() < one.getBlocks()) {
         List<Long> some = unknown.computeIfAbsent(one.getPoolSet(), poolSet -> new ArrayList<>());
         if (some.size() < GROUPS_MAX) {
@@ -99,8 +104,8 @@ public final class BlockGroupKeeper {
   }
 
   /**
-   * Gives back block groups that are empty, and were so when this was called last; some free blocks
-   * stay.
+   * Releases the block groups that are empty now and were empty at the previous call, keeping a
+   * reserve of free blocks.
    */
   public CompletableFuture<@Nullable Void> giveBack(
       DataGroup group, Leadership leadership, int fileSystem) {

@@ -9,16 +9,16 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The coordinator, who gives out block groups. Concurrent: yes. Never blocks. A request may arrive
- * twice, and late. Fails with a refusal when there is no answer within some seconds; whether it was
- * carried out is open then.
+ * Requests block groups from the coordinator. Thread-safe. Never blocks. A request may be
+ * duplicated or delayed. Fails with an error code if no response arrives within a few seconds; the
+ * outcome of the request is then unknown.
  */
 public interface BlockGroupSource {
-  /** Those that were given; none: nothing is left. */
+  /** Returns the newly assigned block groups; empty if none is left. */
   CompletableFuture<List<BlockGroup>> assign(AssignBlockGroups assign);
 
   CompletableFuture<@Nullable Void> release(ReleaseBlockGroups release);
 
-  /** All that are given to one raft group. */
+  /** Lists all block groups assigned to one Raft group. */
   CompletableFuture<List<BlockGroup>> list(ListBlockGroupsRequest list);
 }

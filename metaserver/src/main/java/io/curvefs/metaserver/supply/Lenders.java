@@ -10,17 +10,21 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The other raft groups of a file system, which have free blocks when the coordinator has no block
- * group left. Concurrent: yes. Never blocks. A request may arrive twice, and late. Fails with a
- * refusal when there is no answer within some seconds; whether it was carried out is open then.
+ * Sends loan requests to the other Raft groups of a file system, which may have free blocks when
+ * the coordinator has no block group left. Thread-safe. Never blocks. A request may be duplicated
+ * or delayed. Fails with an error code if no response arrives within a few seconds; the outcome of
+ * the request is then unknown.
  */
 public interface Lenders {
-  /** All raft groups of the file system but one, in an order of its own. */
+  /**
+   * Returns all Raft groups of the file system except the borrower, in an order specific to that
+   * borrower.
+   */
   List<GroupId> others(int fileSystem, GroupId borrower);
 
   CompletableFuture<Loan> lend(GroupId lender, AskLoan ask);
 
-  /** All that is lent to the borrower, under a new number. */
+  /** Returns all blocks lent to the borrower, under a new loan number. */
   CompletableFuture<Loan> renew(GroupId lender, RenewLoans renew);
 
   CompletableFuture<@Nullable Void> end(GroupId lender, EndLoans end);

@@ -24,11 +24,11 @@ import java.util.concurrent.Executor;
 import java.util.stream.LongStream;
 
 /**
- * The lender's side of {@link Loans}: what the leader of a raft group does when another asks for
- * free blocks. Never blocks. Thread-safe.
+ * The lender's side of {@link Loans}: runs on a Raft group's leader and handles other groups'
+ * requests for free blocks. Never blocks. Thread-safe.
  */
 public final class Lending {
-  /** Of one loan: some 12 bytes each in the entry. */
+  /** Maximum number of ranges per loan. Each takes about 12 bytes in the log entry. */
   static final int RANGES_MAX = 4096;
 
   /** 2 GiB. */
@@ -37,22 +37,23 @@ public final class Lending {
   private Lending() {}
 
   /**
-   * Lends what is asked for, or half of what is free here if that is more.
+   * Lends the requested number of blocks, or half of the free blocks if that is more.
    *
-   * @param readers run reads of many rows
+   * @param readers the executor for large row scans
    */
   public static CompletableFuture<Loan> lend(
       DataGroup group, Leadership leadership, AskLoan ask, Executor readers) {
     Pool pool = new Pool(ask.getFileSystem(), ask.getPoolSet(), VolumeSet.of(ask.getVolumesList()));
     FreeSpace space = leadership.space();
-    // Who asks has heard that the coordinator has nothing left: spare blocks are needed here too.
+    // A loan request implies that the coordinator has no block group left, so spare blocks are
+    // needed in this group too.
     space.setExhausted(pool, true);
     int half = (int) Math.min(BLOCKS_MAX, space.free(pool) / 2);
     List<BlockRange> ranges =
         space.takeToLend(
             pool, Math.max(half, Math.min(BLOCKS_MAX, Math.max(1, ask.getBlocks()))), RANGES_MAX);
     if (ranges.isEmpty()) {
-      // Nothing is free either where the term is over.
+      // Allocation also returns nothing once the term has ended, so confirm leadership.
       return group
           .barrier(leadership)
           .thenApplyAsync(
@@ -82,7 +83,7 @@ public final class Lending {
       return Loan.Prospect.COMES_BACK;
     }
     if (leadership.space().free(pool) > 0) {
-      return Loan.Prospect.COMES_BACK; // came free since the answer was looked for
+      return Loan.Prospect.COMES_BACK; // blocks were freed after the allocation attempt
     }
     try (StateStore.FrozenRows now = group.raft().freezeRows()) {
       RestingSpace resting = new RestingSpace(now, leadership.opens(), pool);
@@ -125,7 +126,7 @@ public final class Lending {
     return loan.build();
   }
 
-  /** Tells a borrower what it was lent; gives all of it a new number if that is wanted. */
+  /** Lists the blocks lent to a borrower and, if requested, gives them all a new loan number. */
   public static CompletableFuture<Loan> renew(
       DataGroup group, Leadership leadership, RenewLoans renew) {
     int fileSystem = renew.getFileSystem();

@@ -38,26 +38,30 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Blocks that raft groups lend each other, so that a volume is full only when no block of it is
- * free. The lender sets them aside, then the borrower holds them; to return them, first the
- * borrower drops them, then the lender frees them. A block is never both's. Who dies in between
- * leaves blocks that are lent but not borrowed: {@link #reconcile} returns those.
+ * Borrows free blocks from other Raft groups, so that a volume is full only when none of its blocks
+ * is free. The lender first sets the blocks aside, and then the borrower records them. To return
+ * them, the borrower first drops them, and then the lender frees them. A block therefore never
+ * belongs to both. A crash between the steps leaves blocks that are lent but not borrowed; {@link
+ * #reconcile} returns those.
  *
- * <p>A late copy of a message does no harm: one that asks for a loan makes another one, which is
- * returned; one that ends loans ends none that was made, or renewed, after it was sent. What a
- * borrower does for one file system is done one after the other, because a loan that is on its way
- * looks like one that was lost. Never blocks. Thread-safe.
+ * <p>Delayed duplicate messages are harmless: a duplicate loan request creates another loan, which
+ * is returned, and a duplicate request to end loans does not affect loans made or renewed after it
+ * was sent. A borrower's operations on one file system are serialized, because a loan in flight is
+ * indistinguishable from a lost one. Never blocks. Thread-safe.
  */
 public final class Loans {
   private static final Logger log = LoggerFactory.getLogger(Loans.class);
 
-  /** Rounds through all lenders while some say that borrowed blocks are coming back to others. */
+  /**
+   * Maximum number of rounds over all lenders while some report that borrowed blocks are being
+   * returned.
+   */
   private static final int ROUNDS_MAX = 10;
 
-  /** Before the next round: those that return blocks do so within a second. */
+  /** Delay before the next round. Borrowers return blocks within a second. */
   private static final Duration PAUSE = Duration.ofMillis(300);
 
-  /** How long it is believed that blocks come free only later. */
+  /** How long the result that blocks will be freed soon is cached. */
   private static final Duration BELIEVED = Duration.ofMillis(500);
 
   private final Lenders lenders;
@@ -67,18 +71,20 @@ public final class Loans {
 
   private record Line(GroupId group, int fileSystem) {}
 
-  /** What became of the wish for more blocks. */
+  /** The result of an attempt to borrow blocks. */
   public enum Supplied {
-    /** Some have come. */
+    /** Some blocks are now available. */
     SOME,
-    /** There are none, but some that rest elsewhere come free soon. */
+    /**
+     * No blocks are available, but some that are quarantined in other groups will be freed soon.
+     */
     SOON,
-    /** There are none but those of removed files that somebody has open. */
+    /** The only reclaimable blocks belong to deleted files that are still open. */
     HELD_OPEN,
     NONE
   }
 
-  /** What lenders say, the better the later. */
+  /** The responses of lenders, ordered from worst to best. */
   private enum Answer {
     NOTHING,
     HELD_OPEN,
@@ -101,7 +107,9 @@ public final class Loans {
   }
 
   /**
-   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
+   * Creates a borrower that uses the given lenders.
+   *
+   * @param nanoTime the monotonic clock; {@link System#nanoTime} except in tests
    */
   public Loans(Lenders lenders, LongSupplier nanoTime) {
     this(lenders, nanoTime, PAUSE);
@@ -114,16 +122,20 @@ public final class Loans {
   }
 
   /**
-   * Borrows blocks of other raft groups, because somebody waits for them.
+   * Borrows blocks from other Raft groups for a waiting request.
    *
-   * @return fails when nobody lends any, and a raft group that might have some cannot be asked now
+   * @return a future that fails if no group lends blocks and a group that might have some is
+   *     unreachable
    */
   public CompletableFuture<Supplied> borrow(
       DataGroup group, Leadership leadership, Pool pool, int blocks) {
     return borrower(group, leadership, pool.fileSystem()).borrow(pool, blocks);
   }
 
-  /** Returns borrowed blocks that are free, where others want them or here are enough. */
+  /**
+   * Returns free borrowed blocks to their lenders if another group needs them or this group has
+   * enough of its own.
+   */
   public CompletableFuture<@Nullable Void> giveBack(
       DataGroup group, Leadership leadership, int fileSystem) {
     FreeSpace space = leadership.space();
@@ -139,7 +151,7 @@ public final class Loans {
     return allOf(all);
   }
 
-  /** Returns what is lent to the raft group and not in its rows. */
+  /** Gives back blocks that are lent to the Raft group but not recorded in its rows. */
   public CompletableFuture<@Nullable Void> reconcile(
       DataGroup group, Leadership leadership, int fileSystem) {
     return borrower(group, leadership, fileSystem).reconcile();
@@ -162,22 +174,22 @@ public final class Loans {
     return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new)).thenApply(done -> null);
   }
 
-  /** One raft group for one file system, in one term. */
+  /** The borrowing state of one Raft group for one file system, in one term. */
   private final class Borrower {
     private final DataGroup group;
     private final Leadership leadership;
     private final int fileSystem;
     private final SpaceRows rows;
 
-    /** Ends when all that was begun has ended. */
+    /** Completes when all operations queued so far have completed. */
     @GuardedBy("this")
     private CompletableFuture<?> last = nothing();
 
-    /** The latest question about each pool. */
+    /** The latest borrow attempt for each pool. */
     @GuardedBy("this")
     private final Map<Pool, Borrowing> borrowing = new HashMap<>();
 
-    /** The highest number of a loan that each lender has told of. */
+    /** The highest loan number that each lender has reported. */
     private final Map<Integer, Long> numbers = new ConcurrentHashMap<>();
 
     Borrower(DataGroup group, Leadership leadership, int fileSystem) {
@@ -187,7 +199,7 @@ public final class Loans {
       this.rows = new SpaceRows(group.rows(), fileSystem);
     }
 
-    /** Runs after all that was begun before, however that ends. */
+    /** Runs a step after all previously queued steps, whether they succeed or fail. */
     private synchronized <T> CompletableFuture<T> inTurn(Supplier<CompletableFuture<T>> step) {
       CompletableFuture<T> next =
           last.handle((done, failure) -> null).thenCompose(before -> step.get());
@@ -197,7 +209,10 @@ public final class Loans {
 
     // ---- borrowing ----
 
-    /** Nobody hears that all is full from an answer that may be older than what was freed last. */
+    /**
+     * Never reports a full pool based on an attempt that started before this call, because blocks
+     * may have been freed since.
+     */
     synchronized CompletableFuture<Supplied> borrow(Pool pool, int blocks) {
       Borrowing known = borrowing.get(pool);
       if (known == null || !known.isBelieved()) {
@@ -222,7 +237,7 @@ public final class Loans {
       return begun;
     }
 
-    /** A question to all lenders, and when it was answered. */
+    /** A loan request to all lenders, and the time at which it completed. */
     private final class Borrowing {
       final CompletableFuture<Supplied> result;
       private volatile long answeredAt;
@@ -246,10 +261,11 @@ public final class Loans {
                   switch (best) {
                     case CAME -> CompletableFuture.completedFuture(Supplied.SOME);
                     case NOTHING, HELD_OPEN, RESERVED, IN_TRASH -> {
-                      if (leadership.space().free(pool) >= blocks) { // came free meanwhile
+                      if (leadership.space().free(pool) >= blocks) { // freed in the meantime
                         yield CompletableFuture.completedFuture(Supplied.SOME);
                       }
-                      // What came back to somebody may have been lent by this very group.
+                      // The blocks that were being returned may have been lent by this group
+                      // itself.
                       yield round > 1
                           ? CompletableFuture.completedFuture(Supplied.SOON)
                           : takeOfTrash(pool, blocks, best);
@@ -276,11 +292,12 @@ public final class Loans {
     }
 
     /**
-     * Nobody has a free block, and with others none of deleted data comes free soon: the oldest in
-     * the trash goes, here and there, unless blocks rest here. What clients have reserved does not
-     * save it: those who write always have some.
+     * Handles the case that no group has a free block and no other group will soon free blocks of
+     * deleted data. Purges the oldest trash in this and the other groups, unless this group has
+     * blocks that will be freed soon. Client reservations do not prevent the purge, because active
+     * writers always hold some.
      *
-     * @param others what they have said
+     * @param others the best response of the other groups
      */
     private CompletableFuture<Supplied> takeOfTrash(Pool pool, int blocks, Answer others) {
       boolean isHere;
@@ -311,11 +328,12 @@ public final class Loans {
     }
 
     /**
-     * Asks one lender after the other until one lends something. Who does not answer holds up
-     * nobody that another can help; but then it is not known either that there is nothing.
+     * Tries the lenders in sequence until one lends blocks. An unresponsive lender does not fail a
+     * request that another lender can satisfy, but it prevents the conclusion that no space is
+     * left.
      *
-     * @param best what the others have said
-     * @param silent why one of them has not; null: all have
+     * @param best the best response so far
+     * @param silent the failure of a lender that did not respond; null if all responded
      */
     private CompletableFuture<Answer> ask(
         AskLoan ask, List<GroupId> all, int next, Answer best, @Nullable Throwable silent) {
@@ -380,7 +398,7 @@ public final class Loans {
           byLender.computeIfAbsent(held.getLender(), lender -> new ArrayList<>()).add(range);
         }
       }
-      // Before the rows of what is returned go: they know the numbers.
+      // Record the loan numbers first: they are stored in the rows that the return deletes.
       byLender.keySet().forEach(lender -> heardOf(lender, lastNumber(lender)));
       ReturnBorrowed.Builder back = ReturnBorrowed.newBuilder().setFileSystem(fileSystem);
       free.forEach(range -> back.addRanges(BlockRanges.message(range)));
@@ -397,7 +415,7 @@ public final class Loans {
               });
     }
 
-    /** The highest number of a loan that is in the rows. */
+    /** Returns the highest loan number of a lender that is recorded in the rows. */
     private long lastNumber(int lender) {
       return rows.heldBlockGroups().stream()
           .filter(held -> held.group().getLender() == lender)
@@ -421,11 +439,11 @@ public final class Loans {
       return lenders.end(new GroupId(lender), end.build());
     }
 
-    // ---- what got lost ----
+    // ---- lost loans ----
 
     /**
-     * Looks even if nothing was borrowed since the last time: a former leader may have asked for a
-     * loan late.
+     * Checks even if nothing was borrowed since the last run, because a former leader's loan
+     * request may have arrived late.
      */
     CompletableFuture<@Nullable Void> reconcile() {
       return inTurn(
@@ -446,7 +464,8 @@ public final class Loans {
                     : lenders
                         .renew(lender, renew.build())
                         .thenCompose(
-                            // Whoever leads after us may have borrowed what our rows do not say.
+                            // A later leader may have borrowed blocks that our rows do not show, so
+                            // confirm leadership.
                             renewed ->
                                 group
                                     .barrier(leadership)
@@ -468,7 +487,7 @@ public final class Loans {
       return end(lender.value(), lost);
     }
 
-    /** What is lent and not in the rows. */
+    /** Returns the ranges that are lent but not recorded in the rows. */
     private List<BlockRange> lost(GroupId lender, Loan lent) {
       return BlockRanges.of(lent.getRangesList()).stream()
           .flatMap(range -> rows.notBorrowed(lender.value(), range).stream())

@@ -17,11 +17,11 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Whether blocks of a raft group come free soon that help who needs some of a pool. It is full only
- * when there are none of any kind, in no group.
+ * Reports whether a Raft group will soon free blocks of a pool. A pool is full only when no group
+ * has reclaimable blocks of any kind.
  */
 public final class RestingSpace {
-  /** Of those that are looked at: this is asked while the volumes are full. */
+  /** Limits the scan, because it runs while the volumes are full. */
   private static final int FILES_MAX = 1000;
 
   private static final int PREPARED_MAX = 1000;
@@ -36,11 +36,16 @@ public final class RestingSpace {
 
   private final BlockSearch blocks;
 
-  /** What other questions have cost must not make it look as if the trash could help. */
+  /**
+   * Has its own search budget, so that the cost of other queries cannot cause a false positive for
+   * the trash.
+   */
   private final BlockSearch blocksInTrash;
 
   /**
-   * @param rows of one moment: on its way to be free a block goes from table to table
+   * Creates a view of one pool.
+   *
+   * @param rows a snapshot, because a block moves from table to table while it is being freed
    */
   public RestingSpace(View rows, OpenTable opens, Pool pool) {
     this.rows = rows;
@@ -62,8 +67,8 @@ public final class RestingSpace {
   }
 
   /**
-   * Whether so many are free in the rows. Who deals them out hears of it a moment later, and those
-   * of a block group that is going back can be had again.
+   * Whether the rows show at least this many free blocks. The allocator learns of freed blocks
+   * slightly later, and a block group that is being released can be reassigned.
    */
   public boolean hasFree(int blocks) {
     return held.stream()
@@ -72,7 +77,7 @@ public final class RestingSpace {
         >= blocks;
   }
 
-  /** Whether some of deleted data do. */
+  /** Whether blocks of deleted data will be freed soon. */
   public boolean isThere() {
     return held.stream().anyMatch(one -> one.group().getQuarantined() > 0)
         || mayHaveSome(Keys.garbage(pool.fileSystem()))
@@ -81,7 +86,10 @@ public final class RestingSpace {
         || isOrphanEnding();
   }
 
-  /** Whether some of these files have blocks of the pool; or there are too many to know. */
+  /**
+   * Whether any of these files has blocks in the pool. Also true if there are too many files to
+   * check.
+   */
   private boolean mayHaveSome(byte[] files) {
     List<View.Row> some = rows.scan(files, null, FILES_MAX);
     return some.size() == FILES_MAX
@@ -89,8 +97,8 @@ public final class RestingSpace {
   }
 
   /**
-   * Whether a file here may have lost its last name in another raft group: whoever removed it has
-   * been answered already.
+   * Whether a prepared transaction may remove the last link of a file in this group. The client may
+   * already have received the response from the other Raft group.
    */
   private boolean isRemovalPrepared() {
     return rows.scan(Keys.prepared(), null, PREPARED_MAX).stream()
@@ -101,14 +109,14 @@ public final class RestingSpace {
         .anyMatch(effect -> blocks.mayFind(new InodeId(effect.getChangeLinks().getInode())));
   }
 
-  /** Whether clients have reserved some: they give back what they do not need. */
+  /** Whether clients have reserved blocks. Clients return the blocks that they do not need. */
   public boolean isReserved() {
     return held.stream().anyMatch(one -> one.ofSessions() > 0);
   }
 
   /**
-   * Whether files in the trash of this raft group have some. They stay there until {@link
-   * io.curvefs.metaserver.space.FreeSpace#wantOfTrash}.
+   * Whether files in this Raft group's trash have blocks in the pool. They stay in the trash until
+   * {@link io.curvefs.metaserver.space.FreeSpace#wantOfTrash} is called.
    */
   boolean isInTrash() {
     TrashRows trash = new TrashRows(rows, pool.fileSystem());
@@ -121,8 +129,8 @@ public final class RestingSpace {
   }
 
   /**
-   * Whether some file without a name is held open by nobody, as far as is known: soon after the
-   * leader has changed it may turn out to be, and who writes asks again.
+   * Whether an orphan with blocks in the pool is not known to be open. Shortly after a leader
+   * change it may turn out to be open; the writer then retries.
    */
   private boolean isOrphanEnding() {
     return orphans()
@@ -130,7 +138,7 @@ public final class RestingSpace {
         .anyMatch(blocks::mayFind);
   }
 
-  /** Whether there are files without a name: their blocks come free when nobody has them open. */
+  /** Whether orphans have blocks in the pool. Those are freed once no client has the file open. */
   public boolean isHeldOpen() {
     return orphans().anyMatch(blocks::mayFind);
   }

@@ -23,23 +23,26 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Gets block groups for the raft groups that this server leads: when somebody needs blocks and
- * there are none, and before that when few are left. One question at a time for each group and
- * pool; who comes meanwhile waits for the same answer. Never blocks. Thread-safe.
+ * Acquires block groups for the Raft groups that this server leads: on demand when no blocks are
+ * free, and in advance when few are left. At most one request per group and pool is in flight;
+ * concurrent callers share its response. Never blocks. Thread-safe.
  */
 public final class SpaceSupply {
   private static final Logger log = LoggerFactory.getLogger(SpaceSupply.class);
 
-  /** So many free blocks (64 MiB) are to be there before somebody asks for them. */
+  /** Low watermark of free blocks (64 MiB), below which block groups are requested in advance. */
   private static final int FREE_BLOCKS_MIN = VolumeLayout.GROUP_BLOCKS / 2;
 
-  /** Block groups of one question that is asked ahead of need. */
+  /** Maximum number of block groups that one request acquires in advance. */
   private static final int GROUPS_MAX = 16;
 
-  /** Who asks again so soon uses much and gets twice as many. */
+  /**
+   * A request within this time of the previous response indicates high demand and doubles the
+   * number of block groups requested.
+   */
   private static final Duration SOON = Duration.ofSeconds(2);
 
-  /** How long it is believed that nothing is left. */
+  /** How long the response that no block group is left is cached. */
   private static final Duration NOTHING_LEFT = Duration.ofMillis(500);
 
   private final BlockGroupSource source;
@@ -50,8 +53,10 @@ public final class SpaceSupply {
   private record Line(GroupId group, Pool pool) {}
 
   /**
-   * @param loans has blocks when the coordinator has no block group left
-   * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
+   * Creates the acquirer.
+   *
+   * @param loans supplies blocks when the coordinator has no block group left
+   * @param nanoTime the monotonic clock; {@link System#nanoTime} except in tests
    */
   public SpaceSupply(BlockGroupSource source, Loans loans, LongSupplier nanoTime) {
     this.source = source;
@@ -60,9 +65,9 @@ public final class SpaceSupply {
   }
 
   /**
-   * Gets block groups, or blocks of other raft groups, because somebody waits for them.
+   * Acquires block groups, or borrows blocks from other Raft groups, for a waiting request.
    *
-   * @param blocks that are needed
+   * @param blocks the number of blocks needed
    */
   public CompletableFuture<Loans.Supplied> more(
       DataGroup group, Leadership leadership, Pool pool, int blocks) {
@@ -77,14 +82,15 @@ public final class SpaceSupply {
               if (supplied == Loans.Supplied.SOME || supplied == Loans.Supplied.SOON) {
                 return CompletableFuture.completedFuture(supplied);
               }
-              // A volume may have been added a moment ago.
+              // Opens any newly added volumes, and returns whether the set of reachable volumes
+              // changed.
               asking(group, leadership, pool).forget();
               return moreBlockGroups(group, leadership, pool, blocks)
                   .thenApply(came -> came == Loans.Supplied.SOME ? came : supplied);
             });
   }
 
-  /** As {@link #more}, but borrows nothing: of the coordinator alone. */
+  /** Like {@link #more}, but only queries the coordinator and does not borrow. */
   public CompletableFuture<Loans.Supplied> moreBlockGroups(
       DataGroup group, Leadership leadership, Pool pool, int blocks) {
     int needed = (blocks + VolumeLayout.GROUP_BLOCKS - 1) / VolumeLayout.GROUP_BLOCKS;
@@ -93,7 +99,7 @@ public final class SpaceSupply {
         .thenApply(came -> came ? Loans.Supplied.SOME : Loans.Supplied.NONE);
   }
 
-  /** Gets block groups in the background if few blocks are left. */
+  /** Acquires block groups in the background if few blocks are left. */
   public void ahead(DataGroup group, Leadership leadership, Pool pool) {
     if (leadership.space().free(pool) < FREE_BLOCKS_MIN) {
       asking(group, leadership, pool)
@@ -116,7 +122,7 @@ public final class SpaceSupply {
                 : new Asking(group, leadership, pool));
   }
 
-  /** What a leader asks for one pool. */
+  /** One leader's block group requests for one pool. */
   private final class Asking {
     private final DataGroup group;
     private final Leadership leadership;
@@ -143,7 +149,10 @@ public final class SpaceSupply {
       this.pool = pool;
     }
 
-    /** The coordinator is asked again, though it had nothing left. */
+    /**
+     * Invalidates the cached response that no block group is left, so that the next request reaches
+     * the coordinator.
+     */
     synchronized void forget() {
       nothingLeft = false;
     }
@@ -198,9 +207,9 @@ public final class SpaceSupply {
   }
 
   /**
-   * Logs that the group holds what was given to it.
+   * Proposes the log entry by which the group adopts the block groups assigned to it.
    *
-   * @return whether it holds some of it now
+   * @return whether the group now holds some of them
    */
   static CompletableFuture<Boolean> hold(
       DataGroup group, Leadership leadership, int fileSystem, List<BlockGroup> given) {

@@ -1,6 +1,6 @@
 /**
- * How block groups come to a raft group and go back to the coordinator, which is reached through
- * one port. Knows no request of a client.
+ * Acquires block groups for a Raft group and returns them to the coordinator, which is accessed
+ * through one interface. Does not depend on client requests.
  */
 @NullMarked
 package io.curvefs.metaserver.supply;

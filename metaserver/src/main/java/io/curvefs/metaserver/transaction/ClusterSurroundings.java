@@ -20,7 +20,7 @@ import io.curvefs.space.VolumeSet;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What a planner sees when it may wait for other groups. */
+/** The planner's read view when it may block on reads from other Raft groups. */
 final class ClusterSurroundings extends GroupSurroundings {
   private final Placement placement;
   private final int fileSystem;
@@ -68,7 +68,10 @@ final class ClusterSurroundings extends GroupSurroundings {
             deadline));
   }
 
-  /** Blocks are asked of the group of their file, which need not wait for others. */
+  /**
+   * Always fails: block requests go to the file's own group, which never has to wait for other
+   * groups.
+   */
   @Override
   public List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, Want want)
       throws RefusedException {

@@ -7,12 +7,15 @@ import io.curvefs.rpc.Deadline;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * The way to a group's leader, wherever it is. Concurrent: yes. A request may arrive more than
- * once.
+ * Sends requests to a Raft group's leader, on whichever server it runs. Thread-safe. A request may
+ * be delivered more than once.
  */
 @FunctionalInterface
 public interface GroupPort {
-  /** Fails with a {@link io.curvefs.error.RefusedException} when no leader answers in time. */
+  /**
+   * Sends a request. The future fails with a {@link io.curvefs.error.RefusedException} if no leader
+   * responds before the deadline.
+   */
   CompletableFuture<ParticipateReply> ask(
       GroupId group, ParticipateRequest request, Deadline deadline);
 }

@@ -33,7 +33,7 @@ import io.curvefs.time.WallClock;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** What a planner sees without asking another group. Never blocks. */
+/** The planner's read view of the local Raft group only. Never blocks. */
 public class GroupSurroundings implements Surroundings {
   private final DataGroup group;
   private final Leadership leadership;
@@ -44,7 +44,9 @@ public class GroupSurroundings implements Surroundings {
   private final Namespace namespace;
 
   /**
-   * @param session who asks
+   * Creates the view for one request.
+   *
+   * @param session the session that sent the request
    */
   public GroupSurroundings(
       DataGroup group,
@@ -167,7 +169,10 @@ public class GroupSurroundings implements Surroundings {
     return taken;
   }
 
-  /** By this server's clock: the client's may be wrong by years, and things go by this time. */
+  /**
+   * Uses this server's clock for the timestamp, because trash expiry depends on it and the client's
+   * clock may be off by years.
+   */
   @Override
   public @Nullable Trashed trash(InodeId parent, ByteString name) throws RefusedException {
     if (placement.trashSeconds(fileSystem) == 0) {

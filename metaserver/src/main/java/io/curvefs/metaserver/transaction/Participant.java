@@ -27,14 +27,17 @@ import io.curvefs.rpc.RefusalReply;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
-/** What a group's leader does for other metaservers. Never blocks. Thread-safe. */
+/**
+ * Handles the requests that other metaservers send to a Raft group's leader. Never blocks.
+ * Thread-safe.
+ */
 public final class Participant {
   private Participant() {}
 
   /**
-   * Carries out what another server asks of a group that this server leads.
+   * Executes another server's request on a group that this server leads.
    *
-   * @param readers run reads of many rows
+   * @param readers the executor for large row scans
    */
   public static CompletableFuture<ParticipateReply> handle(
       DataGroup group, ParticipateRequest request, Executor readers) {
@@ -105,8 +108,8 @@ public final class Participant {
   }
 
   /**
-   * The order matters: a transaction that stops being undecided has its decision in the rows by
-   * then.
+   * The order of the checks matters: a transaction's decision is written to the rows before it
+   * stops being undecided.
    */
   private static ParticipateReply status(DataGroup group, Leadership leadership, TransactionId id) {
     ParticipateReply.TransactionStatus status;

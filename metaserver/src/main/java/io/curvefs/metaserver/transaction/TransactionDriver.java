@@ -38,11 +38,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Carries out a change whose rows live in several groups. The group that was asked is the
- * transaction's home. All others prepare: check, lock, remember (one entry each). Then one entry at
- * home changes its own rows and is the decision. Then the others finish. Whoever finds a prepared
- * transaction asks its home what became of it; where the home has no decision and no driver, there
- * never will be one. Blocking; one call per transaction.
+ * Runs a two-phase commit for a change whose rows are in several Raft groups. The group that
+ * received the request is the transaction's home group. First, every other group prepares with one
+ * log entry that validates, locks and records its part. Then one entry in the home group changes
+ * the home group's rows and serves as the commit decision. Finally, the other groups finish. A
+ * group that finds a prepared transaction queries the home group for the outcome; if the home group
+ * has neither a decision nor a running driver, the transaction can never commit. Blocking; one call
+ * per transaction.
  */
 public final class TransactionDriver {
   private static final Logger log = LoggerFactory.getLogger(TransactionDriver.class);
@@ -56,7 +58,9 @@ public final class TransactionDriver {
   private final RandomGenerator random;
 
   /**
-   * @param random spreads the pauses of drivers that stand in each other's way
+   * Creates a driver.
+   *
+   * @param random adds jitter to the backoff of conflicting transactions
    */
   public TransactionDriver(
       Placement placement, GroupPort groups, TransactionFinisher finisher, RandomGenerator random) {
@@ -67,12 +71,11 @@ public final class TransactionDriver {
   }
 
   /**
-   * Carries out a request.
+   * Executes a request, retrying on conflicts.
    *
-   * @return the decision's outcome
-   * @throws RefusedException with the operation's errno, or BUSY when the deadline came first
-   * @throws NotLeaderException when the home has another leader by now: whether it was decided is
-   *     open
+   * @return the outcome of the decision entry
+   * @throws RefusedException with the operation's errno, or BUSY if the deadline expires first
+   * @throws NotLeaderException if the home group's leader has changed; the outcome is then unknown
    */
   public Outcome run(
       DataGroup home,
@@ -104,7 +107,7 @@ public final class TransactionDriver {
     }
   }
 
-  /** One try: a transaction of its own. */
+  /** One attempt, which runs as a separate transaction. */
   private final class Attempt {
     private final DataGroup home;
     private final Leadership leadership;
@@ -132,7 +135,7 @@ public final class TransactionDriver {
       this.id = leadership.beginTransaction();
     }
 
-    /** Empty: something was in the way; look again. */
+    /** Returns empty after a conflict; the caller then retries. */
     Optional<Outcome> run() throws RefusedException, NotLeaderException {
       boolean open = false;
       boolean committed = false;
@@ -153,7 +156,7 @@ public final class TransactionDriver {
           if (ready.getKind() != Outcome.Kind.APPLIED) {
             return Optional.empty();
           }
-          if (ready.hasInode()) { // whose id the participant has chosen
+          if (ready.hasInode()) { // the participant has chosen the inode id
             plan = plan.withChosen(placeholder(theirs.getValue()), ready.getInode());
             ours = byGroup(plan).get(home.id());
           }
@@ -169,9 +172,9 @@ public final class TransactionDriver {
       } catch (CannotPlanYetException e) {
         return Optional.empty();
       } catch (RefusedException e) {
-        open = false; // refused before it was in the log
+        open = false; // rejected before it reached the log
         if (home.leadership() != leadership) {
-          throw new NotLeaderException(null); // another can carry it out
+          throw new NotLeaderException(null); // the new leader can execute it
         }
         throw e;
       } finally {
@@ -218,7 +221,7 @@ public final class TransactionDriver {
               .addAllEffects(effects)
               .setPart(parts++)
               .build();
-      prepared.add(group); // before asking: when no answer comes it may be prepared all the same
+      prepared.add(group); // before sending: the group may prepare even if no response arrives
       ParticipateRequest ask =
           ParticipateRequest.newBuilder().setTime(request.getTime()).setPrepare(prepare).build();
       return Waiting.refusing(groups.ask(group, ask, deadline)).getOutcome();
@@ -253,7 +256,7 @@ public final class TransactionDriver {
     }
   }
 
-  /** The home's entry for a plan: its effects, and how to answer. */
+  /** Builds the home group's log entry for a plan: its effects and the contents of the reply. */
   public static Mutation.Builder mutation(
       Plan plan, MutateRequest request, RequestId requestId, List<Effect> effects) {
     Mutation.Builder mutation =

@@ -28,9 +28,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings decided transactions to their end: tells the participants, then forgets the decision. Also
- * what a new leader resumes: decisions it finds in its rows, and prepared transactions whose driver
- * does not come back. Thread-safe.
+ * Completes decided transactions: notifies the participants, then deletes the decision record. Also
+ * performs a new leader's recovery of stored decisions and of prepared transactions whose driver is
+ * gone. Thread-safe.
  */
 public final class TransactionFinisher {
   private static final Logger log = LoggerFactory.getLogger(TransactionFinisher.class);
@@ -40,14 +40,15 @@ public final class TransactionFinisher {
 
   private final GroupPort groups;
 
-  /** Transactions that are being finished just now. */
+  /** Transactions that are currently being finished. */
   private final Set<TransactionId> finishing = ConcurrentHashMap.newKeySet();
 
-  /** Prepared transactions whose homes are being asked just now. */
+  /** Prepared transactions with a status query to their home group in flight. */
   private final Set<TransactionId> asking = ConcurrentHashMap.newKeySet();
 
   /**
-   * Prepared transactions that the last round saw, by group: old enough to ask about in the next.
+   * Prepared transactions seen in the previous round, by group. They are old enough to be queried
+   * in the next round.
    */
   private final Map<GroupId, Set<TransactionId>> seenPrepared = new ConcurrentHashMap<>();
 
@@ -56,8 +57,7 @@ public final class TransactionFinisher {
   }
 
   /**
-   * Tells all participants; returns at once. What cannot be reached now is tried again by {@link
-   * #resume}.
+   * Notifies all participants asynchronously. {@link #resume} retries those that are unreachable.
    */
   void finish(
       DataGroup home, Leadership leadership, FinishTransaction finish, List<GroupId> participants) {
@@ -85,9 +85,9 @@ public final class TransactionFinisher {
   }
 
   /**
-   * Tells all participants of a transaction whose decision may not have come into the log: the
-   * home's next leader knows. Returns at once. What cannot be reached is tried again by {@link
-   * #resume}.
+   * Asynchronously notifies all participants of a transaction whose decision may not have reached
+   * the log. The outcome is queried from the home group's next leader. {@link #resume} retries
+   * participants that are unreachable.
    */
   void finishAsDecided(TransactionId id, List<GroupId> participants) {
     if (!participants.isEmpty()) {
@@ -110,7 +110,7 @@ public final class TransactionFinisher {
             });
   }
 
-  /** What became of a transaction, as its home says. */
+  /** Queries a transaction's status from its home group. */
   private CompletableFuture<TransactionStatus> status(TransactionId id, Deadline deadline) {
     return groups
         .ask(
@@ -135,7 +135,10 @@ public final class TransactionFinisher {
     return LogEntry.newBuilder().setForget(ForgetTransactions.newBuilder().addIds(id)).build();
   }
 
-  /** Goes on with decisions that were left behind. Called now and then at each group's leader. */
+  /**
+   * Resumes transactions that are decided but not finished. Called periodically on each group's
+   * leader.
+   */
   public void resume(DataGroup group, Leadership leadership) {
     for (Row row : group.rows().scan(Keys.decisions(), null, ROWS_PER_ROUND)) {
       Decision decision = View.parse(row.value(), Decision.parser());
@@ -148,8 +151,8 @@ public final class TransactionFinisher {
   }
 
   /**
-   * Looks for transactions whose driver does not come back. Called often at each group's leader;
-   * the second call that finds one prepared asks its home.
+   * Resolves prepared transactions whose driver is gone. Called frequently on each group's leader;
+   * the second call that finds a transaction prepared queries its home group.
    */
   public void resolve(DataGroup group, Leadership leadership) {
     Set<TransactionId> now = leadership.prepared();
@@ -161,7 +164,7 @@ public final class TransactionFinisher {
     }
   }
 
-  /** Finishes a prepared transaction as its home says. */
+  /** Commits or aborts a prepared transaction according to its home group's decision. */
   private void resolve(DataGroup group, Leadership leadership, TransactionId id) {
     status(id, Deadline.in(FINISH_MAX))
         .thenAccept(

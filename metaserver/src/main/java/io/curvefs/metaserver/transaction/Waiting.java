@@ -7,11 +7,14 @@ import io.curvefs.rpc.RefusalReply;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
-/** Waits for answers that come within their own deadline. */
+/** Blocks on response futures that enforce their own deadline. */
 final class Waiting {
   private Waiting() {}
 
-  /** The answer of another group; none in time is a refusal. */
+  /**
+   * Waits for another group's response. A timeout or leader change is thrown as a {@link
+   * RefusedException}.
+   */
   static <T> T refusing(CompletableFuture<T> answer) throws RefusedException {
     try {
       return answer(answer);
@@ -22,9 +25,10 @@ final class Waiting {
   }
 
   /**
-   * The answer of this server's own group, which may stop leading meanwhile.
+   * Waits for the response of the local group, whose leadership this server may lose in the
+   * meantime.
    *
-   * @throws NotLeaderException also when this server is stopping: the answer is open
+   * @throws NotLeaderException also if this server is stopping; the outcome is unknown
    */
   static <T> T answer(CompletableFuture<T> answer) throws RefusedException, NotLeaderException {
     try {

@@ -1,6 +1,6 @@
 /**
- * Changes whose rows live in several groups: prepare, decide, finish, and what a new leader
- * resumes. Knows groups by id and reaches them through one port.
+ * Two-phase commit for changes whose rows are in several Raft groups: prepare, decide, finish, and
+ * recovery by a new leader. Addresses groups by id through one interface.
  */
 @NullMarked
 package io.curvefs.metaserver.transaction;

@@ -19,7 +19,7 @@ import org.apache.hc.core5.http.impl.io.SessionInputBufferImpl;
 import org.apache.hc.core5.http.protocol.HttpCoreContext;
 import org.jspecify.annotations.Nullable;
 
-/** What a server says to a request: a head, and a body that can be read once. */
+/** An HTTP response: status, headers, and a body that can be read once. */
 final class Answer {
   private static final int PIECE_BYTES = 8 << 10;
 
@@ -29,10 +29,10 @@ final class Answer {
   /** Holds the body's first bytes. */
   private final SessionInputBufferImpl buffer;
 
-  /** A body whose length is not said beforehand; null for others. */
+  /** The stream of a body without a Content-Length; null if the length is known. */
   private final @Nullable InputStream open;
 
-  /** Bytes of the body that have not been read; of an open one at least 1, until its end. */
+  /** Number of unread body bytes. For a body of unknown length, 1 until its end is reached. */
   private long left;
 
   Answer(ClassicHttpResponse head, TcpWire wire, SessionInputBufferImpl buffer)
@@ -67,11 +67,11 @@ final class Answer {
   }
 
   /**
-   * Reads some of the body.
+   * Reads part of the body.
    *
-   * @param into has room
-   * @return how many bytes; -1 at the end
-   * @throws EOFException when the connection ends before the body
+   * @param into must have space remaining
+   * @return the number of bytes read; -1 at the end
+   * @throws EOFException if the connection closes before the body is complete
    */
   int read(ByteBuffer into) throws IOException {
     if (left == 0) {
@@ -92,7 +92,10 @@ final class Answer {
     return count;
   }
 
-  /** As {@link #read(ByteBuffer)}, into the buffers from {@code first} on, which has room. */
+  /**
+   * Like {@link #read(ByteBuffer)}, but scatters into the buffers starting at {@code first}, which
+   * must have space remaining.
+   */
   long read(ByteBuffer[] into, int first) throws IOException {
     int end = first;
     long room = left;
@@ -130,7 +133,7 @@ final class Answer {
     }
   }
 
-  /** The rest of the body, as far as it is no longer than this. */
+  /** Reads the rest of the body, stopping once the given size is reached. */
   byte[] rest(int bytesMax) throws IOException {
     ByteArrayOutputStream all = new ByteArrayOutputStream();
     ByteBuffer piece = ByteBuffer.allocate(Math.min(bytesMax, PIECE_BYTES));
@@ -141,7 +144,7 @@ final class Answer {
     return all.toByteArray();
   }
 
-  /** Whether its connection can take the next request. */
+  /** Whether the connection can be reused for the next request. */
   boolean leavesConnection() {
     return left == 0
         && !buffer.hasBufferedData()

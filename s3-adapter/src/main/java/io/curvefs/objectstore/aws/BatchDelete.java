@@ -12,9 +12,9 @@ import software.amazon.awssdk.services.s3.model.ObjectIdentifier;
 import software.amazon.awssdk.services.s3.model.S3Error;
 
 /**
- * Deletes a thousand objects per request. Keys the store could not delete that way, and all keys on
- * a store that does not take such requests, are deleted one by one, each with its own repetitions
- * and a clear error.
+ * Deletes up to 1,000 objects per request. Keys that fail in a batch, and all keys on a store that
+ * does not support batch deletes, are deleted individually, each with its own retries and a
+ * specific error.
  */
 final class BatchDelete {
 
@@ -23,7 +23,7 @@ final class BatchDelete {
   private final S3Clients clients;
   private final S3Calls calls;
 
-  /** Set once the store has refused a batch; then none is tried again. */
+  /** Set once the store has rejected a batch request; no further batches are attempted. */
   private volatile boolean oneByOne;
 
   BatchDelete(S3Clients clients, S3Calls calls) {
@@ -46,7 +46,8 @@ final class BatchDelete {
     Optional<List<String>> left =
         calls.run("deleting " + keys.size() + " objects", timeLeft -> tryBatch(keys, timeLeft));
     deleteEach(left.orElse(keys));
-    oneByOne = left.isEmpty(); // only now, because what works one by one was no fault of ours
+    // set only now: successful single deletes show that the store rejects batches as such
+    oneByOne = left.isEmpty();
   }
 
   private void deleteEach(List<String> keys) throws ObjectStoreException {
@@ -66,7 +67,10 @@ final class BatchDelete {
     }
   }
 
-  /** Returns the keys that are left, or nothing if the store refuses batches. */
+  /**
+   * Returns the keys that were not deleted, or an empty Optional if the store does not support
+   * batch deletes.
+   */
   private Optional<List<String>> tryBatch(List<String> keys, Duration timeLeft) {
     List<ObjectIdentifier> objects =
         keys.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();

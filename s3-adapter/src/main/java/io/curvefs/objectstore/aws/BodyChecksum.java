@@ -6,9 +6,9 @@ import java.util.List;
 import java.util.zip.CRC32C;
 
 /**
- * The CRC32C of a whole object, kept beside it as user metadata {@code x-amz-meta-crc32c} in 8 hex
- * digits. Our own rather than the SDK's, whose checksums re-chunk the body and are refused by many
- * S3-compatible stores.
+ * The CRC32C of a whole object, stored as 8 hex digits in the user metadata {@code
+ * x-amz-meta-crc32c}. Used instead of the SDK's checksums, which re-chunk the body and are rejected
+ * by many S3-compatible stores.
  */
 final class BodyChecksum {
 

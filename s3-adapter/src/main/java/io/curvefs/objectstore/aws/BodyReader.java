@@ -10,8 +10,8 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Moves the body of one GET into the caller's buffers and accepts it only if it is exactly what was
- * asked for. May run several times for one call, each time from the first byte.
+ * Reads the body of one GET into the caller's buffers and verifies that it is exactly the requested
+ * range. May run several times for one call, each time from the first byte.
  */
 record BodyReader(
     int objectLength, int offset, int length, List<ByteBuffer> into, ObjectStoreMetrics metrics) {
@@ -26,10 +26,10 @@ record BodyReader(
   }
 
   /**
-   * Takes the body of an answer.
+   * Reads and verifies the body of a response.
    *
-   * @return how many bytes it has
-   * @throws DamagedBodyException when it is not what was asked for
+   * @return the number of bytes read
+   * @throws DamagedBodyException if the body does not match the request
    */
   int read(Answer answer) throws IOException {
     requireExpected(answer);

@@ -7,18 +7,21 @@ import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.time.Duration;
 
-/** Finds out whether a service answers at all, and where it wants the name of the bucket. */
+/**
+ * Checks that an S3 service responds, and detects whether it needs path-style or virtual-hosted
+ * addressing.
+ */
 public final class BucketFinder {
-  /** Somebody sits before the terminal, and a wrong port may be silent. */
+  /** Short, because a user is waiting at the terminal and a wrong port may never respond. */
   private static final S3Limits LIMITS = S3Limits.DEFAULTS.withTotalBound(Duration.ofSeconds(5));
 
   private BucketFinder() {}
 
   /**
-   * Lists the bucket as it is given.
+   * Probes the bucket with a listing, using the location's addressing style.
    *
-   * @param prefix of keys that the credentials are for
-   * @throws ObjectStoreException within 10 s; its message names the remedy
+   * @param prefix a key prefix that the credentials permit
+   * @throws ObjectStoreException within 10 s; its message names the fix
    */
   public static void ask(S3Location location, String prefix) throws ObjectStoreException {
     try (S3ObjectStore store = S3ObjectStore.open(location, LIMITS)) {
@@ -27,8 +30,8 @@ public final class BucketFinder {
   }
 
   /**
-   * As {@link #ask}, with the bucket in the path and, if the service refuses that, in the host
-   * name.
+   * Like {@link #ask}, but tries path-style addressing first and virtual-hosted addressing if the
+   * service rejects that.
    *
    * @return the location that works
    */
@@ -60,7 +63,8 @@ public final class BucketFinder {
       ask(inHost, prefix);
       return inHost;
     } catch (ObjectStoreException e) {
-      // What a service says that knows the bucket there tells more than what others say.
+      // Report the second failure only if the service explicitly demanded virtual-hosted
+      // addressing; otherwise the first is more informative.
       ObjectStoreException telling = S3Failures.wantsVirtualHost(inPath) ? e : inPath;
       telling.addSuppressed(telling == e ? inPath : e);
       throw telling;
@@ -68,14 +72,16 @@ public final class BucketFinder {
   }
 
   /**
-   * The same bucket once it answers, and with whether it stands in the host name.
+   * Verifies that the bucket responds and returns its configuration with the detected addressing
+   * style.
    *
-   * @param uuid of the file system
+   * @param uuid the file system's UUID
    */
   public static ObjectStoreConfig found(ObjectStoreConfig asked, String uuid)
       throws ObjectStoreException {
     S3Location location = S3Location.of(asked);
-    String prefix = ObjectKeys.marker(uuid); // some stores go through all objects of a prefix
+    // a narrow prefix, because some stores scan all objects under it
+    String prefix = ObjectKeys.marker(uuid);
     if (asked.hasVirtualHost()) {
       ask(location, prefix);
       return asked;

@@ -6,18 +6,20 @@ import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 
 /**
- * Where requests for the objects of one bucket go.
+ * The base URL for requests to the objects of one bucket.
  *
- * @param secure whether by https
- * @param host a name or an address, an IPv6 one in brackets
- * @param path what stands before the key, as it travels: {@code /} or {@code /bucket/}
+ * @param secure whether to use HTTPS
+ * @param host a host name or address; an IPv6 address is in brackets
+ * @param path the URL-encoded path that precedes the key: {@code /} or {@code /bucket/}
  */
 record BucketUrl(boolean secure, String host, int port, String path) {
   private static final int HTTP = 80;
   private static final int HTTPS = 443;
 
   /**
-   * @param object URL of an object whose key is one plain letter
+   * Derives the base URL from an object's URL.
+   *
+   * @param object the URL of an object whose key is a single plain letter
    */
   static BucketUrl around(URI object) {
     String path = object.getRawPath();
@@ -25,7 +27,7 @@ record BucketUrl(boolean secure, String host, int port, String path) {
         isSecure(object), object.getHost(), portOf(object), path.substring(0, path.length() - 1));
   }
 
-  /** Of a bucket at a service that has been named. */
+  /** Returns the base URL of a bucket with an explicit endpoint. */
   static BucketUrl of(S3Location location) {
     URI service = URI.create(location.endpoint());
     String path = service.getRawPath().replaceFirst("/+$", "") + "/";
@@ -51,7 +53,7 @@ record BucketUrl(boolean secure, String host, int port, String path) {
     return port == (secure ? HTTPS : HTTP) ? host : host + ":" + port;
   }
 
-  /** The path of an object as it travels and is signed. */
+  /** Returns an object's URL-encoded path, as it is sent and signed. */
   String pathOf(String key) {
     return path + encoded(key, true);
   }
@@ -62,12 +64,12 @@ record BucketUrl(boolean secure, String host, int port, String path) {
   }
 
   /**
-   * Text as it travels in a path or a query.
+   * URL-encodes text for a path or a query.
    *
-   * @param slashes whether they stay
+   * @param slashes whether to leave slashes unencoded
    */
   static String encoded(String text, boolean slashes) {
-    // Signatures want RFC 3986, which differs from the encoding of forms in three characters.
+    // Signatures require RFC 3986 encoding, which differs from form encoding in three characters.
     String form = URLEncoder.encode(text, StandardCharsets.UTF_8);
     String strict = form.replace("+", "%20").replace("*", "%2A").replace("%7E", "~");
     return slashes ? strict.replace("%2F", "/") : strict;

@@ -3,22 +3,25 @@ package io.curvefs.objectstore.aws;
 import java.io.IOException;
 
 /**
- * The body of a GET is not what was written: too short, too long, or other bytes. Worth reading
- * again.
+ * Thrown when the body of a GET differs from what was written: it is too short, too long or
+ * corrupt. Retryable.
  */
 final class DamagedBodyException extends IOException {
 
-  /** The server sent all that it announced, and it is wrong. */
+  /** For a body that arrived completely but is wrong. */
   DamagedBodyException(String message) {
     super(message);
   }
 
-  /** The connection ended before all that was announced had come. */
+  /** For a connection that closed before the announced body had arrived. */
   DamagedBodyException(String message, IOException end) {
     super(message, end);
   }
 
-  /** Whether the store itself seems to hold wrong bytes, rather than a connection that broke. */
+  /**
+   * Whether the body arrived completely, which suggests corrupt data in the store rather than a
+   * broken connection.
+   */
   boolean complete() {
     return getCause() == null;
   }

@@ -7,9 +7,9 @@ import software.amazon.awssdk.core.interceptor.ExecutionAttribute;
 import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
 import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
 
-/** Counts each request of the SDK, which only deletes, as it goes out, and times it. */
+/** Counts and times each request that the SDK sends. The SDK is used only for deletes. */
 final class DeleteCounter implements ExecutionInterceptor {
-  /** When it went out. */
+  /** The time at which the request was sent. */
   private static final ExecutionAttribute<Long> BEGUN = new ExecutionAttribute<>("curvefs.begun");
 
   private final ObjectStoreMetrics metrics;

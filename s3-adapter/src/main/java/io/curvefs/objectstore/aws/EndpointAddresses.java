@@ -16,7 +16,7 @@ import java.util.function.LongSupplier;
  * after it has failed. Thread-safe.
  */
 final class EndpointAddresses {
-  /** Long, because each attempt to connect to a silent address costs a connect timeout. */
+  /** Long, because each attempt to connect to an unresponsive address costs a connect timeout. */
   static final Duration AFTER_CONNECT_FAILURE = Duration.ofSeconds(60);
 
   static final Duration AFTER_REQUEST_FAILURE = Duration.ofSeconds(10);
@@ -34,7 +34,10 @@ final class EndpointAddresses {
   private int turn;
 
   /**
-   * @param firstTurn random, so that clients do not all begin with the same address
+   * Creates the selector.
+   *
+   * @param firstTurn a random start of the rotation, so that clients do not all start with the same
+   *     address
    */
   EndpointAddresses(int firstTurn, LongSupplier nanoClock) {
     this.turn = firstTurn;
@@ -42,10 +45,11 @@ final class EndpointAddresses {
   }
 
   /**
-   * The order in which a new connection tries the addresses. Only the IP version that the resolver
-   * prefers takes turns, since the other may have no route. Failed addresses come last.
+   * Returns the order in which a new connection tries the addresses. Only addresses of the
+   * resolver's preferred IP version are rotated, because the other version may have no route.
+   * Failed addresses come last.
    *
-   * @param resolved not empty
+   * @param resolved must not be empty
    */
   synchronized List<InetAddress> order(List<InetAddress> resolved) {
     known = resolved;

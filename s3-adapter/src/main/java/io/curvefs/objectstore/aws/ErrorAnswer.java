@@ -6,13 +6,13 @@ import software.amazon.awssdk.awscore.exception.AwsErrorDetails;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 import software.amazon.awssdk.services.s3.model.S3Exception;
 
-/** Turns an answer that is a refusal into the exception that the SDK would throw for it. */
+/** Converts an error response into the exception that the SDK would throw for it. */
 final class ErrorAnswer {
   private static final int XML_BYTES_MAX = 64 << 10;
 
   private ErrorAnswer() {}
 
-  /** Reads the body to its end, if it is not absurdly long. */
+  /** Builds the exception, reading the body to its end unless it exceeds the size limit. */
   static AwsServiceException of(Answer answer) throws IOException {
     AwsErrorDetails.Builder details =
         AwsErrorDetails.builder().serviceName("S3").errorMessage("HTTP " + answer.status());
@@ -24,7 +24,9 @@ final class ErrorAnswer {
         .build();
   }
 
-  /** Takes what is there: a proxy may answer in HTML, and an answer may break off. */
+  /**
+   * Parses on a best-effort basis: a proxy may respond in HTML, and a response may be truncated.
+   */
   private static void read(byte[] xml, AwsErrorDetails.Builder details) {
     try {
       Xml.walk(
@@ -37,7 +39,7 @@ final class ErrorAnswer {
             }
           });
     } catch (XMLStreamException e) {
-      // What has been told before counts.
+      // Keep the fields that were parsed before the error.
     }
   }
 }

@@ -17,7 +17,7 @@ import org.apache.hc.core5.http.impl.io.DefaultHttpResponseParser;
 import org.apache.hc.core5.http.impl.io.SessionInputBufferImpl;
 import org.jspecify.annotations.Nullable;
 
-/** HTTP/1.1 over one {@link TcpWire}: one request after the other. Used by one thread at a time. */
+/** HTTP/1.1 over one {@link TcpWire}, without pipelining. Used by one thread at a time. */
 final class HttpConnection {
   static final String EXPECT = "expect";
 
@@ -25,7 +25,7 @@ final class HttpConnection {
   private static final Http1Config BOUNDS =
       Http1Config.custom().setMaxLineLength(LINE_BYTES_MAX).setMaxHeaderCount(200).build();
 
-  /** Some servers never give leave to send. */
+  /** How long to wait for 100 Continue, which some servers never send. */
   private static final Duration LEAVE_MAX = Duration.ofSeconds(1);
 
   private final TcpWire wire;
@@ -33,7 +33,10 @@ final class HttpConnection {
       new SessionInputBufferImpl(LINE_BYTES_MAX, LINE_BYTES_MAX);
   private final DefaultHttpResponseParser parser = new DefaultHttpResponseParser(BOUNDS);
 
-  /** The server has answered before it had all of a body, so nothing else can be asked. */
+  /**
+   * Set if the server responded before it received the whole request body. The connection then
+   * cannot be reused.
+   */
   private boolean cutShort;
 
   HttpConnection(TcpWire wire) {
@@ -45,12 +48,12 @@ final class HttpConnection {
   }
 
   /**
-   * Sends a request and waits for the head of its answer.
+   * Sends a request and waits for the response headers.
    *
-   * @param target path or URL
-   * @param headers with the length of the body; with {@link #EXPECT} the server may reject the body
-   *     before it is sent
-   * @param body buffers whose positions stay
+   * @param target a path or URL
+   * @param headers must include the body's length; with {@link #EXPECT}, the server can reject the
+   *     body before it is sent
+   * @param body buffers whose positions are not changed
    */
   Answer ask(String method, String target, Map<String, String> headers, List<ByteBuffer> body)
       throws IOException {
@@ -70,7 +73,10 @@ final class HttpConnection {
     return sendAndReceive(all);
   }
 
-  /** What is answered in place of leave to send the body; null: the body may be sent. */
+  /**
+   * Waits for 100 Continue. Returns the final response if the server sends one instead, or null if
+   * the body may be sent.
+   */
   private @Nullable ClassicHttpResponse refusalOfBody() throws IOException {
     wire.limitReads(LEAVE_MAX);
     try {
@@ -95,7 +101,10 @@ final class HttpConnection {
     return answer(receiveFinal());
   }
 
-  /** A server that hangs up while it is written to may have said why. */
+  /**
+   * Tries to read an early response: a server that closes the connection during a write may have
+   * sent the reason.
+   */
   private Answer answerBefore(IOException broken) throws IOException {
     try {
       return answer(receiveFinal());
@@ -137,7 +146,7 @@ final class HttpConnection {
         new ProtocolException("invalid HTTP response: " + e.getMessage()).initCause(e);
   }
 
-  /** Whether the next request can follow this answer. */
+  /** Whether the connection can be reused after this response. */
   boolean isFreeAfter(Answer answer) {
     return !cutShort && answer.leavesConnection();
   }

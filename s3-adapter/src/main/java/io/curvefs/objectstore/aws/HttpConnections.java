@@ -16,17 +16,20 @@ import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The connections to one service, perhaps through a proxy. How many there are at once is up to
- * those who ask. Thread-safe.
+ * The connection pool for one service, optionally through a proxy. Callers are responsible for
+ * limiting the number of concurrent connections. Thread-safe.
  */
 final class HttpConnections {
   /**
-   * A connection that nobody used for so long is not used again: the server behind the address may
-   * be gone without a word, and each attempt would take the next dead one.
+   * Connections that are idle for longer are discarded. The server may have disappeared without
+   * closing them, and each retry would then pick another dead connection.
    */
   static final Duration IDLE_MAX = Duration.ofSeconds(10);
 
-  /** After a shorter rest the server has hardly ended it. */
+  /**
+   * Connections that are idle for less than this skip the staleness check, because the server is
+   * unlikely to have closed them.
+   */
   private static final Duration TRUSTED = Duration.ofSeconds(1);
 
   private record Idle(HttpConnection connection, long sinceNanos) {
@@ -39,7 +42,7 @@ final class HttpConnections {
   private final @Nullable HttpProxy proxy;
   private final S3Limits limits;
 
-  /** The last used first. */
+  /** Most recently used first. */
   private final Deque<Idle> idle = new ConcurrentLinkedDeque<>();
 
   private final Set<TcpWire> busy = ConcurrentHashMap.newKeySet();
@@ -54,9 +57,9 @@ final class HttpConnections {
   }
 
   /**
-   * One that rests, or a new one; to be given back.
+   * Returns an idle connection or opens a new one. The caller must give it back.
    *
-   * @param timeLeft it ends by itself after that, or after a stall
+   * @param timeLeft the connection is aborted after this time, or after a stall
    */
   HttpConnection take(Duration timeLeft) throws IOException {
     for (Idle next : idle) {
@@ -74,7 +77,7 @@ final class HttpConnections {
     return takeNew(timeLeft);
   }
 
-  /** As {@link #take}, but always a new connection. */
+  /** Like {@link #take}, but always opens a new connection. */
   HttpConnection takeNew(Duration timeLeft) throws IOException {
     TcpWire wire = new TcpWire();
     begin(wire, timeLeft);
@@ -93,7 +96,10 @@ final class HttpConnections {
     }
   }
 
-  /** The server behind this connection has failed: other addresses are preferred for a while. */
+  /**
+   * Records that this connection's server has failed, so that other addresses are preferred for a
+   * while.
+   */
   void failed(TcpWire wire) {
     InetAddress address = wire.address();
     if (address != null && !Thread.currentThread().isInterrupted()) {
@@ -112,13 +118,13 @@ final class HttpConnections {
   }
 
   /**
-   * Takes a connection back.
+   * Returns a connection to the pool.
    *
-   * @param free whether the next request can follow on it
+   * @param free whether it can be reused for another request
    */
   void giveBack(HttpConnection connection, boolean free) {
     busy.remove(connection.wire());
-    if (!free || !connection.wire().isOpen()) { // look() may have ended it just now
+    if (!free || !connection.wire().isOpen()) { // look() may have just aborted it
       connection.wire().close();
       return;
     }
@@ -161,12 +167,18 @@ final class HttpConnections {
     }
   }
 
-  /** What a request line names for this path. */
+  /**
+   * Returns the request target for a path: an absolute URL for a plain HTTP proxy, otherwise the
+   * path.
+   */
   String target(String path) {
     return proxy == null || to.secure() ? path : "http://" + to.authority() + path;
   }
 
-  /** What each request must carry for the proxy. Through a tunnel the store would read it. */
+  /**
+   * Returns the proxy headers that each request must carry. Empty for a tunnel, where they would
+   * reach the store.
+   */
   Map<String, String> headers() {
     return to.secure() ? Map.of() : login();
   }
@@ -181,7 +193,10 @@ final class HttpConnections {
         "Basic " + Base64.getEncoder().encodeToString(login.getBytes(StandardCharsets.UTF_8)));
   }
 
-  /** Ends what is silent, takes too long, or has rested too long. To be called often. */
+  /**
+   * Closes connections that have stalled, exceeded their deadline or been idle too long. Must be
+   * called frequently.
+   */
   void look() {
     long now = System.nanoTime();
     for (TcpWire wire : busy) {
@@ -194,7 +209,7 @@ final class HttpConnections {
     }
   }
 
-  /** Ends all connections; what uses them fails. */
+  /** Closes all connections. In-flight requests fail. */
   void close() {
     closed = true;
     closeIdle();

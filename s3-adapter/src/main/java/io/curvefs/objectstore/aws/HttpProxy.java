@@ -11,11 +11,11 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The proxy on the way to an S3 service, as Java's properties ({@code http.proxyHost}) or else the
- * environment ({@code http_proxy}, {@code https_proxy}, {@code no_proxy}) name it.
+ * The proxy for an S3 service, configured by Java system properties ({@code http.proxyHost}) or
+ * else by the environment ({@code http_proxy}, {@code https_proxy}, {@code no_proxy}).
  *
  * @param address scheme, host and port
- * @param user empty: it asks for none
+ * @param user empty if the proxy needs no authentication
  */
 record HttpProxy(URI address, String user, String password) {
   private static final Pattern ADDRESS = Pattern.compile("[0-9]+(\\.[0-9]+){3}|.*:.*:.*");
@@ -80,7 +80,8 @@ record HttpProxy(URI address, String user, String password) {
   }
 
   /**
-   * A URI's host can have no underscore, as container tools put it into names: its address then.
+   * Replaces a host name that contains an underscore with its address. Container tools generate
+   * such names, but URI rejects them.
    */
   private static String resolved(String url) {
     var named = WITH_UNDERSCORE.matcher(url);
@@ -102,11 +103,11 @@ record HttpProxy(URI address, String user, String password) {
   }
 
   /**
-   * Whether a URL is reached without the proxy.
+   * Whether a URL bypasses the proxy. Loopback addresses always do.
    *
-   * @param without what people write in {@code no_proxy}: names, which also mean what is below
-   *     them, {@code .domain}, {@code *.domain}, {@code *}, addresses and networks such as {@code
-   *     10.0.0.0/8}, each perhaps with a port. Names are not resolved. Loopback never needs a proxy
+   * @param without the {@code no_proxy} list: names (which include their subdomains), {@code
+   *     .domain}, {@code *.domain}, {@code *}, addresses and networks such as {@code 10.0.0.0/8},
+   *     each with an optional port; names are not resolved
    */
   static boolean isDirect(URI url, String without) {
     String host = unbracketed(url.getHost().toLowerCase(Locale.ROOT));
@@ -135,7 +136,7 @@ record HttpProxy(URI address, String user, String password) {
       return address != null && shareBits(base.getAddress(), address.getAddress(), bits);
     }
     String name = entry.startsWith("*") ? entry.substring(1) : entry;
-    if (name.endsWith("*")) { // as Java's properties allow it: 10.1.*
+    if (name.endsWith("*")) { // Java's properties allow a trailing wildcard: 10.1.*
       return host.startsWith(name.substring(0, name.length() - 1));
     }
     String domain = name.startsWith(".") ? name : "." + name;
@@ -164,7 +165,7 @@ record HttpProxy(URI address, String user, String password) {
     return host.startsWith("[") ? host.replaceAll("[\\[\\]]", "") : host;
   }
 
-  /** Null for a name, which is not resolved. */
+  /** Parses a numeric address. Returns null for a host name, without resolving it. */
   private static @Nullable InetAddress address(String text) {
     try {
       return ADDRESS.matcher(text).matches() ? InetAddress.getByName(text) : null;

@@ -9,21 +9,23 @@ import javax.xml.stream.XMLStreamException;
 import org.jspecify.annotations.Nullable;
 import software.amazon.awssdk.core.exception.SdkClientException;
 
-/** What a store answers to ListObjectsV2. */
+/** A parsed ListObjectsV2 response. */
 final class Listing {
   private final List<ListPage.Item> objects = new ArrayList<>();
   private boolean complete;
   private boolean more;
   private @Nullable String next;
 
-  /** Of the object that is being read. */
+  /** Fields of the object that is being parsed. */
   private String key = "";
 
   private long bytes;
   private Instant modified = Instant.EPOCH;
 
   /**
-   * @throws SdkClientException when the answer is no listing
+   * Parses a response body.
+   *
+   * @throws SdkClientException if it is not a bucket listing
    */
   Listing(byte[] xml) {
     try {
@@ -45,7 +47,7 @@ final class Listing {
       case "IsTruncated" -> more = Boolean.parseBoolean(text.strip());
       case "NextContinuationToken" -> next = text;
       case "ListBucketResult" -> complete = true;
-      default -> {} // such as owners
+      default -> {} // ignore other elements, such as owners
     }
   }
 
@@ -53,12 +55,12 @@ final class Listing {
     return objects;
   }
 
-  /** Whether others follow. */
+  /** Whether more objects follow. */
   boolean more() {
     return more;
   }
 
-  /** What to ask for those that follow with, or null. */
+  /** Returns the continuation token, or null. */
   @Nullable String next() {
     return next;
   }

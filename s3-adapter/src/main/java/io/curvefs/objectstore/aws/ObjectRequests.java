@@ -22,20 +22,22 @@ import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 
 /**
- * Writes, reads and lists objects of one bucket, each with one HTTP request, for a small part of
- * the processor time that the SDK's pipeline takes. Failures are those of the SDK: {@link
- * AwsServiceException} for what the store refuses. Thread-safe.
+ * Writes, reads and lists the objects of one bucket, each with one HTTP request, at a fraction of
+ * the CPU time of the SDK's pipeline. Throws the same exceptions as the SDK: {@link
+ * AwsServiceException} for error responses. Thread-safe.
  */
 final class ObjectRequests {
   private static final String USER_AGENT = "curvefs";
 
-  /** A thousand objects whose keys are as long as they may be. */
+  /** Enough for 1,000 objects with keys of maximum length. */
   private static final int LISTING_BYTES_MAX = 16 << 20;
 
-  /** Services allow five or fifteen minutes. */
+  /** Clock skew above which the signing time is corrected. Services allow 5 or 15 minutes. */
   private static final Duration CLOCKS_APART = Duration.ofMinutes(4);
 
-  /** A smaller body fits into the socket buffers, so asking first would save nothing. */
+  /**
+   * A smaller body fits into the socket buffers, so waiting for 100 Continue would save nothing.
+   */
   private static final long EXPECT_BYTES_MIN = (1 << 20) + 1;
 
   private final BucketUrl bucket;
@@ -52,12 +54,17 @@ final class ObjectRequests {
   /** Whether the store has answered 417 Expectation Failed. */
   private volatile boolean rejectsExpect;
 
-  /** How much the store's clock is ahead of ours, once it has refused a request for its time. */
+  /**
+   * How far the store's clock is ahead of ours, measured when it rejects a request because of clock
+   * skew.
+   */
   private volatile Duration clockAhead = Duration.ZERO;
 
   /**
-   * @param readsMax at once; more wait
-   * @param credentials asked for each request
+   * Creates a client for one bucket.
+   *
+   * @param readsMax the maximum number of concurrent reads; further reads wait
+   * @param credentials queried for each request
    */
   ObjectRequests(
       BucketUrl bucket,
@@ -75,9 +82,9 @@ final class ObjectRequests {
   }
 
   /**
-   * What is asked of the store; it is signed when it is sent.
+   * A request to the store, which is signed when it is sent.
    *
-   * @param readBytes of an object that are asked for; 0 for other requests
+   * @param readBytes the number of object bytes requested; 0 for other requests
    * @param reissued whether it replaces a straggler
    */
   private record Request(
@@ -98,7 +105,7 @@ final class ObjectRequests {
     }
   }
 
-  /** Takes the body of an answer. */
+  /** Consumes the body of a response. */
   private interface Taker<T> {
     T take(Answer answer) throws IOException;
   }
@@ -106,7 +113,7 @@ final class ObjectRequests {
   /**
    * Writes an object.
    *
-   * @param body buffers whose positions stay
+   * @param body buffers whose positions are not changed
    */
   void put(String key, List<ByteBuffer> body, Duration timeLeft) throws IOException {
     long length = body.stream().mapToLong(ByteBuffer::remaining).sum();
@@ -169,15 +176,15 @@ final class ObjectRequests {
     send(request, 0, false, timeLeft, reader::read);
   }
 
-  /** To be called often. */
+  /** Aborts overdue GETs. Must be called frequently. */
   void abortStragglers() {
     stragglers.abortOverdue();
   }
 
   /**
-   * Asks for objects in the order of their keys.
+   * Lists objects in key order.
    *
-   * @param query what ListObjectsV2 takes, by name
+   * @param query the ListObjectsV2 parameters, by name
    */
   Listing list(SortedMap<String, String> query, Duration timeLeft) throws IOException {
     StringJoiner text = new StringJoiner("&");
@@ -259,7 +266,10 @@ final class ObjectRequests {
     }
   }
 
-  /** A store refuses what is signed at another time than its own. */
+  /**
+   * Adjusts the clock offset from a Date header, because a store rejects requests whose signing
+   * time is too far from its own.
+   */
   private void compareClocks(@Nullable String date) {
     if (date == null) {
       return;
@@ -271,7 +281,7 @@ final class ObjectRequests {
         clockAhead = Duration.between(ours, theirs);
       }
     } catch (DateTimeParseException e) {
-      // It does not say what time it is there.
+      // The Date header is malformed; keep the current offset.
     }
   }
 }

@@ -16,9 +16,9 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides when each put is sent. Small and large puts have a lane each, so that a log's fsync does
- * not wait behind the blocks of a checkpoint. A lane sends in order of arrival, within a window
- * that follows bandwidth times latency. Thread-safe; calls puts without its lock.
+ * Decides when each put is sent. Small and large puts have separate lanes, so that a log's fsync
+ * does not wait behind the blocks of a checkpoint. Each lane sends in FIFO order, within a window
+ * that tracks the bandwidth-delay product. Thread-safe; invokes puts without holding its lock.
  */
 final class PutQueue {
   /** The unit of the windows. */
@@ -26,16 +26,19 @@ final class PutQueue {
 
   private static final long SMALL_BYTES_MAX = 1L << 20;
 
-  /** The least that a put takes of its window: a request has a cost besides its bytes. */
+  /** The minimum that a put is charged against its window, to account for per-request overhead. */
   private static final long CHARGE_BYTES_MIN = BLOCK_BYTES / 8;
 
-  /** A put that took less than this part of its timeout raises the ceiling. */
+  /** A put that takes less than its timeout divided by this raises the ceiling. */
   private static final int FAST_PART = 12;
 
-  /** A put that took more than this part of its timeout lowers the ceiling. */
+  /** A put that takes more than its timeout divided by this lowers the ceiling. */
   private static final int SLOW_PART = 6;
 
-  /** A longer timeout is for outages, and does not make a slow put acceptable. */
+  /**
+   * Caps the timeout used for those thresholds. A longer timeout is meant for outages and does not
+   * make a slow put acceptable.
+   */
   private static final Duration PACE_MAX = Duration.ofSeconds(60);
 
   private final int laneCountMax;
@@ -60,7 +63,10 @@ final class PutQueue {
   @GuardedBy("this")
   private long lastSuccessNanos;
 
-  /** Threads that want to look for puts to send; the first of them does. */
+  /**
+   * Number of pending calls to dispatch puts. Only the first caller's thread dispatches, on behalf
+   * of all.
+   */
   private final AtomicInteger senders = new AtomicInteger();
 
   private record Waiting(Put put, long sinceNanos) {}
@@ -85,20 +91,22 @@ final class PutQueue {
     }
   }
 
-  /** Something to send, by identity. */
+  /** A queued upload, compared by identity. */
   interface Put {
     long bytes();
 
-    /** Its turn has come; must not block. */
+    /** Starts the upload. Must not block. */
     void send();
 
-    /** It was not sent, and would only fail as others did. */
+    /** Fails the upload without sending it, because it would fail as other puts did. */
     void giveUp(ObjectStoreException failure);
   }
 
   /**
-   * @param countMax puts in flight, half of them in each lane
-   * @param bound of one put that is sent
+   * Creates a queue.
+   *
+   * @param countMax the maximum number of puts in flight, half of them in each lane
+   * @param bound the timeout of one put, counted from when it is sent
    */
   PutQueue(int countMax, Duration bound, LongSupplier nanoClock) {
     long paceNanos = Math.min(bound.toNanos(), PACE_MAX.toNanos());
@@ -135,8 +143,8 @@ final class PutQueue {
   }
 
   /**
-   * A put is done. When it has failed because the store does not answer, those that have waited
-   * through the same outage fail with it: they had no better chance.
+   * Records the completion of a put. If it failed because the store is unresponsive, queued puts
+   * that have waited through the same outage fail with it.
    */
   void done(Put put, @Nullable ObjectStoreException failure) {
     List<Put> hopeless = List.of();
@@ -194,7 +202,10 @@ final class PutQueue {
     return hopeless;
   }
 
-  /** A put that ends while it is sent brings its thread back here: no recursion. */
+  /**
+   * Sends all puts that fit. A put that completes synchronously re-enters this method; the counter
+   * turns that recursion into a loop.
+   */
   private void sendWhatMay() {
     int seen = 1;
     if (senders.getAndIncrement() != 0) {

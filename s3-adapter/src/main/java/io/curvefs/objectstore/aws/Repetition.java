@@ -8,25 +8,26 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides for one call whether and when to try again: as often as its time allows, after pauses
- * that double and are partly random. Used by one thread at a time.
+ * Decides whether and when one call is retried: until its time runs out, with exponential backoff
+ * and jitter. Used by one thread at a time.
  */
 final class Repetition {
 
   private static final long PAUSE_NANOS_MAX = Duration.ofSeconds(2).toNanos();
   private static final long FIRST_PAUSE_NANOS = Duration.ofMillis(50).toNanos();
 
-  /** A store that asks for less gets it. */
+  /** Back off longer when the store is throttling. */
   private static final long FIRST_OVERLOAD_PAUSE_NANOS = Duration.ofMillis(200).toNanos();
 
   private static final long OVERLOAD_PAUSE_NANOS_MAX = Duration.ofSeconds(5).toNanos();
 
-  /** A body that comes complete and wrong this often is wrong in the store. */
+  /** After this many complete but wrong bodies, the stored object is considered corrupt. */
   private static final int DAMAGED_BODIES_MAX = 4;
 
   /**
-   * A store that took such requests before may refuse them for a while: new credentials take
-   * seconds to be known everywhere, a proxy cuts a body, a server behind the address is not ready.
+   * How long rejections are retried if the store accepted such requests before. They can be
+   * transient: new credentials take seconds to propagate, a proxy truncates a body, or one server
+   * behind the address is not ready.
    */
   private static final long REFUSED_NANOS_MAX = Duration.ofSeconds(15).toNanos();
 
@@ -36,7 +37,7 @@ final class Repetition {
   private final long wholeNanos;
   private long startNanos;
 
-  /** Since when nothing but failures came. */
+  /** The start of the current run of failures without progress. */
   private long failingSinceNanos;
 
   private boolean refusalsPass;
@@ -45,9 +46,11 @@ final class Repetition {
   private @Nullable ObjectStoreException last;
 
   /**
-   * @param bound of failing
-   * @param whole bound of the whole call, with attempts that go on because bytes move
-   * @param chance random numbers from 0 to 1
+   * Creates the policy for one call.
+   *
+   * @param bound how long to retry without progress
+   * @param whole the timeout of the whole call, including attempts that keep transferring data
+   * @param chance supplies random numbers from 0 to 1
    */
   Repetition(Duration bound, Duration whole, LongSupplier nanoClock, DoubleSupplier chance) {
     this.nanoClock = nanoClock;
@@ -57,38 +60,37 @@ final class Repetition {
     begin();
   }
 
-  /** The call's time counts from now. */
+  /** Restarts the call's clock. */
   void begin() {
     startNanos = nanoClock.getAsLong();
     failingSinceNanos = startNanos;
   }
 
-  /** Such calls have succeeded before: that one is refused may pass. */
+  /** Makes rejections retryable, because calls of this kind have succeeded before. */
   void refusalsPass() {
     refusalsPass = true;
   }
 
-  /** The attempt that has just failed had moved bytes for long. */
+  /** Records that the attempt that just failed had been transferring data for a long time. */
   void moved() {
     failingSinceNanos = nanoClock.getAsLong();
   }
 
-  /** What is left of the call's time, at least a millisecond. */
+  /** Returns the call's remaining time, at least one millisecond. */
   Duration timeLeft() {
     return Duration.ofNanos(Math.max(1_000_000, wholeNanos - (nanoClock.getAsLong() - startNanos)));
   }
 
   /**
-   * Takes note of a failed attempt and says how long to pause before the next.
+   * Records a failed attempt and computes the delay before the next one.
    *
-   * @param failure of this attempt
-   * @return the pause in nanoseconds
-   * @throws ObjectStoreException if there shall be no next attempt: the failure that explains best
-   *     why
+   * @param failure the attempt's failure
+   * @return the delay in nanoseconds
+   * @throws ObjectStoreException the most informative failure, if the call must not be retried
    */
   long pauseAfter(ObjectStoreException failure) throws ObjectStoreException {
     ObjectStoreException before = last;
-    // What came before says more than that some time is over.
+    // An earlier failure is more informative than a timeout.
     ObjectStoreException telling =
         before != null && S3Failures.outOfTime(failure) ? before : failure;
     last = telling;
@@ -122,8 +124,8 @@ final class Repetition {
   }
 
   /**
-   * Half of it certain, half of it chance, so that clients that failed together do not come back
-   * together.
+   * Half of the delay is fixed and half is random, so that clients that failed together do not
+   * retry together.
    */
   private long pause(long first, long longest) {
     long full = new ExponentialBackoff(first, longest).delay(failures++);

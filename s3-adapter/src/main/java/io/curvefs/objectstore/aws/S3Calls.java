@@ -16,8 +16,9 @@ import java.util.concurrent.TimeUnit;
 import software.amazon.awssdk.core.exception.SdkException;
 
 /**
- * Runs calls: repeats them, turns their failures into ours, and lets none begin after the end. The
- * SDK itself repeats nothing, so that the bound holds and the last real failure is known.
+ * Runs S3 calls: retries them, converts their failures to {@link ObjectStoreException}, and rejects
+ * them after close. The SDK's own retries are disabled, so that the timeout holds and the last real
+ * failure is known.
  */
 final class S3Calls {
 
@@ -37,8 +38,10 @@ final class S3Calls {
   private volatile boolean hasWritten;
 
   /**
-   * @param threads for puts, as many as {@link PutQueue} lets through
-   * @param timer for pauses between the attempts of a put
+   * Creates the executor.
+   *
+   * @param threads runs the puts that {@link PutQueue} admits, one thread each
+   * @param timer schedules the retries of puts
    */
   S3Calls(
       S3Failures failures,
@@ -64,7 +67,7 @@ final class S3Calls {
   /**
    * Runs a blocking call.
    *
-   * @param doing for messages, such as {@code reading 'key'}
+   * @param doing describes the operation for messages, such as {@code reading 'key'}
    * @param call run once per attempt
    */
   <T> T run(String doing, Attempt<T> call) throws ObjectStoreException {
@@ -90,7 +93,7 @@ final class S3Calls {
     }
   }
 
-  /** Runs a read: one that is refused where others were not is repeated, too. */
+  /** Runs a read. A rejection is retried too if earlier reads have succeeded. */
   <T> T read(String doing, Attempt<T> call) throws ObjectStoreException {
     Repetition repetition = newRepetition(limits.totalBound());
     if (hasRead) {
@@ -102,9 +105,9 @@ final class S3Calls {
   }
 
   /**
-   * Starts a put, or queues it; its time counts from when it is sent.
+   * Starts or queues a put. Its timeout starts when it is sent.
    *
-   * @param bytes to send
+   * @param bytes the number of bytes to send
    */
   CompletableFuture<Void> start(String doing, long bytes, Attempt<?> call) {
     Put put = new Put(doing, bytes, call);
@@ -118,16 +121,13 @@ final class S3Calls {
     return queue.windowBytes();
   }
 
-  /** Lets no further attempt begin. */
+  /** Prevents further attempts from starting. */
   void close() {
     closed = true;
     watch.close();
   }
 
-  /**
-   * Fails the puts that are still under way; to be called once nothing can touch their buffers any
-   * more.
-   */
+  /** Fails the remaining puts. Call this only when no thread can access their buffers any more. */
   void failRest() {
     for (Put put : underWay) {
       put.fail(counted(closedWhile(put.doing)));
@@ -170,7 +170,7 @@ final class S3Calls {
     private void begin() {
       try {
         threads.execute(this::attempt);
-      } catch (OutOfMemoryError e) { // so it is when the host's limit of threads is reached
+      } catch (OutOfMemoryError e) { // thrown when the host's thread limit is reached
         repeat(
             explained(doing, new IOException("no thread could be started: " + e.getMessage(), e)));
       } catch (RejectedExecutionException e) {
@@ -188,7 +188,8 @@ final class S3Calls {
       watch.begun();
       try {
         call.within(repetition.timeLeft());
-      } catch (IOException | RuntimeException e) { // whoever waits for the put must hear of it
+      } catch (IOException | RuntimeException e) {
+        // every failure must reach the caller that waits for the put
         failure = explained(doing, e);
       }
       watch.ended(failure);
@@ -202,7 +203,10 @@ final class S3Calls {
       repeat(failure);
     }
 
-    /** One stall of silence may have ended the attempt; before it there was none. */
+    /**
+     * Infers progress from the attempt's duration: only its last stall timeout can have passed
+     * without a transfer.
+     */
     private boolean movedBytesSince(long begunNanos) {
       return System.nanoTime() - begunNanos > 2 * limits.stallTimeout().toNanos();
     }
@@ -233,10 +237,7 @@ final class S3Calls {
     return closed ? closedWhile(doing) : failures.explain(doing, failure);
   }
 
-  /**
-   * Either counts a repetition and returns its pause in nanoseconds, or counts an error and throws
-   * it.
-   */
+  /** Counts a retry and returns its delay in nanoseconds, or counts an error and throws it. */
   private long pauseAfter(ObjectStoreException failure, Repetition repetition)
       throws ObjectStoreException {
     try {
@@ -258,7 +259,9 @@ final class S3Calls {
   }
 
   /**
-   * @param whole bound of the whole call
+   * Creates the retry policy for one call.
+   *
+   * @param whole the timeout of the whole call
    */
   private Repetition newRepetition(Duration whole) {
     return new Repetition(

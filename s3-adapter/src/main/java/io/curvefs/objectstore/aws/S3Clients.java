@@ -16,15 +16,15 @@ import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
 
 /**
- * What reaches the place where the bucket is now: requests of our own, and the SDK's client for
- * what only metaservers do. Thread-safe.
+ * Provides the clients for the bucket's current location: our own HTTP client, and the SDK client
+ * for operations that only metaservers perform. Thread-safe.
  */
 final class S3Clients {
 
   /**
-   * What reaches one place.
+   * The clients for one location.
    *
-   * @param sdk deletes
+   * @param sdk used for deletes
    */
   record Clients(
       S3Location location,
@@ -37,7 +37,7 @@ final class S3Clients {
       return location.bucket();
     }
 
-    /** Whether they reach the same bucket in the same way; with which keys does not matter. */
+    /** Whether these clients address the same bucket in the same way. Credentials are ignored. */
     private boolean areFor(S3Location wanted) {
       return wanted.bucket().equals(location.bucket())
           && wanted.endpoint().equals(location.endpoint())
@@ -53,7 +53,7 @@ final class S3Clients {
   private final ObjectStoreMetrics metrics;
   private final Credentials credentials = new Credentials();
 
-  /** Those of former places too, which may be in use; a bucket seldom moves. */
+  /** Includes the clients of former locations, which may still be in use. A bucket rarely moves. */
   private final List<Clients> all = new CopyOnWriteArrayList<>();
 
   @GuardedBy("this")
@@ -62,7 +62,9 @@ final class S3Clients {
   private volatile Clients current;
 
   /**
-   * @param where the bucket is, asked before each request
+   * Creates the provider.
+   *
+   * @param where supplies the bucket's location; queried before each request
    */
   S3Clients(Supplier<S3Location> where, S3Limits limits, ObjectStoreMetrics metrics) {
     this.where = where;
@@ -72,7 +74,7 @@ final class S3Clients {
     all.add(current);
   }
 
-  /** What the next request is to be made with. */
+  /** Returns the clients to use for the next request. */
   Clients now() {
     S3Location wanted = where.get();
     Clients known = current;
@@ -107,7 +109,7 @@ final class S3Clients {
     return new Clients(location, proxy, connections, objects, sdk);
   }
 
-  /** Ends connections that are silent or take too long. To be called often. */
+  /** Aborts connections that have stalled or timed out. Must be called frequently. */
   void look() {
     all.forEach(
         clients -> {
@@ -116,7 +118,7 @@ final class S3Clients {
         });
   }
 
-  /** Ends the clients, their connections and what the default credential chain has started. */
+  /** Closes the clients, their connections and the resources of the default credential chain. */
   void close() {
     synchronized (this) {
       closed = true;
@@ -128,7 +130,7 @@ final class S3Clients {
     credentials.close();
   }
 
-  /** Looks for each request which credentials count; makes the default chain when it is wanted. */
+  /** Resolves the current credentials for each request. Creates the default chain lazily. */
   private final class Credentials implements AwsCredentialsProvider {
     @GuardedBy("this")
     private @Nullable DefaultCredentialsProvider chain;

@@ -21,21 +21,24 @@ import software.amazon.awssdk.core.exception.AbortedException;
 import software.amazon.awssdk.core.exception.ApiCallAttemptTimeoutException;
 import software.amazon.awssdk.core.exception.ApiCallTimeoutException;
 
-/** The one place that says what a failure means to us and to the user. */
+/** Classifies S3 failures and writes their user-facing messages, all in one place. */
 final class S3Failures {
 
-  /** Temporary credentials that are over; AWS answers 400. */
+  /** Error codes for expired temporary credentials, which AWS returns with status 400. */
   private static final Set<String> TOKEN_CODES =
       Set.of("ExpiredToken", "InvalidToken", "TokenRefreshRequired");
 
-  /** Each names a place that gives credentials. */
+  /** Settings that each name a credential provider. */
   private static final List<SdkSystemSetting> CREDENTIAL_SOURCES =
       List.of(
           SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_FULL_URI,
           SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI,
           SdkSystemSetting.AWS_WEB_IDENTITY_TOKEN_FILE);
 
-  /** Of Alibaba OSS, Tencent COS, Huawei OBS, Volcengine TOS for a bucket in the path. */
+  /**
+   * Error codes with which Alibaba OSS, Tencent COS, Huawei OBS and Volcengine TOS reject
+   * path-style addressing.
+   */
   private static final Set<String> VIRTUAL_HOST_CODES =
       Set.of(
           "SecondLevelDomainForbidden",
@@ -52,8 +55,10 @@ final class S3Failures {
   }
 
   /**
-   * @param doing what was attempted, such as {@code reading 'key'}
-   * @param cause what an attempt threw
+   * Converts an attempt's failure to an {@link ObjectStoreException}.
+   *
+   * @param doing describes the operation, such as {@code reading 'key'}
+   * @param cause the exception that the attempt threw
    */
   ObjectStoreException explain(String doing, Throwable cause) {
     if (cause instanceof ObjectStoreException already) {
@@ -72,8 +77,8 @@ final class S3Failures {
   }
 
   /**
-   * Whether the store does not offer DeleteObjects, or not the way the SDK asks; deleting one by
-   * one tells.
+   * Whether the store seems not to support DeleteObjects as the SDK sends it. Deleting individually
+   * confirms this.
    */
   static boolean refusesBatchDelete(AwsServiceException answer) {
     int status = answer.statusCode();
@@ -81,26 +86,26 @@ final class S3Failures {
   }
 
   /**
-   * Whether an attempt ended without a word from the store, at the end of the call's time or of the
-   * time to wait for a connection.
+   * Whether an attempt ended without a response, because the call or the wait for a connection
+   * timed out.
    */
   static boolean outOfTime(ObjectStoreException failure) {
     return find(failure, ApiCallTimeoutException.class) != null
         || find(failure, TimeoutException.class) != null;
   }
 
-  /** Whether the store has said so, not this side. */
+  /** Whether the failure is an error response from the store rather than a client-side error. */
   static boolean isAnswer(ObjectStoreException failure) {
     return find(failure, AwsServiceException.class) != null;
   }
 
-  /** Whether the store takes no request that names the bucket in the path. */
+  /** Whether the store rejects path-style addressing. */
   static boolean wantsVirtualHost(ObjectStoreException failure) {
     AwsServiceException answer = find(failure, AwsServiceException.class);
     return answer != null && VIRTUAL_HOST_CODES.contains(code(answer));
   }
 
-  /** Whether a body came complete and wrong. */
+  /** Whether a body arrived completely but was wrong. */
   static boolean isCompleteDamage(ObjectStoreException failure) {
     DamagedBodyException damage = find(failure, DamagedBodyException.class);
     return damage != null && damage.complete();
@@ -205,7 +210,8 @@ final class S3Failures {
     String message = String.valueOf(cause.getMessage());
     if (message.contains("Unable to load credentials")) {
       for (SdkSystemSetting source : CREDENTIAL_SOURCES) {
-        if (source.getStringValue().isPresent()) { // at boot it may come later than we
+        // during boot, the provider may start after this process
+        if (source.getStringValue().isPresent()) {
           return new ObjectStoreException(
               Kind.UNREACHABLE,
               "no credentials from %s=%s: check that the credential provider is running"
@@ -223,7 +229,7 @@ final class S3Failures {
     return clients.now().location();
   }
 
-  /** The endpoint, and the proxy before it. */
+  /** Describes the endpoint and the proxy, if any. */
   private String place() {
     return location().display() + through(" through ");
   }
@@ -269,7 +275,7 @@ final class S3Failures {
     return code == null ? "" : code;
   }
 
-  /** The store's own words, which may name what it misses. */
+  /** Returns the store's own error message, which may name what the request lacks. */
   private static String said(AwsServiceException answer) {
     String message =
         answer.awsErrorDetails() == null ? null : answer.awsErrorDetails().errorMessage();

@@ -6,16 +6,18 @@ import java.nio.file.Path;
 import java.time.Duration;
 
 /**
- * The bounds of an {@link S3ObjectStore}.
+ * The connection limits and timeouts of an {@link S3ObjectStore}.
  *
- * @param concurrentPutsMax connections for writing, 1 to 10000; further puts wait their turn, and
- *     their time counts from when they are sent ({@link PutQueue})
- * @param concurrentReadsMax connections for reading, listing and deleting, 1 to 10000; likewise
- * @param connectTimeout longest wait for a connection to open
- * @param stallTimeout longest silence within an attempt before the next one
- * @param totalBound longest time of one call with all its attempts, at least a stall. A put over a
- *     thin line, which is slow and not silent, may take {@link #MOVING_PUT_BOUNDS} times as long,
- *     so that many large puts do not time each other out.
+ * @param concurrentPutsMax connections for writing, 1 to 10000; further puts are queued, and their
+ *     timeout starts when they are sent ({@link PutQueue})
+ * @param concurrentReadsMax connections for reading, listing and deleting, 1 to 10000; further
+ *     requests wait likewise
+ * @param connectTimeout the longest wait for a connection to open
+ * @param stallTimeout the longest time without any transfer before an attempt is aborted and
+ *     retried
+ * @param totalBound the timeout of one call including all attempts, at least the stall timeout. A
+ *     put that keeps making progress over a slow link may take {@link #MOVING_PUT_BOUNDS} times as
+ *     long, so that many large puts do not time each other out.
  */
 public record S3Limits(
     int concurrentPutsMax,
@@ -27,10 +29,13 @@ public record S3Limits(
   /** With one block in flight and 60 s, a link of 14 KB/s is enough. */
   static final int MOVING_PUT_BOUNDS = 5;
 
-  /** 100 Gbit/s at 200 ms take about 750 blocks in flight. */
+  /** 100 Gbit/s at 200 ms latency requires about 750 blocks in flight. */
   private static final int MOUNT_CONNECTIONS_MAX = 4096;
 
-  /** 64 connections each way, 5 s to connect, 20 s of silence, 60 s in all. */
+  /**
+   * 64 connections each for writes and reads, with timeouts of 5 s to connect, 20 s for a stall and
+   * 60 s in total.
+   */
   public static final S3Limits DEFAULTS =
       new S3Limits(64, 64, Duration.ofSeconds(5), Duration.ofSeconds(20), Duration.ofSeconds(60));
 
@@ -52,7 +57,9 @@ public record S3Limits(
     }
   }
 
-  /** The defaults with as many connections as this process can afford. */
+  /**
+   * Returns the defaults with as many connections as this process's file descriptor limit allows.
+   */
   public static S3Limits forMount() {
     try {
       for (String line : Files.readAllLines(Path.of("/proc/self/limits"))) {
@@ -73,12 +80,12 @@ public record S3Limits(
         each, each, DEFAULTS.connectTimeout, DEFAULTS.stallTimeout, DEFAULTS.totalBound);
   }
 
-  /** The longest time of a put whose bytes move. */
+  /** Returns the timeout of a put that keeps making progress. */
   public Duration movingPutBound() {
     return totalBound.multipliedBy(MOVING_PUT_BOUNDS);
   }
 
-  /** The same with another bound for the whole call; the shorter timeouts shrink to fit. */
+  /** Returns a copy with a different total timeout, to which the other timeouts are capped. */
   public S3Limits withTotalBound(Duration bound) {
     return new S3Limits(
         concurrentPutsMax,

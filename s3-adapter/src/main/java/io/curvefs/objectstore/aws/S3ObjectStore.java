@@ -21,19 +21,23 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** One bucket of an S3 service. Any number of threads may use it. */
+/** One bucket of an S3 service. Thread-safe. */
 public final class S3ObjectStore implements ObjectStore {
 
   private static final int LIST_KEYS_MAX = 1000;
 
-  /** Some stores send a page without keys where many were deleted, each for so many. */
+  /**
+   * Limits consecutive empty pages. Some stores return an empty page for each run of deleted keys
+   * that they scan.
+   */
   private static final int EMPTY_PAGES_MAX = 1000;
 
-  /** Connections are looked at so often within the time that they may be silent. */
+  /** Number of connection checks per stall timeout. */
   private static final int LOOKS_PER_STALL = 8;
 
   /**
-   * All connections are closed then; one thread may still look up a name, and touches no buffer.
+   * How long close waits for threads. All connections are closed by then; a remaining thread can
+   * only be in a DNS lookup and accesses no buffer.
    */
   private static final Duration THREADS_END = Duration.ofSeconds(2);
 
@@ -73,28 +77,31 @@ public final class S3ObjectStore implements ObjectStore {
   }
 
   /**
-   * Opens a bucket without asking the network anything; {@link io.curvefs.objectstore.BucketProbe}
-   * does that.
+   * Opens a bucket without any network access; use {@link io.curvefs.objectstore.BucketProbe} to
+   * verify it.
    */
   public static S3ObjectStore open(S3Location location, S3Limits limits) {
     return open(() -> location, limits);
   }
 
   /**
-   * Opens a bucket whose location may change while it is in use. Each attempt goes to where it is
-   * then.
+   * Opens a bucket whose location may change while it is in use. Each attempt uses the current
+   * location.
    *
-   * @param where asked several times for each request
+   * @param where supplies the location; queried several times per request
    */
   public static S3ObjectStore open(Supplier<S3Location> where, S3Limits limits) {
     return new S3ObjectStore(where, limits);
   }
 
-  /** Why the store does not answer a small question; null when it does. */
+  /**
+   * Probes the store with a small request. The result is the failure, or null if the store
+   * responds.
+   */
   private CompletableFuture<@Nullable ObjectStoreException> silence() {
     try {
       return CompletableFuture.supplyAsync(this::ask, threads);
-    } catch (OutOfMemoryError e) { // the host has as many threads as it may
+    } catch (OutOfMemoryError e) { // the host's thread limit is reached
       IOException why = new IOException("no thread could be started", e);
       return CompletableFuture.completedFuture(
           new S3Failures(clients, limits).explain("a listing", why));
@@ -105,8 +112,9 @@ public final class S3ObjectStore implements ObjectStore {
     try {
       clients.now().objects().list(listing("", 1), StoreWatch.ANSWER_MAX);
       return null;
-    } catch (IOException | RuntimeException e) { // such as: no credentials, closed
-      return new S3Failures(clients, limits.withTotalBound(StoreWatch.ANSWER_MAX)) // says how long
+    } catch (IOException | RuntimeException e) { // for example, no credentials or a closed store
+      // so that the message shows the probe's timeout
+      return new S3Failures(clients, limits.withTotalBound(StoreWatch.ANSWER_MAX))
           .explain("a listing", e);
     }
   }

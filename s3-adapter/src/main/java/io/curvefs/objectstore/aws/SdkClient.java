@@ -19,8 +19,8 @@ import software.amazon.awssdk.services.s3.S3Configuration;
 import software.amazon.awssdk.services.s3.S3Utilities;
 
 /**
- * The SDK's client for one place. It is made when it is first needed, because that takes a second
- * of processor time, and mounts need it only for AWS's own endpoints. Thread-safe.
+ * The SDK client for one location. Created lazily, because that takes a second of CPU time and
+ * mounts need it only for AWS's own endpoints. Thread-safe.
  */
 final class SdkClient {
   private final S3Location location;
@@ -78,7 +78,7 @@ final class SdkClient {
             .responseChecksumValidation(ResponseChecksumValidation.WHEN_REQUIRED)
             .overrideConfiguration(
                 o ->
-                    o.retryStrategy(AwsRetryStrategy.doNotRetry()) // S3Calls does
+                    o.retryStrategy(AwsRetryStrategy.doNotRetry()) // S3Calls handles retries
                         .addExecutionInterceptor(new DeleteCounter(metrics))
                         .putAdvancedOption(SdkAdvancedClientOption.USER_AGENT_PREFIX, "curvefs"))
             .httpClientBuilder(
@@ -95,7 +95,7 @@ final class SdkClient {
     return builder.build();
   }
 
-  /** Where it would send a request for an object named x. */
+  /** Returns the URL that the SDK would use for an object named x. */
   URI urlOfObject() {
     S3Utilities.Builder urls =
         S3Utilities.builder()

@@ -17,14 +17,14 @@ import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.auth.credentials.AwsSessionCredentials;
 
 /**
- * Signs requests as AWS Signature Version 4 wants it, with all their headers and without their
- * body. The SDK's own signer does the same for ten times the work. Thread-safe.
+ * Signs requests with AWS Signature Version 4, covering all headers but not the body. Takes a tenth
+ * of the CPU time of the SDK's signer. Thread-safe.
  */
 final class Signer {
-  /** In place of a hash: the body is not part of the signature. */
+  /** Payload hash placeholder that excludes the body from the signature. */
   static final String UNSIGNED = "UNSIGNED-PAYLOAD";
 
-  /** The hash of no body. */
+  /** The SHA-256 hash of an empty body. */
   static final String EMPTY = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
   private static final String ALGORITHM = "AWS4-HMAC-SHA256";
@@ -33,12 +33,12 @@ final class Signer {
       DateTimeFormatter.ofPattern("yyyyMMdd'T'HHmmss'Z'", Locale.ROOT).withZone(ZoneOffset.UTC);
   private static final int DAY_CHARS = 8;
 
-  /** A name for the service as a whole, which takes signatures of this region. */
+  /** Pseudo-region of the global endpoint, whose requests are signed for the region below. */
   private static final String GLOBAL = "aws-global";
 
   private static final String HOME_OF_GLOBAL = "us-east-1";
 
-  /** What a secret is turned into for one day. */
+  /** The signing key derived from a secret for one day. */
   private record DayKey(String secret, String day, SecretKeySpec key) {}
 
   private final String region;
@@ -49,11 +49,11 @@ final class Signer {
   }
 
   /**
-   * Adds what the signature needs, and the signature.
+   * Adds the signature and the headers that it requires.
    *
-   * @param path as it travels
-   * @param query as it travels, in the order of its names
-   * @param headers all that shall be signed, {@code host} among them, by names in lower case
+   * @param path the URL-encoded path
+   * @param query the URL-encoded query, sorted by parameter name
+   * @param headers all headers to sign, including {@code host}, keyed by lower-case name
    * @param body {@link #UNSIGNED} or {@link #EMPTY}
    */
   void sign(

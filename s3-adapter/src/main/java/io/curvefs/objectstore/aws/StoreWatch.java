@@ -13,14 +13,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Logs when the store stops answering, every minute after that, and when it answers again. While
- * something waits and nothing is answered, it asks a small question of its own: a slow line is no
- * outage, and the end of one is noticed though nobody needs the store any more. Thread-safe.
+ * Logs when the store stops responding, every minute during the outage, and when it recovers. If
+ * requests are waiting and no response arrives, it sends a small probe. The probe distinguishes a
+ * slow link from an outage, and detects recovery even when the store is no longer in use.
+ * Thread-safe.
  */
 final class StoreWatch {
   private static final Logger log = LoggerFactory.getLogger(StoreWatch.class);
 
-  /** With the question's bound and the time between two looks, an outage is told within 10 s. */
+  /**
+   * Time without a response before a probe is sent. Together with the probe timeout and the check
+   * interval, an outage is reported within 10 s.
+   */
   static final Duration SILENCE_MAX = Duration.ofSeconds(3);
 
   static final Duration ANSWER_MAX = Duration.ofSeconds(4);
@@ -31,15 +35,15 @@ final class StoreWatch {
   private final LongSupplier nanoClock;
   private final Supplier<CompletableFuture<@Nullable ObjectStoreException>> question;
 
-  /** Attempts that have begun and not ended. */
+  /** Number of attempts in flight. */
   @GuardedBy("this")
   private int underWay;
 
-  /** Whether the last attempt that ended was not answered. */
+  /** Whether the last finished attempt found the store unreachable or overloaded. */
   @GuardedBy("this")
   private boolean failing;
 
-  /** When the store was last known to answer, or nothing was asked of it. */
+  /** The last time at which the store responded or was idle. */
   @GuardedBy("this")
   private long wellNanos;
 
@@ -56,8 +60,10 @@ final class StoreWatch {
   private boolean closed;
 
   /**
-   * @param question asks the store for something small, within {@link #ANSWER_MAX}; completes with
-   *     why there is no answer, or with null
+   * Creates a monitor.
+   *
+   * @param question sends a small request with the timeout {@link #ANSWER_MAX}; completes with the
+   *     failure, or with null on success
    */
   StoreWatch(
       ObjectStoreMetrics metrics,
@@ -68,7 +74,7 @@ final class StoreWatch {
     this.question = question;
   }
 
-  /** An attempt begins. */
+  /** Records the start of an attempt. */
   synchronized void begun() {
     if (underWay++ == 0 && !failing) {
       wellNanos = nanoClock.getAsLong();
@@ -76,9 +82,9 @@ final class StoreWatch {
   }
 
   /**
-   * An attempt has ended.
+   * Records the end of an attempt.
    *
-   * @param failure null: well
+   * @param failure null on success
    */
   synchronized void ended(@Nullable ObjectStoreException failure) {
     underWay--;
@@ -110,7 +116,7 @@ final class StoreWatch {
     return Duration.ofNanos(nanoClock.getAsLong() - wellNanos).toSeconds();
   }
 
-  /** To be called every second; does not block. */
+  /** Probes the store if an outage is suspected. Must be called every second. Does not block. */
   void look() {
     synchronized (this) {
       boolean suspicious =

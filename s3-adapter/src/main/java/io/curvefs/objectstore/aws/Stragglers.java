@@ -17,30 +17,30 @@ final class Stragglers {
   /** Shorter delays are as likely to come from this host as from the store. */
   static final Duration DELAY_MIN = Duration.ofMillis(500);
 
-  /** One abort is earned by this many completed GETs. */
+  /** Budget: one abort is allowed per this many completed GETs. */
   static final int GETS_PER_ABORT = 20;
 
   private static final int BURST_MAX = 16;
   private static final int PEERS_MIN = 16;
   private static final int SMOOTHING = 16;
 
-  /** Below this size the time of a GET is all latency. */
+  /** Below this size, a GET's duration is dominated by latency. */
   private static final int SMALL_BYTES = 128 << 10;
 
-  /** What an aborted GET fails with. */
+  /** The failure of an aborted GET. */
   static final class AbortedException extends IOException {
     AbortedException() {
       super("much slower than other requests");
     }
   }
 
-  /** Recent GETs whose sizes are within a factor of two. */
+  /** Latency statistics of recent GETs whose sizes are within a factor of two. */
   private static final class Peers {
     long count;
     double meanNanos;
     double deviationNanos;
 
-    /** Of the completed GETs that were not overdue, the one that began last. */
+    /** The highest sequence number among the completed GETs that were not overdue. */
     long lastSequence;
 
     double overdueNanos() {
@@ -56,7 +56,7 @@ final class Stragglers {
   @GuardedBy("this")
   private final Map<Integer, Peers> bySize = new HashMap<>();
 
-  /** Those that may be aborted, oldest first. */
+  /** The abortable GETs, oldest first. */
   @GuardedBy("this")
   private final Set<Get> watched = new LinkedHashSet<>();
 
@@ -72,7 +72,9 @@ final class Stragglers {
   }
 
   /**
-   * @param abortable false for a GET that is itself re-issued
+   * Registers a GET that has started.
+   *
+   * @param abortable false for a GET that is itself a reissue
    * @param abort must not block; never runs after {@link #ended}
    */
   synchronized Get began(int bytes, boolean abortable, Runnable abort) {
@@ -101,8 +103,9 @@ final class Stragglers {
   }
 
   /**
-   * Aborts the overdue GETs that a later peer has overtaken, or that are alone. When all GETs are
-   * slow together, the cause is the link or the store. To be called often.
+   * Aborts each overdue GET that a later GET of similar size has overtaken, or that is the only one
+   * in flight. If all GETs are slow at once, the cause is the link or the store, so none is
+   * aborted. Must be called frequently.
    */
   synchronized void abortOverdue() {
     long now = nanoClock.getAsLong();

@@ -23,12 +23,15 @@ import javax.net.ssl.SSLSocketFactory;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A blocking TCP connection, perhaps with TLS, that moves buffers without copies where it is plain.
- * One thread uses it at a time; another may end it, which is how time-outs reach a write that
- * blocks.
+ * A blocking TCP connection with optional TLS. Without TLS, it transfers buffers without copying.
+ * Used by one thread at a time, but another thread may abort it, which is how a blocked write times
+ * out.
  */
 final class TcpWire {
-  /** What one call gives to the kernel: small enough that its end shows whether bytes move. */
+  /**
+   * Size of the segments into which writes are split: small enough that each completed system call
+   * shows progress.
+   */
   private static final int PIECE_BYTES = 64 << 10;
 
   private static final int PIECES_MAX = 4;
@@ -36,7 +39,10 @@ final class TcpWire {
   /** Buffers per system call for reads, and for writes on a link that has proved fast. */
   static final int FAST_PIECES_MAX = 16;
 
-  /** A link is fast if it accepts a write of more than {@link #FAST_PIECES_MAX} pieces so soon. */
+  /**
+   * A link is fast if it accepts a write of more than {@link #FAST_PIECES_MAX} segments within this
+   * time.
+   */
   private static final Duration FAST_WRITE = Duration.ofSeconds(1);
 
   private static final int SILENT_MAX = 2;
@@ -56,24 +62,27 @@ final class TcpWire {
   private @Nullable InetAddress address;
   private int piecesPerWrite = PIECES_MAX;
 
-  /** When bytes last moved. */
+  /** When data was last transferred. */
   private volatile long movedNanos = System.nanoTime();
 
-  /** When whatever it is used for must be over. */
+  /** The deadline of the current request. */
   private volatile long endNanos;
 
-  /** Why another thread has ended it. */
+  /** The reason why another thread aborted the connection. */
   private volatile @Nullable IOException end;
 
   TcpWire() throws IOException {}
 
-  /** A new use begins. */
+  /** Starts a new request with the given timeout. */
   void begin(Duration timeLeft) {
     movedNanos = System.nanoTime();
     endNanos = movedNanos + timeLeft.toNanos();
   }
 
-  /** Ends it if it has been silent for long, or its use takes too long. May be called any time. */
+  /**
+   * Aborts the connection if it has stalled or its request has timed out. May be called at any
+   * time.
+   */
   void check(long nowNanos, Duration stall) {
     if (nowNanos - endNanos > 0) {
       end(new IOException("timed out", new TimeoutException()));
@@ -82,7 +91,9 @@ final class TcpWire {
     }
   }
 
-  /** Whoever uses it gets this exception from {@link #cause}. */
+  /**
+   * Aborts the connection. The thread that uses it obtains the given exception from {@link #cause}.
+   */
   void end(IOException why) {
     if (end == null) {
       end = why;
@@ -90,13 +101,15 @@ final class TcpWire {
     close();
   }
 
-  /** Why it really broke. */
+  /** Returns the abort reason if the connection was aborted, otherwise the observed exception. */
   IOException cause(IOException seen) {
     IOException why = end;
     return why == null ? seen : why;
   }
 
-  /** Tries the addresses of the host, until {@value #SILENT_MAX} have not answered. */
+  /**
+   * Tries the host's addresses in turn, and gives up after {@value #SILENT_MAX} connect timeouts.
+   */
   void connect(String host, int port, Duration perAddress, EndpointAddresses addresses)
       throws IOException {
     IOException last = null;
@@ -130,7 +143,7 @@ final class TcpWire {
     throw last == null ? new ConnectException(host + " has no address") : last;
   }
 
-  /** The address that it is connected to, or tried last; null before that. */
+  /** Returns the address that is connected or was tried last; null before the first attempt. */
   @Nullable InetAddress address() {
     return address;
   }
@@ -139,7 +152,7 @@ final class TcpWire {
     return Math.toIntExact(Math.max(1, time.toMillis()));
   }
 
-  /** Of a channel that {@link #end} has not seen, because it was opened at the same time. */
+  /** Closes a channel that {@link #end} missed because it was opened concurrently. */
   private void requireOpen() throws IOException {
     IOException why = end;
     if (why != null) {
@@ -148,7 +161,7 @@ final class TcpWire {
     }
   }
 
-  /** Puts TLS over what is there, and checks that the other side is this host. */
+  /** Layers TLS over the current connection and verifies the server's host name. */
   void secure(String host, int port) throws IOException {
     SSLSocketFactory factory = defaultContext().getSocketFactory();
     Socket below = tls == null ? channel.socket() : tls;
@@ -174,7 +187,7 @@ final class TcpWire {
     out = socket.getOutputStream();
   }
 
-  /** Notes that bytes came. */
+  /** Records the time of each read, for stall detection. */
   private final class Moving extends InputStream {
     private final InputStream from;
 
@@ -197,20 +210,20 @@ final class TcpWire {
     }
   }
 
-  /** What comes. */
+  /** Returns the stream of incoming data. */
   InputStream input() {
     return in;
   }
 
-  /** Bounds the next reads; zero does not. */
+  /** Sets the timeout for subsequent reads; zero means no timeout. */
   void limitReads(Duration wait) throws IOException {
     (tls == null ? channel.socket() : tls).setSoTimeout(Math.toIntExact(wait.toMillis()));
   }
 
   /**
-   * Reads what is there, at least a byte.
+   * Reads the available data, blocking for at least one byte.
    *
-   * @return how many bytes came; -1: the other side has ended
+   * @return the number of bytes read; -1 if the peer has closed the connection
    */
   int read(ByteBuffer into) throws IOException {
     int count;
@@ -225,7 +238,10 @@ final class TcpWire {
     return count;
   }
 
-  /** As {@link #read(ByteBuffer)}, into several buffers, of which the first has room. */
+  /**
+   * Like {@link #read(ByteBuffer)}, but scatters into several buffers. The first must have space
+   * remaining.
+   */
   long read(ByteBuffer[] into, int first, int count) throws IOException {
     if (tls != null) {
       return read(into[first]);
@@ -235,7 +251,7 @@ final class TcpWire {
     return bytes;
   }
 
-  /** Sends all that remains in the buffers, whose positions stay. */
+  /** Sends the remaining bytes of all buffers without changing their positions. */
   void write(List<ByteBuffer> buffers) throws IOException {
     if (tls != null) {
       writeChunks(buffers);
@@ -284,12 +300,12 @@ final class TcpWire {
     movedNanos = System.nanoTime();
   }
 
-  /** Whether it has not been ended on this side. */
+  /** Whether the connection has not been closed locally. */
   boolean isOpen() {
     return channel.isOpen();
   }
 
-  /** Whether the other side has ended, or says something that nobody asked for. */
+  /** Whether the peer has closed the connection or sent unsolicited data. */
   boolean isStale() {
     try {
       if (tls == null) {
@@ -315,7 +331,7 @@ final class TcpWire {
     try {
       channel.close();
     } catch (IOException e) {
-      // It is of no use any more, and nothing that counts was left to send.
+      // The connection is being discarded, and no important data remains to be sent.
     }
   }
 }

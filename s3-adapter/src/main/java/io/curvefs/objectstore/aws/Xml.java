@@ -6,15 +6,15 @@ import javax.xml.stream.XMLInputFactory;
 import javax.xml.stream.XMLStreamException;
 import javax.xml.stream.XMLStreamReader;
 
-/** The XML that stores answer with: elements that hold either text or others. */
+/** Parses the XML of S3 responses, whose elements contain either text or child elements. */
 final class Xml {
   private Xml() {}
 
   /**
-   * Walks through a document. What came before an error has been told.
+   * Walks a document. Elements that precede an error are still reported.
    *
-   * @param listener hears name and text of each element as it ends, after all that are in it
-   * @throws XMLStreamException when it is none, or breaks off
+   * @param listener receives each element's name and text when the element ends, after its children
+   * @throws XMLStreamException if the document is malformed or truncated
    */
   static void walk(byte[] document, BiConsumer<String, String> listener) throws XMLStreamException {
     XMLInputFactory factory = XMLInputFactory.newDefaultFactory();

@@ -1,9 +1,9 @@
 /**
- * The {@link io.curvefs.objectstore.ObjectStore} over S3: requests of our own, with credentials,
- * AWS's endpoints and deletes by the AWS SDK for Java 2; what is repeated and for how long, and
- * what failures mean.
+ * The {@link io.curvefs.objectstore.ObjectStore} implementation for S3, including retries and error
+ * classification. Uses its own HTTP client, and the AWS SDK for Java 2 for credentials, AWS
+ * endpoints and deletes.
  *
- * <p>Must not know: the meaning of keys, who calls, or anything of the embedded server.
+ * <p>Must not depend on the meaning of keys, on its callers, or on the embedded server.
  */
 @NullMarked
 package io.curvefs.objectstore.aws;

@@ -7,16 +7,16 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * What an {@link EmbeddedS3Server} is to be.
+ * The configuration of an {@link EmbeddedS3Server}.
  *
  * @param directory holds one subdirectory per bucket; created if missing. Its file system must
- *     allow user extended attributes, or checksums are lost.
- * @param host address to listen on. On anything but a loopback address give keys too.
- * @param port 1 to 65535, or 0 for any free one
- * @param keys the only keys that are let in; empty lets in everybody
- * @param buckets exist once the server has started
- * @param latency added to each request on an object or listing
- * @param bytesPerSecond of objects, all that come and go together; 0: as fast as it can
+ *     support user extended attributes, or checksums are lost.
+ * @param host the address to listen on; also set keys unless it is a loopback address
+ * @param port 1 to 65535, or 0 for any free port
+ * @param keys the only accepted credentials; if empty, all requests are accepted
+ * @param buckets the buckets to create at startup
+ * @param latency the delay added to each object or listing request
+ * @param bytesPerSecond the bandwidth limit for uploads and downloads combined; 0 for unlimited
  */
 public record EmbeddedS3Options(
     Path directory,
@@ -28,7 +28,8 @@ public record EmbeddedS3Options(
     long bytesPerSecond) {
 
   public EmbeddedS3Options {
-    directory = directory.toAbsolutePath().normalize(); // s3proxy lists nothing of a relative one
+    // s3proxy returns empty listings for a relative path
+    directory = directory.toAbsolutePath().normalize();
     buckets = List.copyOf(buckets);
     if (port < 0 || port > 65535) {
       throw new IllegalArgumentException("port must be 0 to 65535, not " + port);
@@ -41,7 +42,7 @@ public record EmbeddedS3Options(
     }
   }
 
-  /** Loopback, any port, no keys, as fast as it can. */
+  /** Returns options for loopback, any free port, no keys and no throttling. */
   public static EmbeddedS3Options in(Path directory, String... buckets) {
     return new EmbeddedS3Options(
         directory, "127.0.0.1", 0, Optional.empty(), List.of(buckets), Duration.ZERO, 0);
@@ -57,7 +58,7 @@ public record EmbeddedS3Options(
         directory, host, port, Optional.of(newKeys), buckets, latency, bytesPerSecond);
   }
 
-  /** As a distant store, behind a line that all requests share. */
+  /** Returns a copy that simulates a remote store behind a network link that all requests share. */
   public EmbeddedS3Options withLine(Duration newLatency, long newBytesPerSecond) {
     return new EmbeddedS3Options(
         directory, host, port, keys, buckets, newLatency, newBytesPerSecond);

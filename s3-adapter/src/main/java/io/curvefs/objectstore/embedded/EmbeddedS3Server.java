@@ -15,15 +15,15 @@ import org.gaul.s3proxy.nio2blob.FilesystemNio2BlobStore;
 
 /**
  * An S3 service over a local directory, served by s3proxy on at most {@value #THREADS_MAX} threads.
- * Any number of threads may use the instance.
+ * Thread-safe.
  *
  * <p><b>Durability:</b> it never calls fsync, so objects acknowledged shortly before a power
- * failure may be lost; those acknowledged before the mere process died are safe. A process that
- * dies in the middle of a put leaves a file named {@code <key>-<uuid>}, which listings show. For
- * data that matters use a real object store.
+ * failure may be lost; acknowledged objects do survive a process crash. A crash during a put leaves
+ * a file named {@code <key>-<uuid>}, which appears in listings. Use a real object store for
+ * important data.
  *
- * <p>A listing walks the whole directory below its prefix for each page. It logs to {@code
- * org.gaul} through SLF4J.
+ * <p>Each page of a listing walks the whole directory under its prefix. Logs to {@code org.gaul}
+ * through SLF4J.
  */
 public final class EmbeddedS3Server implements AutoCloseable {
 
@@ -41,8 +41,8 @@ public final class EmbeddedS3Server implements AutoCloseable {
   /**
    * Creates the directory and the buckets and serves them.
    *
-   * @throws IOException when the directory cannot be used or the port is taken; the message names
-   *     it and the remedy
+   * @throws IOException if the directory is unusable or the port is in use; the message names the
+   *     problem and the fix
    */
   public static EmbeddedS3Server start(EmbeddedS3Options options) throws IOException {
     BlobStore store = open(options);
@@ -75,18 +75,18 @@ public final class EmbeddedS3Server implements AutoCloseable {
     }
   }
 
-  /** The URL it serves, with the port it really has. */
+  /** Returns the server's URL, with the port that is actually bound. */
   public String endpoint() {
     return url(options.host(), proxy.getPort());
   }
 
-  /** Where a client on this host finds one of its buckets. */
+  /** Returns the location of a bucket for clients on this host. */
   public S3Location location(String bucket) {
     S3Credentials keys = options.keys().orElseGet(() -> S3Credentials.of("anyone", "anything"));
     return new S3Location(bucket, endpoint(), "us-east-1", keys);
   }
 
-  /** Stops serving at once; requests under way break off. May be repeated. */
+  /** Stops the server immediately, aborting in-flight requests. Idempotent. */
   @Override
   public void close() {
     if (!closed.compareAndSet(false, true)) {

@@ -20,8 +20,8 @@ import software.amazon.awssdk.services.s3.model.PutObjectRequest;
 import software.amazon.awssdk.services.s3.model.PutObjectResponse;
 
 /**
- * Makes each request on objects wait on its server thread first, as a distant store would: for its
- * latency, and for its turn on the line.
+ * Simulates a remote store by delaying each object request on its server thread: by a fixed
+ * latency, and by the transfer time on a shared link.
  */
 final class SlowBlobStore extends ForwardingBlobStore {
 
@@ -30,12 +30,14 @@ final class SlowBlobStore extends ForwardingBlobStore {
   private final Duration latency;
   private final long bytesPerSecond;
 
-  /** When the line has carried all that was asked of it so far. */
+  /** When the link will have finished all transfers queued so far. */
   @GuardedBy("this")
   private long freeAt = System.nanoTime();
 
   /**
-   * @param bytesPerSecond 0: no limit
+   * Wraps a store.
+   *
+   * @param bytesPerSecond 0 for no limit
    */
   SlowBlobStore(BlobStore store, Duration latency, long bytesPerSecond) {
     super(store);

@@ -1,8 +1,7 @@
 /**
- * An S3 service inside this process over a local directory, for the quickstart, tests and
- * benchmarks.
+ * An in-process S3 service over a local directory, for the quickstart, tests and benchmarks.
  *
- * <p>Must not know: the S3 client, key layout, or any other part of CurveFS.
+ * <p>Must not depend on the S3 client, the key layout, or any other part of CurveFS.
  */
 @NullMarked
 package io.curvefs.objectstore.embedded;

@@ -8,14 +8,15 @@ import java.util.Arrays;
 import java.util.Objects;
 
 /**
- * Bits that are all clear at first. Kept as they are stored: bit 0 is the lowest bit of the first
- * byte. Worked on by words of 64 bits, which are little-endian so that both are the same.
+ * A bitmap whose bits are initially clear. The in-memory layout equals the stored layout: bit 0 is
+ * the lowest bit of the first byte. Operations use little-endian 64-bit words, which preserves that
+ * order.
  *
- * <p>Stored in <em>segments</em> of 4096 bits, so that a small change rewrites 512 bytes. A segment
- * can be worked on alone ({@link #over}).
+ * <p>Stored in <em>segments</em> of 4096 bits, so that a small change rewrites 512 bytes. A single
+ * segment can be used on its own ({@link #over}).
  *
- * <p>Bounds are checked: a range that is empty or not within the bitmap is an
- * IndexOutOfBoundsException or IllegalArgumentException. Not thread-safe.
+ * <p>Bounds are checked: an empty or out-of-bounds range throws IndexOutOfBoundsException or
+ * IllegalArgumentException. Not thread-safe.
  */
 @CheckReturnValue
 public final class Bitmap {
@@ -28,13 +29,13 @@ public final class Bitmap {
   /** Bytes of a segment as it is stored. The last one of a bitmap is padded with clear bits. */
   public static final int SEGMENT_BYTES = SEGMENT_BITS / Byte.SIZE;
 
-  /** What {@link #set} and {@link #clear} return when they did it. */
+  /** The value that {@link #set} and {@link #clear} return on success. */
   public static final int DONE = -1;
 
   private static final VarHandle WORD =
       MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.LITTLE_ENDIAN);
 
-  /** The bits of all of the largest bitmaps that have no others: never written to. */
+  /** Shared by all maximum-length bitmaps whose bits are all clear or all set. Never modified. */
   private static final byte[] ALL_CLEAR = new byte[BITS_MAX / Byte.SIZE];
 
   private static final byte[] ALL_SET = new byte[BITS_MAX / Byte.SIZE];
@@ -66,7 +67,9 @@ public final class Bitmap {
         bits == BITS_MAX ? ALL_CLEAR : new byte[segments(bits) * SEGMENT_BYTES], bits);
   }
 
-  /** A bitmap of one segment, whose bits are in the given array: who changes one changes both. */
+  /**
+   * Wraps one segment without copying it. Changes to the bitmap and to the array affect each other.
+   */
   public static Bitmap over(byte[] segment) {
     checkSegment(segment);
     return new Bitmap(segment, SEGMENT_BITS);
@@ -83,7 +86,10 @@ public final class Bitmap {
     return grown;
   }
 
-  /** Takes no memory for the bits of a bitmap of the greatest length when all are the same. */
+  /**
+   * Frees the memory of a maximum-length bitmap whose bits are all equal, by switching to a shared
+   * array.
+   */
   public void compact() {
     if (length == BITS_MAX) {
       byte[] same = isSet(0) ? ALL_SET : ALL_CLEAR;
@@ -116,10 +122,10 @@ public final class Bitmap {
   }
 
   /**
-   * Puts a stored segment in the place of what is there.
+   * Replaces a segment with stored bytes.
    *
-   * @throws IllegalArgumentException and nothing is changed, if it has another size, or bits set
-   *     beyond the end of this bitmap
+   * @throws IllegalArgumentException if the segment has the wrong size or has bits set past the end
+   *     of this bitmap; nothing is changed then
    */
   public void setSegment(int index, byte[] segment) {
     int from = Objects.checkIndex(index, segments()) * SEGMENT_BYTES;
@@ -149,7 +155,7 @@ public final class Bitmap {
     return count(0, length);
   }
 
-  /** How many bits are set from one on and before another. */
+  /** Counts the set bits in {@code [from, to)}. */
   public int count(int from, int to) {
     checkBounds(from, to);
     int count = 0;
@@ -195,7 +201,7 @@ public final class Bitmap {
     return DONE;
   }
 
-  /** The first set bit from one on and before another, which is returned when there is none. */
+  /** Returns the first set bit in {@code [from, to)}, or {@code to} if there is none. */
   public int nextSet(int from, int to) {
     checkBounds(from, to);
     for (int bit = from; bit < to; bit = wordEnd(bit)) {
@@ -207,7 +213,7 @@ public final class Bitmap {
     return to;
   }
 
-  /** The first clear bit from one on and before another, which is returned when there is none. */
+  /** Returns the first clear bit in {@code [from, to)}, or {@code to} if there is none. */
   public int nextClear(int from, int to) {
     checkBounds(from, to);
     for (int bit = from; bit < to; bit = wordEnd(bit)) {
@@ -219,7 +225,10 @@ public final class Bitmap {
     return to;
   }
 
-  /** Where the run of clear bits begins that ends before a bit; that bit, if there is none. */
+  /**
+   * Returns the start of the run of clear bits that ends just before {@code end}, or {@code end} if
+   * there is no such run.
+   */
   public int clearRunBegin(int end) {
     checkBounds(0, end);
     for (int last = end - 1; last >= 0; last = wordBegin(last) - 1) {
@@ -258,7 +267,10 @@ public final class Bitmap {
     return wordBegin(bit) + Long.SIZE;
   }
 
-  /** Of the word of a bit: the bits from that one on and before another. Shifts are modulo 64. */
+  /**
+   * Returns the mask of the bits in {@code [from, to)} within the word that contains {@code from}.
+   * Shift distances are modulo 64.
+   */
   private static long mask(int from, int to) {
     long mask = -1L << from;
     return to < wordEnd(from) ? mask & (1L << to) - 1 : mask;

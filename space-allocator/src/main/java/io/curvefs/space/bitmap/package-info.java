@@ -1,6 +1,6 @@
 /**
- * Bits, one per block, and their stored form. Pure. Knows nothing of volumes and groups, nor where
- * its bytes are kept.
+ * Bitmaps with one bit per block, and their stored form. Pure. Independent of volumes, block groups
+ * and storage.
  */
 @NullMarked
 package io.curvefs.space.bitmap;

@@ -7,23 +7,23 @@ import java.time.Duration;
 /**
  * A volume: {@link #size} bytes that are read and written in whole blocks of {@link #BLOCK_BYTES}.
  *
- * <p>Concurrent: yes, any number of threads. Operations under way together happen in any order; two
- * writes of the same block at once leave either. Repeatable: yes, all of them. Bounded: every
- * operation ends within the bound the device was opened with, and one that waits its turn (a flush,
- * a look at the size) within three of them; an interrupt does not end it earlier, and stays set.
+ * <p>Thread-safe. Concurrent operations execute in any order; after two concurrent writes of the
+ * same block, either may prevail. All operations are idempotent. Every operation ends within the
+ * timeout that the device was opened with; one that must wait for others (a flush, a size refresh)
+ * ends within three times that. An interrupt does not abort an operation, and the interrupt flag
+ * stays set.
  *
- * <p>What is at the device's address may be replaced by another device. That is refused with a
- * {@link DeviceRefusedException} as far as it can be noticed, and so is every operation until the
- * right one is there again.
+ * <p>The device at this address may be replaced by a different one. As far as that can be detected,
+ * every operation then fails with a {@link DeviceRefusedException} until the right device is back.
  *
- * <p>Buffers are direct; only the bytes between position and limit are meant, and neither moves.
- * They go to the device without a copy; one exception, with direct I/O, is memory that does not
- * begin at a multiple of {@link #BLOCK_BYTES}. The caller must leave a buffer alone until the
- * operation ends, and for good when it ends with {@link DeviceTimeoutException}: the device may use
- * it later still.
+ * <p>Buffers must be direct. Only the bytes between position and limit are used, and neither
+ * changes. Buffers are passed to the device without a copy, except for direct I/O on memory that is
+ * not aligned to {@link #BLOCK_BYTES}. The caller must not touch a buffer until the operation ends,
+ * and never again if it ends with {@link DeviceTimeoutException}, because the device may still
+ * access it.
  *
- * <p>Offsets and lengths are multiples of {@link #BLOCK_BYTES}; anything else, a heap buffer or an
- * empty one is an {@link IllegalArgumentException}. A range beyond the end is an {@link
+ * <p>Offsets and lengths must be multiples of {@link #BLOCK_BYTES}. Other values, heap buffers and
+ * empty buffers cause an {@link IllegalArgumentException}. A range past the end causes an {@link
  * IOException}.
  */
 public interface BlockDevice extends ReadableDevice, AutoCloseable {
@@ -31,39 +31,42 @@ public interface BlockDevice extends ReadableDevice, AutoCloseable {
   int BLOCK_BYTES = 4096;
 
   /**
-   * Looks at the device again, which may have grown, and returns its size. Waits for operations
-   * under way.
+   * Queries the size of the device again, because it may have grown, and returns it. Waits for
+   * in-flight operations.
    */
   long refreshSize() throws IOException;
 
   /**
-   * Writes the buffer to the device. Partial: never, when it returns. After a failure every block
-   * of the range may be old, new, or torn, and may still change: a write that was given up can
-   * arrive at a server until that has ended it. So nothing else may be written there before either
-   * the write was repeated with success or the bound of an operation has passed once more.
+   * Writes the buffer to the device. A write that returns normally is complete. After a failure,
+   * each block of the range may be old, new or torn, and may still change, because an abandoned
+   * write can take effect until the server has terminated it. No other data may be written to the
+   * range until the write has been retried successfully or another operation timeout has elapsed.
    *
-   * <p>Other readers of the device see what was written, on this host and, except behind the page
-   * cache of {@code file:}, on others.
+   * <p>The written data is visible to other readers on this host, and on other hosts unless the
+   * page cache of {@code file:} holds it.
    */
   void write(ByteBuffer from, long offset) throws IOException;
 
   /**
-   * Makes durable what was written by operations that had returned before.
+   * Makes all previously completed writes durable.
    *
-   * <p>When this fails, writes since the last success may be lost, and a repetition does not bring
-   * them back: they must be written again. Another caller's flush may have met the failure; so who
-   * shares a device asks {@link #epoch} before the first write, and trusts a flush only if it is
-   * the same afterwards. {@link #flushSince} does that.
+   * <p>If this fails, the writes since the last successful flush may be lost. Retrying the flush
+   * does not restore them; they must be written again. The failure may have been reported to
+   * another caller's flush. Callers that share a device must therefore read {@link #epoch} before
+   * their first write, and trust a flush only if the epoch is unchanged afterwards. {@link
+   * #flushSince} does that.
    */
   void flush() throws IOException;
 
-  /** Grows whenever writes that were acknowledged but not yet flushed may have been lost. */
+  /**
+   * Returns a counter that increases whenever acknowledged but unflushed writes may have been lost.
+   */
   long epoch();
 
   /**
-   * Flushes, and fails when writes since an epoch may have been lost.
+   * Flushes, and fails if writes since the given epoch may have been lost.
    *
-   * @param epoch what {@link #epoch} said before the first of the writes
+   * @param epoch the value of {@link #epoch} before the first of the writes
    */
   default void flushSince(long epoch) throws IOException {
     flush();
@@ -73,30 +76,30 @@ public interface BlockDevice extends ReadableDevice, AutoCloseable {
   }
 
   /**
-   * Says that the content of a range is not needed; what is read there afterwards is undefined.
-   * Advice: a device may ignore it, in whole or in part.
+   * Discards a range, whose contents are undefined afterwards. Advisory: a device may ignore it in
+   * whole or in part.
    *
-   * @return whether the device takes such advice
+   * @return whether the device supports discard
    */
   boolean discard(long offset, long length) throws IOException;
 
   /**
-   * Whether no write that was given up can still arrive, as far as this host knows: a system call
-   * on a disk that does not answer cannot be ended.
+   * Whether no abandoned write can still take effect, as far as this host can tell. A system call
+   * on an unresponsive disk cannot be cancelled.
    */
   default boolean isSettled() {
     return true;
   }
 
   /**
-   * How long this host may hold back a write that was given up, and carry it out then, as far as
-   * the device tells; zero: it does not. Blocks must rest for longer before they are used anew.
+   * Returns how long this host may delay an abandoned write and still execute it, as far as the
+   * device reports; zero if it never does. The quarantine of freed blocks must be longer than this.
    */
   default Duration lateWritesMax() {
     return Duration.ZERO;
   }
 
-  /** Ends the device without flushing it. Operations under way end with an IOException. */
+  /** Closes the device without flushing it. In-flight operations fail with an IOException. */
   @Override
   void close();
 }

@@ -4,15 +4,17 @@ import java.time.Duration;
 import java.util.function.LongSupplier;
 
 /**
- * How a device is used.
+ * Options for opening a device.
  *
- * @param timeout bound of every operation but a flush, reconnections included; 1 second to 1 hour
- * @param connectionsMax connections to a server that allows several, 1 to 64
- * @param recognition asked when the device is opened, and whenever it may have become another
- * @param leaseNanos the clock by which the caller's right to write runs out, in nanoseconds: one
- *     that goes on while the host is suspended
- * @param unused refuse a block device of this host that is mounted, or that another program claims
- * @param discards whether {@link BlockDevice#discard} may do anything
+ * @param timeout the timeout of every operation except a flush, including reconnects; 1 second to 1
+ *     hour
+ * @param connectionsMax the number of connections to a server that allows several, 1 to 64
+ * @param recognition verifies the device's identity on open and whenever it may have been replaced
+ * @param leaseNanos the clock, in nanoseconds, on which the caller's write lease expires; must keep
+ *     running while the host is suspended
+ * @param unused whether to reject a local block device that is mounted or claimed by another
+ *     program
+ * @param discards whether {@link BlockDevice#discard} is enabled
  */
 public record DeviceOptions(
     Duration timeout,
@@ -21,7 +23,7 @@ public record DeviceOptions(
     LongSupplier leaseNanos,
     boolean unused,
     boolean discards) {
-  /** 30 seconds, four connections, any device. */
+  /** A 30-second timeout, four connections and no identity check. */
   public static final DeviceOptions DEFAULT =
       new DeviceOptions(Duration.ofSeconds(30), 4, Recognition.ANY, System::nanoTime, false, true);
 
@@ -40,39 +42,39 @@ public record DeviceOptions(
   }
 
   /**
-   * Bound of a flush once it was sent: twenty times as long, for it brings to the medium what many
-   * writes have left in a cache.
+   * Returns the timeout of a flush, counted from when it is sent. It is 20 times the normal
+   * timeout, because a flush persists the cached data of many writes.
    */
   public Duration flushTimeout() {
     return timeout.multipliedBy(FLUSH_FACTOR);
   }
 
-  /** The same with another bound. */
+  /** Returns a copy with a different timeout. */
   public DeviceOptions withTimeout(Duration bound) {
     return new DeviceOptions(bound, connectionsMax, recognition, leaseNanos, unused, discards);
   }
 
-  /** The same with another number of connections. */
+  /** Returns a copy with a different number of connections. */
   public DeviceOptions withConnectionsMax(int connections) {
     return new DeviceOptions(timeout, connections, recognition, leaseNanos, unused, discards);
   }
 
-  /** The same for one device alone. */
+  /** Returns a copy that accepts only the device that the given verifier accepts. */
   public DeviceOptions recognisedBy(Recognition one) {
     return new DeviceOptions(timeout, connectionsMax, one, leaseNanos, unused, discards);
   }
 
-  /** The same for a caller whose right to write runs out by another clock. */
+  /** Returns a copy with a different clock for the caller's write lease. */
   public DeviceOptions leasedBy(LongSupplier clock) {
     return new DeviceOptions(timeout, connectionsMax, recognition, clock, unused, discards);
   }
 
-  /** The same for a device that is going to be overwritten. */
+  /** Returns a copy that rejects devices that are in use, for a device that will be overwritten. */
   public DeviceOptions onlyUnused() {
     return new DeviceOptions(timeout, connectionsMax, recognition, leaseNanos, true, discards);
   }
 
-  /** The same for a device that is never told what is not needed. */
+  /** Returns a copy with discards disabled. */
   public DeviceOptions withoutDiscards() {
     return new DeviceOptions(
         timeout, connectionsMax, recognition, leaseNanos, unused, /* discards= */ false);

@@ -4,14 +4,14 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /**
- * Whole blocks in a row.
+ * A contiguous, block-aligned byte range of a device.
  *
- * @param offset of the first byte
- * @param length in bytes, at least one block
+ * @param offset the offset of the first byte
+ * @param length the length in bytes, at least one block
  */
 public record DeviceRange(long offset, long length) {
 
-  /** Checks that both are blocks. */
+  /** Checks that offset and length are block-aligned. */
   public DeviceRange {
     if (offset < 0 || length <= 0 || (offset | length) % BlockDevice.BLOCK_BYTES != 0) {
       throw new IllegalArgumentException(
@@ -20,7 +20,7 @@ public record DeviceRange(long offset, long length) {
     Math.addExact(offset, length); // the end must be addressable too
   }
 
-  /** What a buffer covers of a device. */
+  /** Returns the range that a buffer covers at a device offset. */
   public static DeviceRange of(ByteBuffer buffer, long offset) {
     if (!buffer.isDirect()) {
       throw new IllegalArgumentException("a device needs direct buffers");
@@ -28,15 +28,15 @@ public record DeviceRange(long offset, long length) {
     return new DeviceRange(offset, buffer.remaining());
   }
 
-  /** The first byte behind the range. */
+  /** Returns the offset of the first byte after the range. */
   public long end() {
     return offset + length;
   }
 
   /**
-   * The same range.
+   * Checks that this range is within the device and returns it.
    *
-   * @throws IOException when the device ends before it
+   * @throws IOException if it extends past the end of the device
    */
   public DeviceRange within(ReadableDevice device) throws IOException {
     if (end() > device.size()) {

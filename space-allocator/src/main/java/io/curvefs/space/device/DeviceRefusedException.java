@@ -2,16 +2,16 @@ package io.curvefs.space.device;
 
 import java.io.IOException;
 
-/** Something answers, and cannot be used as this device: trying again would not help. */
+/** Thrown when a device responds but cannot be used as the requested volume. Not retryable. */
 public class DeviceRefusedException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Takes the device, what is wrong, and the remedy. */
+  /** Creates an exception whose message names the device, the problem and the fix. */
   public DeviceRefusedException(String message) {
     super(message);
   }
 
-  /** The same again. */
+  /** Creates a copy of an earlier failure, for rethrowing. */
   public DeviceRefusedException(DeviceRefusedException before) {
     super(before.getMessage(), before);
   }

@@ -2,11 +2,14 @@ package io.curvefs.space.device;
 
 import java.io.IOException;
 
-/** An operation did not end within its bound. Its buffer may be used by the device later still. */
+/**
+ * Thrown when a device operation times out. The device may still access the operation's buffer
+ * later.
+ */
 public final class DeviceTimeoutException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Takes the device, what it did not do, and the remedy. */
+  /** Creates an exception whose message names the device, the operation and the fix. */
   public DeviceTimeoutException(String message) {
     super(message);
   }

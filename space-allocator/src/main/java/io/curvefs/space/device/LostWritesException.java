@@ -2,11 +2,11 @@ package io.curvefs.space.device;
 
 import java.io.IOException;
 
-/** Writes were acknowledged and may be gone: they must be written again. */
+/** Thrown when acknowledged writes may have been lost. They must be written again. */
 public final class LostWritesException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Takes the device's name. */
+  /** Creates the exception for the named device. */
   public LostWritesException(String device) {
     super(
         device

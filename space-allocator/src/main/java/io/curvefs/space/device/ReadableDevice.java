@@ -3,13 +3,16 @@ package io.curvefs.space.device;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 
-/** What can be found out about a device without changing it. */
+/** The read-only operations of a device. */
 public interface ReadableDevice {
 
-  /** The device as messages call it: its URI without a password. */
+  /** Returns the device's name for messages: its URI without the password. */
   String name();
 
-  /** Bytes of the device when it was opened or last looked at, in whole blocks. */
+  /**
+   * Returns the device's size in bytes as of open or the last refresh, rounded down to whole
+   * blocks.
+   */
   long size();
 
   /** Fills the buffer from the device. After a failure its content is undefined. */

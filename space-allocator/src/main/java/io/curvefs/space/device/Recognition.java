@@ -3,19 +3,20 @@ package io.curvefs.space.device;
 import java.io.IOException;
 
 /**
- * Tells whether a device is the one that is meant. What answers at an address may be another device
- * from one connection to the next: so this comes before anything else, whenever that is possible.
+ * Verifies that a device is the expected one. The device at an address can change from one
+ * connection to the next, so this check runs before any other I/O whenever such a change is
+ * possible.
  */
 @FunctionalInterface
 public interface Recognition {
-  /** Takes what is there: for who looks at it himself. */
+  /** Accepts any device, for callers that verify it themselves. */
   Recognition ANY = device -> {};
 
   /**
-   * Looks at a device. May be called by several threads at once.
+   * Verifies a device. May be called concurrently.
    *
-   * @throws DeviceRefusedException when it is another one
-   * @throws IOException when that could not be found out
+   * @throws DeviceRefusedException if it is a different device
+   * @throws IOException if its identity could not be determined
    */
   void require(ReadableDevice device) throws IOException;
 }

@@ -1,7 +1,7 @@
 /**
- * The port to a volume: blocks that are read, written, flushed and discarded.
+ * The interface to a volume: reading, writing, flushing and discarding blocks.
  *
- * <p>Must not know: its drivers, and what the blocks mean.
+ * <p>Must not depend on its drivers or on the contents of blocks.
  */
 @NullMarked
 package io.curvefs.space.device;

@@ -4,12 +4,13 @@ import io.curvefs.space.BlockGroupId;
 import io.curvefs.space.bitmap.Bitmap;
 
 /**
- * One block group: which of its blocks are in use, and where long free runs may be.
+ * The allocation state of one block group: the blocks in use, and hints about where long free runs
+ * may be.
  *
- * <p>For each segment of the bitmap it keeps a bound of the free runs that <em>begin</em> there, so
- * that a search passes over segments without looking. Taking blocks may leave a bound too large;
- * the search that is misled by it corrects it. So a bound is never paid for until it matters, and
- * then once. Not thread-safe.
+ * <p>For each bitmap segment, it keeps an upper bound on the length of the free runs that
+ * <em>start</em> there, so that a search can skip segments without scanning them. An allocation may
+ * leave a bound too large; the next search that is misled by it corrects it. Bounds are thus
+ * recomputed only when needed, and only once. Not thread-safe.
  */
 final class BlockGroup {
   /** What {@link #find} returns when there is no such run. */
@@ -19,17 +20,21 @@ final class BlockGroup {
   private Bitmap used;
   private int free;
 
-  /** By segment. Invariant: no free run that begins in the segment is longer. */
+  /**
+   * Indexed by segment. Invariant: no free run that starts in a segment is longer than its entry.
+   */
   private int[] runsMax;
 
   /** Greatest of {@link #runsMax}. */
   private int longestMax;
 
-  /** A closed group gives no space, but takes back what is released. */
+  /** A closed group allows no allocations but accepts released blocks. */
   private boolean closed;
 
   /**
-   * @param used whose bits are the blocks in use; it is owned by the group from now on
+   * Creates the state from a bitmap.
+   *
+   * @param used has the bits of the blocks in use set; this object takes ownership of it
    */
   BlockGroup(BlockGroupId id, Bitmap used) {
     this.id = id;
@@ -39,7 +44,10 @@ final class BlockGroup {
     forgetRuns();
   }
 
-  /** Most groups of a large volume are full: 4 KiB for each would be much in all. */
+  /**
+   * Saves the 4 KiB bitmap of a completely full or empty group. Most groups of a large volume are
+   * full.
+   */
   private void compactIfUniform() {
     if (free == 0 || free == blocks()) {
       used.compact();
@@ -66,7 +74,10 @@ final class BlockGroup {
     this.closed = closed;
   }
 
-  /** No free run is longer. May be too large, until {@link #find} has failed. */
+  /**
+   * Returns an upper bound on the length of free runs. It may be too large until {@link #find} has
+   * failed.
+   */
   int longestMax() {
     return Math.min(longestMax, free);
   }
@@ -74,17 +85,17 @@ final class BlockGroup {
   /** The length of the longest free run. */
   int longest() {
     while (longestMax() > 0 && find(longestMax()) == NONE) {
-      // The failure has made the bound smaller.
+      // Each failed search lowers the bound.
     }
     return longestMax();
   }
 
-  /** How many blocks are free from one on, up to a number. */
+  /** Returns the number of consecutive free blocks starting at a block, up to a limit. */
   int freeFrom(int first, int blocksMax) {
     return used.nextSet(first, first + Math.min(blocksMax, blocks() - first)) - first;
   }
 
-  /** The first free run of so many blocks; its first block, or {@link #NONE}. */
+  /** Returns the first block of the first free run of at least this length, or {@link #NONE}. */
   int find(int blocks) {
     if (blocks > longestMax()) {
       return NONE;
@@ -100,15 +111,16 @@ final class BlockGroup {
       longestMax = Math.max(longestMax, bound);
     }
     if (longestMax() >= blocks) {
-      // Whoever relies on a bound looks again after each failure, and would do so for ever.
+      // Callers search again after each failure, so a bound that does not shrink would make them
+      // loop forever.
       throw new IllegalStateException(id + " does not know its free runs: " + used);
     }
     return NONE;
   }
 
   /**
-   * The first free run of so many blocks that begins at a block or behind it, or else the first in
-   * the group.
+   * Finds the first free run of this length that starts at or after a block, or else the first one
+   * in the group.
    */
   int findNear(int first, int blocks) {
     if (blocks > longestMax()) {
@@ -127,7 +139,7 @@ final class BlockGroup {
     return find(blocks);
   }
 
-  /** Looks through the runs that begin in a segment; after all of them the bound is exact. */
+  /** Scans the runs that start in a segment. A complete scan makes the segment's bound exact. */
   private int findIn(int segment, int from, int blocks) {
     if (runsMax[segment] < blocks) {
       return NONE;
@@ -155,9 +167,9 @@ final class BlockGroup {
   }
 
   /**
-   * Takes free blocks.
+   * Marks free blocks as used.
    *
-   * @throws IllegalStateException and nothing is changed, if one is in use
+   * @throws IllegalStateException if one of them is already in use; nothing is changed then
    */
   void take(int first, int count) {
     int taken = used.set(first, count);
@@ -168,15 +180,15 @@ final class BlockGroup {
     compactIfUniform();
     int rest = first + count;
     if (rest < blocks() && runsMax[segmentOf(rest)] < blocks() - rest) {
-      // The rest of the run begins here now, perhaps in a segment where none did.
+      // The rest of the run now starts here, possibly in a segment in which no run started before.
       raise(rest, used.nextSet(rest, blocks()) - rest);
     }
   }
 
   /**
-   * Gives blocks back.
+   * Frees blocks.
    *
-   * @throws IllegalStateException and nothing is changed, if one is free
+   * @throws IllegalStateException if one of them is already free; nothing is changed then
    */
   void release(int first, int count) {
     int clear = used.clear(first, count);
@@ -203,7 +215,7 @@ final class BlockGroup {
     longestMax = Math.max(longestMax, run);
   }
 
-  /** Bounds that hold whatever is in use. */
+  /** Resets the bounds to values that are valid for any allocation state. */
   private void forgetRuns() {
     runsMax = new int[used.segments()];
     for (int segment = 0; segment < runsMax.length; segment++) {
@@ -212,7 +224,7 @@ final class BlockGroup {
     longestMax = blocks();
   }
 
-  /** Also of the end of a group, which may be no block of it. */
+  /** Also accepts the position just past the group's last block. */
   private static int segmentOf(int block) {
     return block / Bitmap.SEGMENT_BITS;
   }
@@ -221,7 +233,7 @@ final class BlockGroup {
     return used.nextClear(first, first + count) == first + count;
   }
 
-  /** Compares counts and bounds with the bits. */
+  /** Checks the counters and bounds against the bitmap. */
   void verify() {
     if (free != used.length() - used.count()) {
       throw new AssertionError(id + " counts " + free + " as free: " + used);

@@ -9,23 +9,26 @@ import java.util.Arrays;
 import java.util.List;
 
 /**
- * Block groups of one volume in the order of their addresses, what is free in all of them, and
- * which of them may have long free runs. A group is known by its place, until one is added or
- * removed. Not thread-safe.
+ * The block groups of one volume in address order, with their total free space and an index of
+ * those that may have long free runs. Groups are addressed by position, which is valid until a
+ * group is added or removed. Not thread-safe.
  */
 final class GroupTable {
-  /** No such place. */
+  /** The position that means "not found". */
   static final int NONE = RunIndex.NONE;
 
   private final List<BlockGroup> groups = new ArrayList<>();
 
-  /** Addresses of the groups' first blocks, ascending, with room for more behind them. */
+  /** The addresses of the groups' first blocks, ascending, followed by spare capacity. */
   private long[] addresses = new long[16];
 
-  /** Of each open group, the bound of its free runs; 0 of a closed one. */
+  /** The upper bound on each open group's free runs; 0 for a closed group. */
   private RunIndex runs = new RunIndex(0);
 
-  /** Whether places have moved since {@link #runs} was made; groups come by the thousand. */
+  /**
+   * Whether positions have shifted since {@link #runs} was built. It is rebuilt lazily, because
+   * groups are added by the thousand.
+   */
   private boolean runsStale;
 
   private long freeOpen;
@@ -38,13 +41,13 @@ final class GroupTable {
     return groups.get(place);
   }
 
-  /** The place of the group that a range begins in, or {@link #NONE}. */
+  /** Returns the position of the group in which a range starts, or {@link #NONE}. */
   int placeOf(BlockRange range) {
     int place = search(range.address() & -VolumeLayout.GROUP_BLOCKS);
     return place >= 0 ? place : NONE;
   }
 
-  /** The place of a group that must be here. */
+  /** Returns the position of a group, which must be in this table. */
   int placeOf(BlockGroupId id) {
     int place = search(id.range(0, 1).address());
     if (place < 0) {
@@ -118,12 +121,12 @@ final class GroupTable {
     freeOpen += at(place).isClosed() ? 0 : more;
   }
 
-  /** The first open group with a free run of so many blocks, or {@link #NONE}. */
+  /** Returns the first open group with a free run of at least this length, or {@link #NONE}. */
   int first(int blocks) {
     return find(blocks, true);
   }
 
-  /** The last open group with a free run of so many blocks, or {@link #NONE}. */
+  /** Returns the last open group with a free run of at least this length, or {@link #NONE}. */
   int last(int blocks) {
     return find(blocks, false);
   }
@@ -134,7 +137,7 @@ final class GroupTable {
       if (place == NONE || at(place).find(blocks) != BlockGroup.NONE) {
         return place;
       }
-      noteRuns(place); // the bound was too large, and has become smaller
+      noteRuns(place); // the failed search has lowered the bound
     }
   }
 
@@ -148,14 +151,14 @@ final class GroupTable {
     }
   }
 
-  /** Notes what a search within a group may have found out. */
+  /** Updates the index with a group's current bound, which a search may have lowered. */
   void noteRuns(int place) {
     if (!runsStale) {
       runs.set(place, at(place).isClosed() ? 0 : at(place).longestMax());
     }
   }
 
-  /** Compares all that is counted and bounded with the bits; for tests. */
+  /** Checks all counters and bounds against the bitmaps; for tests. */
   void verify() {
     long free = 0;
     for (BlockGroup group : groups) {

@@ -3,11 +3,11 @@ package io.curvefs.space.group;
 import io.curvefs.space.BlockGroupId;
 
 /**
- * What is known of one block group.
+ * The usage of one block group.
  *
- * @param blocks how long it is
- * @param free how many of them are free
- * @param closed whether it gives no new space
+ * @param blocks its total number of blocks
+ * @param free the number of free blocks
+ * @param closed whether it is closed to new allocations
  */
 public record GroupUsage(BlockGroupId id, int blocks, int free, boolean closed) {
   public boolean isEmpty() {

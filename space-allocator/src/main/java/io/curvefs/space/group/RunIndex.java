@@ -1,18 +1,21 @@
 package io.curvefs.space.group;
 
 /**
- * A number for each of many places, and which place is the first or last with at least so much: a
- * tree of maxima, so that neither asking nor changing looks at all places. Not thread-safe.
+ * A segment tree of maxima over an array of values. Finds the first or last index with at least a
+ * given value, and updates a value, in logarithmic time. Not thread-safe.
  */
 final class RunIndex {
   static final int NONE = -1;
 
-  /** The root is 1, the children of i are 2i and 2i+1; place i is the leaf {@code leaves + i}. */
+  /**
+   * The root is node 1, and the children of node i are 2i and 2i+1. Index i is the leaf {@code
+   * leaves + i}.
+   */
   private final int[] maxima;
 
   private final int leaves;
 
-  /** All numbers are 0 at first. */
+  /** Creates a tree with all values 0. */
   RunIndex(int places) {
     leaves = Integer.highestOneBit(Math.max(1, 2 * places - 1));
     maxima = new int[2 * leaves];
@@ -30,13 +33,13 @@ final class RunIndex {
     }
   }
 
-  /** The greatest number. */
+  /** Returns the greatest value. */
   int max() {
     return maxima[1];
   }
 
   /**
-   * The first place with at least so much, or {@link #NONE}.
+   * Returns the first index with at least the given value, or {@link #NONE}.
    *
    * @param value 1 or more
    */
@@ -52,7 +55,7 @@ final class RunIndex {
   }
 
   /**
-   * The last place with at least so much, or {@link #NONE}.
+   * Returns the last index with at least the given value, or {@link #NONE}.
    *
    * @param value 1 or more
    */

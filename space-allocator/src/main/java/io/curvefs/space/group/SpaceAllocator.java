@@ -16,50 +16,56 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Gives out the free blocks of a changing set of block groups, so that files get few and long
- * ranges also after years of use.
+ * Allocates the free blocks of a changing set of block groups so that files get few, long ranges
+ * even after years of use.
  *
  * <ul>
- *   <li>A file that grows goes on right behind its last range, as far as that is free, else in the
- *       same group, else elsewhere.
- *   <li>Small requests are served from the first group up, large ones from the last down, so that
- *       small files do not cut up what large ones need, and fill the holes between themselves.
- *   <li>A large file that will grow further begins where the longest run is, so that it can: with
- *       several such files at once each has a run to itself.
- *   <li>When no run is long enough, the longest come first: no choice needs fewer.
+ *   <li>A growing file continues directly after its last range as far as that space is free, then
+ *       in the same group, then elsewhere.
+ *   <li>Small requests are served from the first group upwards and large ones from the last group
+ *       downwards, so that small files fill the gaps between each other and do not fragment the
+ *       space that large files need.
+ *   <li>A large file that will keep growing starts at the longest free run. If several such files
+ *       grow at once, each gets its own run.
+ *   <li>If no run is long enough, the longest runs are used first, which minimizes the number of
+ *       ranges.
  * </ul>
  *
- * <p>It does not move on through the volume with each request (next fit). That spoils one long run
- * after the other: docs/internals/volume-decisions.md has the figures.
+ * <p>It does not use next fit, which fragments one long run after another;
+ * docs/internals/volume-decisions.md has the measurements.
  *
- * <p>Pure: the same calls give the same answers. What it says is known to nobody else: it is made
- * anew from stored bitmaps, and is right for as long as it hears of every change. Not thread-safe.
+ * <p>Deterministic: the same calls give the same results. Its state is not persisted: it is rebuilt
+ * from the stored bitmaps, and stays correct as long as every change is applied to it. Not
+ * thread-safe.
  */
 public final class SpaceAllocator {
-  /** The largest small request; from 1 MiB on they are large. */
+  /** The largest request that counts as small; requests of 1 MiB or more are large. */
   public static final int SMALL_BLOCKS_MAX = 255;
 
-  /** A run in its own group suits a growing file when it holds so many more of the same request. */
+  /**
+   * A run in a growing file's own group is used if it can hold this many requests of the current
+   * size.
+   */
   private static final int ROOM_TO_GROW = 4;
 
-  /** By volume: some are asked for blocks of certain volumes only. */
+  /** One table per volume, because some requests are restricted to certain volumes. */
   private final NavigableMap<VolumeNumber, GroupTable> volumes = new TreeMap<>();
 
-  /** A group, by the table that it is in. */
+  /** A group's table and its position in that table. */
   private record Place(GroupTable groups, int place) {}
 
   /**
-   * Adds a group, open.
+   * Adds an open group.
    *
-   * @param used whose bits are the blocks in use, as many as the group has blocks. Belongs to the
-   *     allocator from now on
-   * @throws IllegalArgumentException if the group is here already
+   * @param used one bit per block of the group, set for the blocks in use; the allocator takes
+   *     ownership of it
+   * @throws IllegalArgumentException if the group is already present
    */
   public void add(BlockGroupId id, Bitmap used) {
     volumes.computeIfAbsent(id.volume(), volume -> new GroupTable()).add(id, used);
   }
 
-  /** The groups beside one that must be here. */
+  /** Returns the table of a group's volume, which must exist. */
   private GroupTable beside(BlockGroupId id) {
     GroupTable groups = volumes.get(id.volume());
     if (groups == null) {
@@ -88,7 +94,7 @@ public final class SpaceAllocator {
    * Removes a group if all of its blocks are free.
    *
    * @return whether it was removed
-   * @throws IllegalArgumentException if the group is not here
+   * @throws IllegalArgumentException if the group is unknown
    */
   public boolean remove(BlockGroupId id) {
     GroupTable groups = beside(id);
@@ -101,9 +107,9 @@ public final class SpaceAllocator {
   }
 
   /**
-   * Forgets a group, whatever of it is in use or free.
+   * Removes a group regardless of whether its blocks are in use.
    *
-   * @throws IllegalArgumentException if the group is not here
+   * @throws IllegalArgumentException if the group is unknown
    */
   public void drop(BlockGroupId id) {
     GroupTable groups = beside(id);
@@ -111,10 +117,10 @@ public final class SpaceAllocator {
   }
 
   /**
-   * Adds free blocks at the end of a group, because its volume has grown.
+   * Adds free blocks at the end of a group whose volume has grown.
    *
-   * @param blocks its new length, not less than it was
-   * @throws IllegalArgumentException if the group is not here, or cannot be so long
+   * @param blocks its new length, at least the old one
+   * @throws IllegalArgumentException if the group is unknown or the length is invalid
    */
   public void grow(BlockGroupId id, int blocks) {
     GroupTable groups = beside(id);
@@ -122,10 +128,10 @@ public final class SpaceAllocator {
   }
 
   /**
-   * Closes a group, so that it gives no space but takes back what is released, and can be emptied;
-   * or opens it again.
+   * Closes or reopens a group. A closed group allows no allocations but accepts released blocks, so
+   * that it can be drained.
    *
-   * @throws IllegalArgumentException if the group is not here
+   * @throws IllegalArgumentException if the group is unknown
    */
   public void setClosed(BlockGroupId id, boolean closed) {
     GroupTable groups = beside(id);
@@ -133,14 +139,13 @@ public final class SpaceAllocator {
   }
 
   /**
-   * Takes free blocks. All or nothing: the ranges hold exactly what was asked for, or there are
-   * none, and nothing has changed, because fewer blocks are free in open groups of these volumes.
-   * Only when {@link SpaceRequest#rangesMax} is reached they hold less. Then what is free right
-   * behind the file counts as one of them, unless there may be one only, and the others are the
-   * longest.
+   * Allocates blocks. If the open groups of the requested volumes have too few free blocks,
+   * allocates nothing. Otherwise the ranges total exactly the requested size, or less if {@link
+   * SpaceRequest#rangesMax} is reached. In that case the free space directly after the file is one
+   * of the ranges, unless only one is allowed, and the others are the longest free runs.
    *
-   * @return the ranges in the order in which the file should use them, each within one group, none
-   *     right behind another in the same group; empty if there is not enough space
+   * @return the ranges in the order in which the file should use them, each within one group and
+   *     none directly following another in the same group; empty if there is not enough space
    */
   public List<BlockRange> allocate(SpaceRequest request) {
     int left = request.blocks();
@@ -156,7 +161,10 @@ public final class SpaceAllocator {
     return ranges;
   }
 
-  /** What is free behind the file, and the rest if it fits into the same group. */
+  /**
+   * Allocates the free space directly after the file, and the remainder if it fits in the same
+   * group.
+   */
   private int nearFile(SpaceRequest request, List<BlockRange> ranges) {
     BlockRange behind = request.behind();
     if (behind == null) {
@@ -197,7 +205,7 @@ public final class SpaceAllocator {
     return longest >= (long) ROOM_TO_GROW * blocks ? group.find(longest) : BlockGroup.NONE;
   }
 
-  /** One range, as long as is left if any run is. */
+  /** Allocates one range, which covers the whole remainder if any run is long enough. */
   private static int anywhere(
       List<GroupTable> tables, int left, boolean growing, List<BlockRange> ranges) {
     Place found = null;
@@ -255,10 +263,10 @@ public final class SpaceAllocator {
   }
 
   /**
-   * Takes certain blocks, because a log that is older than this allocator says so.
+   * Marks specific blocks as used, to apply a log entry that predates this allocator.
    *
-   * @return whether all of them were free; else nothing has changed
-   * @throws IllegalArgumentException if a group of theirs is not here
+   * @return whether all of them were free; if not, nothing has changed
+   * @throws IllegalArgumentException if one of their groups is unknown
    */
   public boolean take(BlockRange range) {
     List<BlockRange> parts = parts(range);
@@ -276,11 +284,10 @@ public final class SpaceAllocator {
   }
 
   /**
-   * Gives blocks back, also to closed groups.
+   * Frees blocks, including in closed groups.
    *
-   * @return whether all of them were in use; else nothing has changed, and somebody has freed
-   *     blocks twice
-   * @throws IllegalArgumentException if a group of theirs is not here
+   * @return whether all of them were in use; false indicates a double free, and nothing has changed
+   * @throws IllegalArgumentException if one of their groups is unknown
    */
   public boolean release(BlockRange range) {
     List<BlockRange> parts = parts(range);
@@ -297,7 +304,7 @@ public final class SpaceAllocator {
     return true;
   }
 
-  /** The parts of a range in each of its groups, all of which are here and long enough. */
+  /** Splits a range by block group, checking that each group is present and long enough. */
   private List<BlockRange> parts(BlockRange range) {
     List<BlockRange> parts = range.cutAtEvery(VolumeLayout.GROUP_BLOCKS);
     for (BlockRange part : parts) {
@@ -311,7 +318,8 @@ public final class SpaceAllocator {
   }
 
   /**
-   * How many blocks {@link #allocate} can give: those that are free in open groups of some volumes.
+   * Returns the number of blocks that {@link #allocate} can provide: the free blocks in the open
+   * groups of the given volumes.
    */
   public long free(VolumeSet some) {
     long free = 0;
@@ -321,17 +329,23 @@ public final class SpaceAllocator {
     return free;
   }
 
-  /** The length of the longest range that {@link #allocate} can give now, 0 if nothing is free. */
+  /**
+   * Returns the length of the longest range that {@link #allocate} can provide now; 0 if nothing is
+   * free.
+   */
   public int longestFree() {
     return longest(volumes.values());
   }
 
-  /** What is known of a group that must be here. */
+  /** Returns the usage of a group, which must be present. */
   public GroupUsage usage(BlockGroupId id) {
     return usage(group(id));
   }
 
-  /** All groups, by volume and index. {@link GroupUsage#isEmpty} tells those to be given back. */
+  /**
+   * Returns the usage of all groups, ordered by volume and index. {@link GroupUsage#isEmpty}
+   * identifies those that can be returned.
+   */
   public List<GroupUsage> usages() {
     List<GroupUsage> all = new ArrayList<>();
     for (GroupTable groups : volumes.values()) {
@@ -346,7 +360,7 @@ public final class SpaceAllocator {
     return new GroupUsage(group.id(), group.blocks(), group.free(), group.isClosed());
   }
 
-  /** Compares all that is counted and bounded with the bits; for tests. */
+  /** Checks all counters and bounds against the bitmaps; for tests. */
   void verify() {
     volumes.values().forEach(GroupTable::verify);
   }

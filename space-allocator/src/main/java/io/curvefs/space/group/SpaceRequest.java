@@ -5,15 +5,15 @@ import io.curvefs.space.VolumeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How much space is wanted, and what it is for.
+ * A request to the allocator, with its placement hints.
  *
  * @param blocks 1 or more
- * @param behind the last range of the file that grows, or null: it has none
- * @param growing whether the file will want more space behind this. Then room to grow counts for
- *     more than filling a gap
- * @param rangesMax 1 or more. Where free space is so scattered that more ranges were needed, there
- *     is less space in the answer
- * @param volumes that all of it is to be on
+ * @param behind the last range of the growing file; null if it has none
+ * @param growing whether the file will need more space after this; if so, room to grow takes
+ *     priority over filling a gap
+ * @param rangesMax 1 or more; if free space is too fragmented to fit in this many ranges, fewer
+ *     blocks are allocated
+ * @param volumes the volumes to allocate from
  */
 public record SpaceRequest(
     int blocks, @Nullable BlockRange behind, boolean growing, int rangesMax, VolumeSet volumes) {

@@ -1,7 +1,7 @@
 /**
- * Which free blocks a request gets. Pure: the same calls in the same order give the same ranges.
- * Knows no files, sessions, rows or devices, and keeps nothing: what it answers becomes true when
- * somebody logs it.
+ * Chooses the free blocks for each request. Pure: the same calls in the same order give the same
+ * ranges. Independent of files, sessions, rows and devices. Persists nothing: an allocation takes
+ * effect when the caller logs it.
  */
 @NullMarked
 package io.curvefs.space.group;

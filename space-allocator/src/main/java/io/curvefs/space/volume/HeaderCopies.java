@@ -8,8 +8,8 @@ import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The two copies of a header on a device, and the order in which they change: the second, flushed,
- * then the first, flushed. So at any moment one of them is whole.
+ * The two copies of a volume header. An update writes and flushes the second copy and then the
+ * first, so that one of them is always intact.
  */
 record HeaderCopies(Found first, Found second) {
   static final long FIRST_AT = 0;
@@ -33,7 +33,7 @@ record HeaderCopies(Found first, Found second) {
     device.flushSince(epoch);
   }
 
-  /** The newer of the good ones; null when there is none. */
+  /** Returns the newer of the valid copies; null if neither is valid. */
   @Nullable VolumeHeader newest() {
     VolumeHeader one = header(first);
     VolumeHeader other = header(second);
@@ -51,19 +51,19 @@ record HeaderCopies(Found first, Found second) {
     return first instanceof Found.Blank && second instanceof Found.Blank;
   }
 
-  /** Whether either was a header once. */
+  /** Whether either copy is a damaged header. */
   boolean anyDamaged() {
     return first instanceof Found.Damaged || second instanceof Found.Damaged;
   }
 
-  /** The version of a copy that this program does not know; 0 for none. */
+  /** Returns the format version of a copy that is too new for this program; 0 if there is none. */
   int newerVersion() {
     int one = first instanceof Found.Newer newer ? newer.version() : 0;
     int other = second instanceof Found.Newer newer ? newer.version() : 0;
     return Math.max(one, other);
   }
 
-  /** Makes both copies the newest. Returns whether there was anything to do. */
+  /** Rewrites any copy that differs from the newest header. Returns whether a repair was needed. */
   boolean repair(BlockDevice device, VolumeHeader newest) throws IOException {
     long epoch = device.epoch();
     boolean repaired = false;

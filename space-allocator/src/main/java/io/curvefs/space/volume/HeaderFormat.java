@@ -32,7 +32,7 @@ final class HeaderFormat {
 
   private HeaderFormat() {}
 
-  /** A direct buffer to be written. */
+  /** Encodes a header into a direct buffer that is ready to be written. */
   static ByteBuffer encode(VolumeHeader header) {
     ByteBuffer bytes = ByteBuffer.allocateDirect(BYTES);
     bytes.putLong(MAGIC).putInt(VERSION).putInt(header.number());
@@ -49,25 +49,25 @@ final class HeaderFormat {
     return bytes.clear();
   }
 
-  /** What a copy's place holds. */
+  /** The result of decoding one header copy. */
   sealed interface Found {
-    /** A header. */
+    /** A valid header. */
     record Good(VolumeHeader header) implements Found {}
 
-    /** Zeros: never written. */
+    /** All zeros: never written. */
     record Blank() implements Found {}
 
-    /** A header of a program that is newer than this one. */
+    /** A header in a newer format than this program supports. */
     record Newer(int version) implements Found {}
 
-    /** A header that has been damaged. */
+    /** A damaged header. */
     record Damaged() implements Found {}
 
-    /** Something that is no header at all. */
+    /** Data that is not a header. */
     record Foreign() implements Found {}
   }
 
-  /** Takes a copy apart. */
+  /** Decodes one header copy. */
   static Found decode(ByteBuffer bytes) {
     if (isZero(bytes)) {
       return new Found.Blank();
@@ -85,7 +85,7 @@ final class HeaderFormat {
     try {
       return new Found.Good(header(bytes));
     } catch (IllegalArgumentException e) {
-      return new Found.Damaged(); // whole, but not of our making
+      return new Found.Damaged(); // the checksum matches, but the fields are invalid
     }
   }
 

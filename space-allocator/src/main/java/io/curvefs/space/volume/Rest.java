@@ -5,19 +5,19 @@ import io.curvefs.space.device.DeviceRefusedException;
 import java.time.Duration;
 
 /**
- * How long freed blocks of a volume rest before they are another file's: half as long again as a
- * host may hold back a write to them.
+ * The minimum quarantine before freed blocks of a volume are reused: 1.5 times the longest time
+ * that a host can delay a write to them.
  */
 public final class Rest {
-  /** Longer ones are no settings of a file system. */
+  /** The longest quarantine that a file system can be configured with. */
   private static final Duration MAX = Duration.ofDays(7);
 
   private Rest() {}
 
   /**
-   * The least for a device, as far as it tells; zero: it does not.
+   * Returns the minimum quarantine for a device; zero if it reports no write delay.
    *
-   * @throws DeviceRefusedException when no rest is long enough
+   * @throws DeviceRefusedException if no quarantine is long enough
    */
   public static Duration min(BlockDevice device) throws DeviceRefusedException {
     Duration late = device.lateWritesMax();
@@ -31,10 +31,10 @@ public final class Rest {
   }
 
   /**
-   * Refuses a device that may still write when its freed blocks are given to other files.
+   * Rejects a device whose delayed writes could arrive after freed blocks have been reused.
    *
-   * @param rest of freed blocks, as the file system has it
-   * @param option what makes it longer, followed by seconds
+   * @param rest the file system's quarantine period
+   * @param option the option that increases the quarantine, shown before the number of seconds
    */
   public static void require(BlockDevice device, Duration rest, String option)
       throws DeviceRefusedException {

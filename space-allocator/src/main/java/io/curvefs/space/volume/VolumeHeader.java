@@ -6,17 +6,17 @@ import java.time.Instant;
 import java.util.UUID;
 
 /**
- * What a device says about itself once it is a volume.
+ * The on-disk header that identifies a device as a volume.
  *
- * @param fileSystem whose volume it is
- * @param number of the volume in its file system
- * @param volume its own identity; another after each format
+ * @param fileSystem the file system that owns the volume
+ * @param number the volume's number in its file system
+ * @param volume the volume's UUID, which changes with each format
  * @param blockBytes {@value BlockDevice#BLOCK_BYTES}
- * @param groupBlocks blocks of a block group
- * @param deviceBytes that are used; the device has at least these
- * @param poolSet kind of medium, at most 64 bytes of UTF-8
- * @param created in whole milliseconds
- * @param generation grows with each change of the header
+ * @param groupBlocks the number of blocks per block group
+ * @param deviceBytes the usable size; the device is at least this large
+ * @param poolSet the poolset's name, at most 64 bytes of UTF-8
+ * @param created the creation time, in whole milliseconds
+ * @param generation increases with each change of the header
  */
 public record VolumeHeader(
     UUID fileSystem,
@@ -54,7 +54,7 @@ public record VolumeHeader(
     }
   }
 
-  /** Which volume it is of. */
+  /** Returns the identity of the volume. */
   public VolumeIdentity identity() {
     return new VolumeIdentity(fileSystem, number, volume);
   }
@@ -73,7 +73,7 @@ public record VolumeHeader(
         generation + 1);
   }
 
-  /** The same with another generation. */
+  /** Returns a copy with a different generation. */
   VolumeHeader ofGeneration(long other) {
     return new VolumeHeader(
         fileSystem, number, volume, blockBytes, groupBlocks, deviceBytes, poolSet, created, other);

@@ -3,15 +3,15 @@ package io.curvefs.space.volume;
 import java.util.UUID;
 
 /**
- * Which volume a device is.
+ * Identifies a volume.
  *
- * @param fileSystem whose volume
- * @param number of the volume in the file system
- * @param volume its own identity; another after each format
+ * @param fileSystem the file system that owns the volume
+ * @param number the volume's number in its file system
+ * @param volume the volume's UUID, which changes with each format
  */
 public record VolumeIdentity(UUID fileSystem, int number, UUID volume) {
 
-  /** As messages call it. */
+  /** Describes the volume for messages. */
   @Override
   public String toString() {
     return "volume " + number + " (" + volume + ") of file system " + fileSystem;

@@ -2,39 +2,38 @@ package io.curvefs.space.volume;
 
 import io.curvefs.space.device.DeviceRefusedException;
 
-/** A device is not the volume that was wanted, or may not become one. */
+/** Thrown when a device is not the expected volume or must not be formatted as one. */
 public final class VolumeRefusedException extends DeviceRefusedException {
   private static final long serialVersionUID = 1;
 
-  /** What is wrong. */
+  /** The reason for the rejection. */
   public enum Reason {
-    /** It already is a volume. */
+    /** The device is already a volume. */
     ALREADY_FORMATTED,
-    /** Something else seems to be on it. */
+    /** The device seems to contain other data. */
     LOOKS_USED,
-    /** It has no room for headers and data. */
+    /** The device is too small for headers and data. */
     TOO_SMALL,
-    /** It is no volume. */
+    /** The device is not a volume. */
     NOT_FORMATTED,
     /** Both headers are damaged. */
     DAMAGED,
-    /** A newer program formatted it. */
+    /** A newer version of CurveFS formatted the device. */
     NEWER_FORMAT,
-    /** It is another volume. */
+    /** The device is a different volume. */
     OTHER_VOLUME,
-    /** It is shorter than its header says. */
+    /** The device is smaller than its header says. */
     SHRUNK
   }
 
   private final Reason reason;
 
-  /** Takes the device, what is wrong, and the remedy in words. */
+  /** Creates an exception whose message names the device, the problem and the fix. */
   public VolumeRefusedException(Reason reason, String message) {
     super(message);
     this.reason = reason;
   }
 
-  /** What is wrong. */
   public Reason reason() {
     return reason;
   }

@@ -12,11 +12,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Formats devices as volumes, and recognises them. The first MiB of a volume holds two copies of
- * its header, at 0 and at 512 KiB, and nothing else.
+ * Formats devices as volumes and verifies their identity. The first MiB of a volume holds only two
+ * copies of its header, at offsets 0 and 512 KiB.
  */
 public final class Volumes {
-  /** Bytes at the beginning that hold no data of files. */
+  /** Number of bytes at the start of a volume that hold no file data. */
   public static final int RESERVED_BYTES = 1 << 20;
 
   private static final Logger LOG = LoggerFactory.getLogger(Volumes.class);
@@ -25,24 +25,24 @@ public final class Volumes {
       ". It was not modified. Check that this is the right device and that the address"
           + " leads to it.";
 
-  /** What format may destroy. */
+  /** Whether formatting may overwrite existing data. */
   public enum Overwrite {
-    /** Nothing: the device must look unused. */
+    /** The device must appear unused. */
     REFUSED,
-    /** Whatever is there. */
+    /** Any existing data is overwritten. */
     FORCED
   }
 
   private Volumes() {}
 
   /**
-   * Makes a device a volume. After a crash meanwhile it is one, or as before, or is refused as
-   * damaged and must be formatted by force.
+   * Formats a device as a volume. After a crash during this call, the device is formatted,
+   * unchanged, or rejected as damaged, in which case it must be formatted by force.
    *
-   * @param header as it shall be; its size must not exceed the device's, and its generation may
-   *     become higher
-   * @return the header as it was written
-   * @throws VolumeRefusedException when the device is in use
+   * @param header the header to write; its size must not exceed the device's, and its generation
+   *     may be increased
+   * @return the header as written
+   * @throws VolumeRefusedException if the device is in use
    */
   public static VolumeHeader format(BlockDevice device, VolumeHeader header, Overwrite overwrite)
       throws IOException {
@@ -59,7 +59,8 @@ public final class Volumes {
     if (overwrite == Overwrite.REFUSED) {
       refuseUsed(device, copies, before);
     }
-    // Newer than any copy of before, so that a crash leaves no doubt which one counts.
+    // Use a higher generation than any existing copy, so that the valid copy is unambiguous after a
+    // crash.
     long newer = before == null ? 0 : before.generation() + 1;
     VolumeHeader written = header.ofGeneration(Math.max(header.generation(), newer));
     HeaderCopies.write(device, written);
@@ -96,8 +97,8 @@ public final class Volumes {
   }
 
   /**
-   * Makes a device one that looks unused: fills the first MiB with zeros. May be repeated; after a
-   * crash meanwhile it may look damaged, and is to be wiped again.
+   * Zeroes the first MiB, so that the device appears unused. Idempotent. After a crash during this
+   * call, the device may appear damaged and must be wiped again.
    */
   public static void wipe(BlockDevice device) throws IOException {
     long epoch = device.epoch();
@@ -105,24 +106,24 @@ public final class Volumes {
     device.flushSince(epoch);
   }
 
-  /** The header of whatever volume a device is, if it is one; changes nothing. */
+  /** Reads a device's volume header, if it has one. Does not modify the device. */
   public static Optional<VolumeHeader> look(BlockDevice device) throws IOException {
     return Optional.ofNullable(HeaderCopies.read(device).newest());
   }
 
   /**
-   * What knows one volume by its header. Its size does not count: it may have been expanded since
-   * the device was opened here.
+   * Returns a verifier that identifies one volume by its header. The size is ignored, because the
+   * volume may have been expanded since this host opened it.
    */
   public static Recognition recognition(VolumeIdentity expected) {
     return device -> recognise(device, HeaderCopies.read(device), expected);
   }
 
   /**
-   * Makes sure that a device is the volume that is wanted, and repairs a damaged or older copy of
-   * its header. May be repeated, and run on several hosts at once.
+   * Verifies that a device is the expected volume, and repairs a damaged or outdated header copy.
+   * Idempotent, and safe to run on several hosts concurrently.
    *
-   * @throws VolumeRefusedException when it is not
+   * @throws VolumeRefusedException if it is not the expected volume
    */
   public static VolumeHeader check(BlockDevice device, VolumeIdentity expected) throws IOException {
     HeaderCopies copies = HeaderCopies.read(device);
@@ -187,10 +188,10 @@ public final class Volumes {
   }
 
   /**
-   * Takes over a device's present size into its header. May be repeated; a crash leaves the old
-   * size or the new one.
+   * Updates the header to the device's current size. Idempotent; a crash leaves either the old or
+   * the new size.
    *
-   * @throws VolumeRefusedException as {@link #check}
+   * @throws VolumeRefusedException in the same cases as {@link #check}
    */
   public static VolumeHeader grow(BlockDevice device, VolumeIdentity expected) throws IOException {
     long bytes = device.refreshSize();

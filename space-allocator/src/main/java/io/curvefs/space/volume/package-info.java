@@ -1,7 +1,7 @@
 /**
- * The header by which a device is known to be a volume of a file system.
+ * The header that identifies a device as a volume of a file system.
  *
- * <p>Must not know: drivers, block groups, metaservers.
+ * <p>Must not depend on drivers, block groups or metaservers.
  */
 @NullMarked
 package io.curvefs.space.volume;

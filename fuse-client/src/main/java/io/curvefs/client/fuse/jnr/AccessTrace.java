@@ -12,15 +12,15 @@ import java.time.InstantSource;
 import java.util.Locale;
 
 /**
- * Puts itself between libfuse and the operations, and notes each request in the access log. A mount
- * without that log has nothing of this on its way. Thread-safe.
+ * Wraps the FUSE callbacks to record each request in the access log. Mounts without an access log
+ * do not install it. Thread-safe.
  */
 final class AccessTrace {
   private final AccessLog log;
   private final LibFuse libFuse;
   private final InstantSource clock;
 
-  /** The errno that this thread's request was answered with; 0: none. */
+  /** The errno returned for this thread's request; 0 if none. */
   private final ThreadLocal<int[]> errno = ThreadLocal.withInitial(() -> new int[1]);
 
   AccessTrace(AccessLog log, LibFuse libFuse, InstantSource clock) {
@@ -29,7 +29,7 @@ final class AccessTrace {
     this.clock = clock;
   }
 
-  /** This thread answers its request with an errno. */
+  /** Records that this thread's request fails with an errno. */
   void failed(int code) {
     errno.get()[0] = code;
   }
@@ -37,8 +37,8 @@ final class AccessTrace {
   Native traced(Place place, Native inner) {
     return (request, b, c, d, e, f) -> {
       errno.get()[0] = 0;
-      // Before the answer, with which libfuse frees the request. struct fuse_ctx: uid, gid, pid,
-      // umask
+      // Read before the reply, which makes libfuse free the request. struct fuse_ctx: uid, gid,
+      // pid, umask
       long context = libFuse.fuse_req_ctx(request);
       long uid = Integer.toUnsignedLong(NativeMemory.getInt(context));
       long gid = Integer.toUnsignedLong(NativeMemory.getInt(context + 4));
@@ -55,14 +55,15 @@ final class AccessTrace {
               gid,
               pid,
               place.name().toLowerCase(Locale.ROOT),
-              place == Place.SYMLINK ? c : b, // the only one whose directory does not come first
+              // the only operation whose directory is not the first argument
+              place == Place.SYMLINK ? c : b,
               details(place, umask, b, c, d, e),
               code == 0 ? AccessRecord.OK : Refusal.ofCode(code).name(),
               (System.nanoTime() - begun) / 1000));
     };
   }
 
-  /** From the arguments behind the request, whose memory is there until we return. */
+  /** Formats the callback's arguments, whose memory stays valid until the callback returns. */
   private static String details(Place place, int umask, long b, long c, long d, long e) {
     return switch (place) {
       case LOOKUP, UNLINK, RMDIR, GETXATTR, REMOVEXATTR -> name(c);
@@ -95,7 +96,7 @@ final class AccessTrace {
     };
   }
 
-  /** Quoted; what would break a line or end the quotes is written as {@code \xNN}. */
+  /** Quotes a name. Control characters, quotes and backslashes are escaped as {@code \xNN}. */
   private static String name(long address) {
     String text = new String(NativeMemory.string(address), StandardCharsets.UTF_8);
     StringBuilder quoted = new StringBuilder(text.length() + 2).append('\'');

@@ -13,13 +13,13 @@ import jnr.ffi.annotations.Delegate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The table of callbacks ({@code struct fuse_lowlevel_ops} of libfuse 2.9): where each has its
- * place, and the native functions that lead to ours. All arguments are passed as 64-bit numbers: an
- * upcall costs a quarter of a microsecond so. Of an argument that is narrower in C only the lower
- * bits count.
+ * The callback table ({@code struct fuse_lowlevel_ops} of libfuse 2.9): the slot of each operation,
+ * and the native stubs that call into Java. All arguments are passed as 64-bit integers, which
+ * keeps an upcall at a quarter of a microsecond. For an argument that is narrower in C, only the
+ * low bits are valid.
  */
 final class Callbacks {
-  /** Number of a callback in the table. */
+  /** A FUSE operation and its index in the callback table. */
   enum Place {
     LOOKUP(2),
     GETATTR(4, Subject.NAMED_INODE),
@@ -47,11 +47,11 @@ final class Callbacks {
     GETXATTR(26, Subject.NAMED_INODE),
     LISTXATTR(27, Subject.NAMED_INODE),
     REMOVEXATTR(28, Subject.NAMED_INODE),
-    COPY_FILE_RANGE(29), // in the place of access, see NewerRequests
+    COPY_FILE_RANGE(29), // uses the slot of access; see NewerRequests
     CREATE(30),
     GETLK(31),
     SETLK(32),
-    LSEEK(33), // in that of bmap
+    LSEEK(33), // uses the slot of bmap
     FLOCK(39),
     FALLOCATE(40);
 
@@ -73,12 +73,12 @@ final class Callbacks {
     }
   }
 
-  /** What a request is about. */
+  /** The kind of target that a request has. */
   private enum Subject {
     /**
-     * An inode that the kernel knows by a name. Another host may have given that name to a new one:
-     * an ESTALE has the kernel look it up again, while ENOENT would reach the program although
-     * there always was one.
+     * An inode that the kernel found by name. Another host may have replaced it under that name.
+     * ESTALE makes the kernel repeat the lookup, whereas ENOENT would reach the application
+     * although the name always existed.
      */
     NAMED_INODE,
     OTHER
@@ -87,13 +87,16 @@ final class Callbacks {
   private static final int COUNT = 41;
   static final int BYTES = COUNT * 8;
 
-  /** What libfuse calls. Arguments that a callback does not have are whatever is in registers. */
+  /**
+   * The function that libfuse calls. Arguments beyond a callback's own contain arbitrary register
+   * values.
+   */
   public interface Native {
     @Delegate
     void call(long request, long b, long c, long d, long e, long f);
   }
 
-  /** Operations by number of arguments; each answers its request, or fails. */
+  /** Handlers by number of arguments. Each replies to its request or throws. */
   interface Two {
     void call(long request, long b) throws IOException;
   }
@@ -119,11 +122,16 @@ final class Callbacks {
   private final @Nullable AccessTrace trace;
   private final Map<Place, Native> callbacks = new EnumMap<>(Place.class);
 
-  /** Native functions live as long as these objects and their callbacks do. */
+  /**
+   * Keeps the native stubs alive: they exist only while these objects and their callbacks are
+   * reachable.
+   */
   private final List<Pointer> functions = new ArrayList<>();
 
   /**
-   * @param trace notes each call; null: none is noted
+   * Creates an empty table.
+   *
+   * @param trace records each call; null disables tracing
    */
   Callbacks(Requests requests, @Nullable AccessTrace trace) {
     this.requests = requests;

@@ -10,8 +10,8 @@ import java.util.Arrays;
 import java.util.concurrent.Callable;
 
 /**
- * Removes stale entries from the kernel's cache. The kernel may need the directory's lock for that,
- * which the waiting request can hold, so a thread of its own makes the call. Thread-safe.
+ * Removes stale entries from the kernel's dentry cache. The kernel may need the directory's lock,
+ * which the waiting request can hold, so the call runs on a separate thread. Thread-safe.
  */
 final class DentryInvalidator implements PathResolver.EntryInvalidator {
   private static final Duration WAIT_MAX = Duration.ofSeconds(1);

@@ -8,14 +8,14 @@ import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Names of a directory as the kernel takes them: {@code struct fuse_dirent}, and with attributes
- * {@code struct fuse_direntplus}, of linux/fuse.h.
+ * Encodes directory entries for the kernel: {@code struct fuse_dirent} or, with attributes, {@code
+ * struct fuse_direntplus} of linux/fuse.h.
  */
 final class DirentLayout {
-  /** Without the name: ino, off, namelen, type. */
+  /** The size without the name: ino, off, namelen, type. */
   private static final int BYTES = 24;
 
-  /** struct fuse_entry_out, which comes first where there are attributes. */
+  /** The size of struct fuse_entry_out, which precedes an entry with attributes. */
   private static final int ENTRY_BYTES = 128;
 
   private DirentLayout() {}
@@ -25,8 +25,10 @@ final class DirentLayout {
   }
 
   /**
-   * @param next offset of the name behind this one
-   * @return false: there is no room for it
+   * Appends an entry.
+   *
+   * @param next the offset of the following entry
+   * @return false if it does not fit
    */
   static boolean put(ByteBuffer data, ByteString name, InodeId inode, FileType type, long next) {
     if (data.remaining() < padded(BYTES + name.size())) {
@@ -52,10 +54,10 @@ final class DirentLayout {
   }
 
   /**
-   * As {@link #put}, with what a lookup of the name would answer.
+   * Like {@link #put}, but includes the result of a lookup.
    *
-   * @param attributes null: the kernel is to look the name up when it needs them
-   * @param keptSeconds how long the kernel may keep them, and what the name leads to
+   * @param attributes if null, the kernel looks the name up when it needs them
+   * @param keptSeconds how long the kernel may cache the entry and the attributes
    */
   static boolean putWithAttributes(
       ByteBuffer data,

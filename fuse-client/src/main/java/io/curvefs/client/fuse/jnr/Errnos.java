@@ -6,16 +6,17 @@ import java.io.IOException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The one place that turns a failure into what an application sees of it. */
+/** The single place that maps failures to the errno that an application sees. */
 final class Errnos {
   private static final Logger log = LoggerFactory.getLogger(Errnos.class);
 
   private Errnos() {}
 
   /**
-   * An errno as it is; anything else is an input/output error, with its cause in the log.
+   * Returns a failure's own errno if it has one. Anything else becomes EIO, and its cause is
+   * logged.
    *
-   * @param operation for the log
+   * @param operation used in the log message
    */
   static int of(Callbacks.Place operation, Throwable failure) {
     if (failure instanceof RefusedException refused) {

@@ -6,8 +6,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 
 /**
- * Tells from /proc/PID/stat whether a signal is killing a thread. FUSE's own interrupt request does
- * not say which signal arrived, and is sent neither for a second signal nor while a process exits.
+ * Detects from /proc/PID/stat whether a signal is killing a thread. FUSE's own interrupt request
+ * does not say which signal arrived, and is sent neither for a second signal nor while a process
+ * exits.
  */
 final class FatalSignals {
   // Field numbers of proc_pid_stat(5).
@@ -29,7 +30,7 @@ final class FatalSignals {
               Path.of("/proc/" + thread + "/task/" + thread + "/stat"),
               StandardCharsets.ISO_8859_1));
     } catch (IOException e) {
-      return false; // gone, so it is not the one that waits
+      return false; // the thread is gone, so it is not waiting
     }
   }
 

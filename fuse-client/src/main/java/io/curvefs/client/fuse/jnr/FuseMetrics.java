@@ -17,9 +17,9 @@ final class FuseMetrics {
   private final Counter localOpens;
   private final ThreadLocal<Running> running = ThreadLocal.withInitial(Running::new);
 
-  /** The request that one thread carries out. */
+  /** The request that a thread is processing. */
   private static final class Running {
-    /** Null: it is counted. */
+    /** Null once the request has been recorded. */
     @Nullable Timer timer;
 
     long begun;
@@ -36,7 +36,7 @@ final class FuseMetrics {
     localOpens = registry.counter("curvefs.fuse.opens.local");
   }
 
-  /** This thread begins a request. */
+  /** Starts timing this thread's request. */
   void begun(Callbacks.Place operation) {
     Running own = running.get();
     own.timer = operations.get(operation);
@@ -44,8 +44,8 @@ final class FuseMetrics {
   }
 
   /**
-   * Counts this thread's request, unless that has happened. Called before the answer leaves: a
-   * program that has it finds it counted.
+   * Records this thread's request, unless it already was. Called before the reply is sent, so an
+   * application that has the reply also sees it in the metrics.
    */
   void done() {
     Running own = running.get();
@@ -60,7 +60,7 @@ final class FuseMetrics {
     bytesRead.increment((double) bytes);
   }
 
-  /** An open whose reads the kernel answers by itself. */
+  /** Counts an open whose reads the kernel serves directly (passthrough). */
   void openedLocally() {
     localOpens.increment();
   }

@@ -5,21 +5,21 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * How the kernel is asked to mount.
+ * The options for a FUSE mount.
  *
- * @param source what the mount table shows as the device
- * @param attributeTimeout how long the kernel may keep attributes
- * @param entryTimeout how long it may keep a name
- * @param negativeTimeout how long it may keep the absence of a name
+ * @param source the device name shown in the mount table
+ * @param attributeTimeout how long the kernel may cache attributes
+ * @param entryTimeout how long it may cache a directory entry
+ * @param negativeTimeout how long it may cache the absence of an entry
  * @param readOnly mount read-only
- * @param noOpen the kernel reads files without asking to open them; needs readOnly
- * @param localFiles directories with files that the kernel is to read by itself; needs readOnly,
- *     and opens
- * @param allowOther other users than the mounting one may enter
- * @param localLocks the kernel keeps locks of files, for this host alone
+ * @param noOpen the kernel reads files without sending open requests; requires readOnly
+ * @param localFiles directories whose files the kernel reads directly (passthrough); requires
+ *     readOnly and excludes noOpen
+ * @param allowOther allow access by users other than the mounting one
+ * @param localLocks the kernel handles file locks, for this host only
  * @param acls the kernel enforces ACLs
- * @param threads that answer the kernel, 1 to 256
- * @param more options of libfuse or the kernel, as they are
+ * @param threads the number of threads that serve requests, 1 to 256
+ * @param more further libfuse or kernel options, passed unchanged
  */
 public record FuseOptions(
     String source,

@@ -5,62 +5,68 @@ import io.curvefs.libc.NativeMemory;
 import java.io.IOException;
 
 /**
- * The first request of the kernel, INIT, in which both sides say what they can do. libfuse 2.9
- * answers it as of protocol 7.19, and neither asks for requests of more than 128 KiB nor has room
- * for them. Everything else it does suits longer ones too. So its channel is given room, and what
- * is missing in its answer is added on the way: it is made to answer into a pipe. See struct
+ * Handles the kernel's first request, INIT, which negotiates capabilities. libfuse 2.9 replies with
+ * protocol 7.19, and neither asks for requests above 128 KiB nor has buffers for them, although it
+ * otherwise handles them correctly. This class therefore enlarges the channel's buffer size, has
+ * libfuse reply into a pipe, and adds the missing fields before forwarding the reply. See struct
  * fuse_init_in and fuse_init_out of linux/fuse.h.
  */
 final class Handshake {
-  /** Requests may have as many pages as the answer says, since Linux 4.20. */
+  /** Requests may have as many pages as the reply specifies, since Linux 4.20. */
   private static final int MAX_PAGES = 1 << 22;
 
   /** There is a second word of flags, since Linux 5.17. */
   private static final int MORE_FLAGS = 1 << 30;
 
-  /** In that: the kernel may read local files by itself, since Linux 6.9. */
+  /** In the second word: the kernel may read backing files directly, since Linux 6.9. */
   private static final int PASSTHROUGH = 1 << 5;
 
-  /** Names of one directory may be looked up at the same time, since Linux 4.7. */
+  /** Lookups in one directory may run concurrently, since Linux 4.7. */
   private static final int PARALLEL_DIROPS = 1 << 18;
 
   /**
-   * Listings bring attributes, since Linux 3.9: always. With READDIRPLUS_AUTO beside it only the
-   * first names of a directory would have them.
+   * Listings always include attributes, since Linux 3.9. With READDIRPLUS_AUTO as well, only the
+   * first entries of a directory would.
    */
   private static final int DO_READDIRPLUS = 1 << 13;
 
   /**
-   * We take setuid and setgid from files that are written to, since Linux 5.12: the kernel need not
-   * ask before each write for rights that a program may have (security.capability).
+   * The mount clears setuid and setgid on write, since Linux 5.12, so the kernel need not query
+   * security.capability before each write.
    */
   private static final int HANDLE_KILLPRIV_V2 = 1 << 28;
 
   /** The kernel submits direct I/O without waiting for each request, since Linux 3.10. */
   private static final int ASYNC_DIO = 1 << 15;
 
-  /** We find an inode by its number, as "." in it, and the directory above another. */
+  /**
+   * The mount supports lookups of "." and "..", which find an inode by its number and a directory's
+   * parent.
+   */
   private static final int EXPORT_SUPPORT = 1 << 4;
 
-  /** The kernel enforces ACLs, since Linux 4.9; and leaves the umask to us, for default ones. */
+  /**
+   * The kernel enforces ACLs, since Linux 4.9, and leaves the umask to the mount because of default
+   * ACLs.
+   */
   private static final int POSIX_ACL = 1 << 20;
 
   private static final int DONT_MASK = 1 << 6;
 
-  /** From this minor version of the protocol on, that of Linux 3.15, the kernel sends RENAME2. */
+  /** The first minor protocol version (Linux 3.15) in which the kernel sends RENAME2. */
   private static final int MINOR_WITH_RENAME2 = 23;
 
   private static final int PAGE_BYTES = 4096;
 
-  /** Of the headers of a request. */
+  /** The maximum size of a request's headers. */
   private static final int HEADERS_BYTES_MAX = 4096;
 
-  /** The kernel takes no shorter memory for a request (FUSE_MIN_READ_BUFFER). */
+  /** The smallest request buffer that the kernel accepts (FUSE_MIN_READ_BUFFER). */
   private static final int FIRST_REQUEST_BYTES = 8192;
 
   /**
-   * Where libfuse 2.9 keeps what {@link LibFuse#fuse_chan_bufsize} tells: behind three functions,
-   * the session and the descriptor.
+   * The offset at which libfuse 2.9 stores the value of {@link LibFuse#fuse_chan_bufsize}: after
+   * three function pointers, the session and the descriptor.
    */
   private static final int ROOM = 5 * Long.BYTES;
 
@@ -77,7 +83,7 @@ final class Handshake {
   private static final int OUT_LENGTH = 0;
   private static final int OUT_ERROR = 4;
 
-  /** Of fuse_init_out as a whole, since 7.23; libfuse answers with the first 24. */
+  /** The full size of fuse_init_out since 7.23. libfuse sends only the first 24 bytes. */
   private static final int INIT_OUT_BYTES = 64;
 
   private static final int OUT_MINOR = OUT_HEADER_BYTES + 4;
@@ -89,7 +95,7 @@ final class Handshake {
 
   private static final int OUT_MORE_FLAGS = OUT_HEADER_BYTES + 32;
 
-  /** How many file systems may lie over one another, this one and that of a local file included. */
+  /** The maximum depth of stacked file systems, including this one and that of a backing file. */
   private static final int OUT_MAX_STACK_DEPTH = OUT_HEADER_BYTES + 36;
 
   private final LibFuse libFuse;
@@ -103,9 +109,10 @@ final class Handshake {
   }
 
   /**
-   * Room for longer requests, if this libfuse is as we know it; else it stays as it is.
+   * Enlarges the channel's buffer size if libfuse has the expected struct layout, and otherwise
+   * leaves it unchanged.
    *
-   * @return whether there is
+   * @return whether it was enlarged
    */
   private boolean makeRoom(long bytes) {
     long before = libFuse.fuse_chan_bufsize(channel);
@@ -121,14 +128,14 @@ final class Handshake {
   }
 
   /**
-   * Reads the request and answers it. Must come before any other request is read.
+   * Reads the INIT request and replies to it. Must run before any other request is read.
    *
-   * @param dataBytesMax of one read or write, where the kernel and this libfuse can do that much; a
-   *     multiple of the page size
-   * @param localFiles whether the kernel is to read local files by itself
-   * @param acls whether it is to enforce ACLs
-   * @throws IOException when the kernel has let go of the mount, takes no answer, or cannot read
-   *     local files
+   * @param dataBytesMax the maximum size of one read or write, if the kernel and libfuse support
+   *     it; a multiple of the page size
+   * @param localFiles whether to enable passthrough reads
+   * @param acls whether the kernel should enforce ACLs
+   * @throws IOException if the kernel has aborted the mount, rejects the reply, or does not support
+   *     passthrough
    */
   void run(int dataBytesMax, boolean localFiles, boolean acls) throws IOException {
     boolean hasRoom = makeRoom(dataBytesMax + HEADERS_BYTES_MAX);

@@ -13,13 +13,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The requests that the kernel has handed over and that have no reply yet.
+ * Tracks the kernel's requests that have no reply yet.
  *
- * <p>Linux lets no process die while it waits for such a request, which in an outage can take as
- * long as the timeouts allow. {@link #check} therefore <i>abandons</i> a request whose caller was
- * killed: the kernel gets EINTR at once, while the work goes on and its late reply is discarded.
- * The kernel then releases its locks and closes the file, so requests that must not overtake the
- * abandoned one wait here instead. Signals that the caller handles change nothing. Thread-safe.
+ * <p>Linux does not let a process die while it waits for such a request, which during an outage can
+ * last as long as the timeouts allow. {@link #check} therefore <i>abandons</i> a request whose
+ * caller was killed: the kernel gets EINTR at once, while the work continues and its late reply is
+ * discarded. The kernel then releases its locks and closes the file, so requests that must not
+ * overtake the abandoned one wait here instead. Signals that the caller handles have no effect.
+ * Thread-safe.
  */
 final class InFlightRequests {
   private static final Logger log = LoggerFactory.getLogger(InFlightRequests.class);
@@ -38,7 +39,7 @@ final class InFlightRequests {
   /** RENAME and RENAME2. */
   private static final Set<Integer> RENAMES = Set.of(12, 45);
 
-  /** Those that change attributes, directory entries, data or locks. */
+  /** The opcodes that change attributes, directory entries, data or locks. */
   private static final Set<Integer> MUTATIONS =
       Set.of(4, 6, 8, 9, 10, 11, 12, 13, 16, 32, SETLKW, 35, 43, 45, COPY_FILE_RANGE);
 
@@ -104,7 +105,7 @@ final class InFlightRequests {
               || (isOrdered && MUTATIONS.contains(earlier.opcode)));
     }
 
-    /** The reply has been sent. */
+    /** Marks the request as finished after its reply has been sent. */
     synchronized void end() {
       hasEnded = true;
       requests.remove(this);
@@ -125,6 +126,8 @@ final class InFlightRequests {
   }
 
   /**
+   * Creates an empty tracker.
+   *
    * @param isKilled whether a fatal signal has reached the thread with this id
    * @param interrupt replies with EINTR to the request with this id
    */

@@ -22,9 +22,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A mount through libfuse 2, with longer requests than it knows ({@link Handshake}): its session is
- * served by our own threads, not by libfuse's, which start and end all the time and would pay for
- * it in the JVM. Mounted from construction until the kernel lets go.
+ * A mount through libfuse 2, with larger requests than libfuse negotiates ({@link Handshake}).
+ * Dedicated threads serve the session, because libfuse constantly starts and stops its own, which
+ * is expensive in the JVM. Mounted from construction until the kernel disconnects.
  */
 public final class JnrFuseMount {
   private static final Logger log = LoggerFactory.getLogger(JnrFuseMount.class);
@@ -38,7 +38,10 @@ public final class JnrFuseMount {
   /** Read-ahead and asynchronous direct I/O of all processes; more would queue in the kernel. */
   private static final int MAX_BACKGROUND = 1024;
 
-  /** Of requests that are left when the kernel lets go: files are closed that nobody waits for. */
+  /**
+   * How long to wait after the unmount for remaining requests, such as file releases that no
+   * process waits for.
+   */
   private static final Duration LAST_MAX = Duration.ofSeconds(30);
 
   private final LibFuse libFuse;
@@ -55,10 +58,10 @@ public final class JnrFuseMount {
   private final PageInvalidator pages;
 
   /**
-   * Mounts.
+   * Mounts the file system.
    *
-   * @param accessLog gets a line for each request; null: none
-   * @throws IOException when libfuse is missing or refuses; the message says what to do
+   * @param accessLog receives a line for each request; null disables it
+   * @throws IOException if libfuse is missing or the mount fails; the message says what to do
    */
   public JnrFuseMount(
       Path mountPoint,
@@ -204,7 +207,10 @@ public final class JnrFuseMount {
     }
   }
 
-  /** Those whose disk hangs or fails are used later, or read through this process. */
+  /**
+   * Checks that passthrough works. Directories on a hung or failing disk are used later, or read
+   * through this process.
+   */
   private static void check(List<Path> directories, LocalFiles localFiles) throws IOException {
     try {
       OwnThread.await(
@@ -216,7 +222,10 @@ public final class JnrFuseMount {
     }
   }
 
-  /** Whether the kernel takes files of one of them; there may be none. */
+  /**
+   * Returns whether the kernel accepts backing files from one of the directories; false if there
+   * are none.
+   */
   private static boolean checkAny(List<Path> directories, LocalFiles localFiles)
       throws IOException {
     IOException failure = null;
@@ -242,7 +251,10 @@ public final class JnrFuseMount {
     }
   }
 
-  /** Fails a request with EINTR past libfuse, which ignores that its own reply then comes late. */
+  /**
+   * Fails a request with EINTR, bypassing libfuse, which ignores that its own later reply is
+   * rejected.
+   */
   private void interrupt(long unique) {
     long reply = NativeMemory.allocate(OUT_HEADER_BYTES);
     NativeMemory.putInt(reply, OUT_HEADER_BYTES);
@@ -252,14 +264,15 @@ public final class JnrFuseMount {
     NativeMemory.free(reply);
   }
 
-  /**
-   * The kernel asks again for attributes, and with them for the length, when it next needs them.
-   */
+  /** Invalidates the kernel's cached attributes of an inode, including its length. */
   private void forgetAttributes(long kernelInode) {
     notifyKernel(kernelInode, -1);
   }
 
-  /** The same, and all pages are dropped; waits for reads of them that are under way. */
+  /**
+   * Invalidates the cached attributes and all cached pages. Waits for reads of those pages that are
+   * in flight.
+   */
   private void dropPages(long kernelInode) {
     notifyKernel(kernelInode, 0);
   }
@@ -277,8 +290,8 @@ public final class JnrFuseMount {
   }
 
   /**
-   * Waits until the kernel has let go of the mount and every request is answered, but for those
-   * that a disk that hangs keeps.
+   * Waits until the file system is unmounted and every request has been answered, except those
+   * blocked on a hung disk.
    */
   public void awaitUnmounted() throws InterruptedException {
     threads.awaitEnd();

@@ -4,8 +4,8 @@ import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
 
 /**
- * The functions of libfuse 2.9 that we call, with addresses as plain numbers. jnr-fuse itself binds
- * only the path API. See fuse_lowlevel.h for what each does.
+ * Bindings to the libfuse 2.9 functions that the mount calls, with addresses as plain numbers.
+ * jnr-fuse binds only the path-based API. See fuse_lowlevel.h for each function.
  */
 @SuppressWarnings({"MethodName", "checkstyle:MethodName"}) // named by libfuse
 public interface LibFuse {
@@ -17,17 +17,17 @@ public interface LibFuse {
 
   void fuse_session_add_chan(long session, long channel);
 
-  /** Of the longest request. */
+  /** Returns the buffer size for the largest request. */
   long fuse_chan_bufsize(long channel);
 
-  /** A channel over a descriptor; closes it when it is destroyed. */
+  /** Creates a channel over a descriptor, which is closed when the channel is destroyed. */
   long fuse_kern_chan_new(int descriptor);
 
   int fuse_chan_fd(long channel);
 
   void fuse_chan_destroy(long channel);
 
-  /** Bytes of a request, 0: the mount is gone, or below 0: an errno. */
+  /** Returns the size of the received request, 0 if the mount is gone, or a negative errno. */
   int fuse_chan_recv(long channelHolder, long buffer, long bytes);
 
   void fuse_session_process(long session, long request, long bytes, long channel);

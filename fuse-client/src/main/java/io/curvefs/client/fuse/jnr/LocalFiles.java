@@ -15,15 +15,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Open files that the kernel reads from a local file by itself, past this process: Linux calls it
- * passthrough, see Documentation/filesystems/fuse-passthrough. It wants all opens of an inode, from
- * the first to the last close, to be alike and of the same local file; so what the first one was,
- * the others are. Thread-safe.
+ * Tracks open files that the kernel reads directly from a local backing file, bypassing this
+ * process (FUSE passthrough, see Documentation/filesystems/fuse-passthrough). The kernel requires
+ * all concurrent opens of an inode to use the same mode and the same backing file, so the first
+ * open decides for the others. Thread-safe.
  */
 final class LocalFiles {
   private static final Logger log = LoggerFactory.getLogger(LocalFiles.class);
 
-  /** O_RDWR, O_CLOEXEC, O_TMPFILE, which has O_DIRECTORY; that has a number of its own on ARM. */
+  /**
+   * O_RDWR, O_CLOEXEC and O_TMPFILE. O_TMPFILE includes O_DIRECTORY, which has a different value on
+   * ARM.
+   */
   private static final int NEW_WITHOUT_NAME =
       02 | 02000000 | 020000000 | (isArm() ? 040000 : 0200000);
 
@@ -44,9 +47,9 @@ final class LocalFiles {
   private final ConcurrentMap<Long, Opens> inodes = new ConcurrentHashMap<>();
 
   /**
-   * The opens of an inode.
+   * The open count and backing file of an inode.
    *
-   * @param registered the kernel's number of the local file; 0: reads are answered here
+   * @param registered the kernel's backing file id, or 0 if this process serves the reads
    */
   private record Opens(int count, int registered) {}
 
@@ -56,7 +59,9 @@ final class LocalFiles {
   }
 
   /**
-   * @param device descriptor of /dev/fuse, of this mount
+   * Creates the tracker for one mount.
+   *
+   * @param device the mount's /dev/fuse file descriptor
    */
   LocalFiles(int device, FuseMetrics metrics) {
     this.device = device;
@@ -64,9 +69,9 @@ final class LocalFiles {
   }
 
   /**
-   * Makes sure that the kernel takes files of a directory.
+   * Verifies that the kernel accepts backing files from a directory.
    *
-   * @throws IOException naming the remedy if not
+   * @throws IOException if it does not; the message suggests a fix
    */
   void check(Path directory) throws IOException {
     int file = LibC.INSTANCE.open(directory.toString(), NEW_WITHOUT_NAME, OWNER_ONLY);
@@ -92,14 +97,14 @@ final class LocalFiles {
   }
 
   /**
-   * An open of the inode begins; {@link #close} follows.
+   * Records an open of the inode, which must be paired with {@link #close}.
    *
-   * @param local names the file that has just the inode's content, or null
-   * @return the kernel's number of the local file; 0: reads are answered here
+   * @param local supplies a local file with exactly the inode's content, or null
+   * @return the kernel's backing file id, or 0 if this process serves the reads
    */
   int open(long inode, Supplier<@Nullable LocalCopy> local) {
-    // Outside of the lock of the map, which opens of other files share: a request may be needed, or
-    // a disk that hangs.
+    // Register outside the map's lock, which opens of other files share: this may need an RPC or
+    // block on a hung disk.
     int first = inodes.containsKey(inode) ? 0 : register(local.get());
     int registered =
         inodes.compute(
@@ -110,7 +115,7 @@ final class LocalFiles {
                         : new Opens(opens.count + 1, opens.registered))
             .registered;
     if (first > 0 && first != registered) {
-      forget(first); // another thread was faster
+      forget(first); // another thread won the race
     }
     if (registered > 0) {
       metrics.openedLocally();
@@ -132,7 +137,10 @@ final class LocalFiles {
         });
   }
 
-  /** 0 if there is none, or it is gone by now, or another one in its place. */
+  /**
+   * Registers the local copy as a backing file. Returns 0 if there is no copy, or it has since been
+   * deleted or replaced.
+   */
   private int register(@Nullable LocalCopy copy) {
     if (copy == null) {
       return 0;
@@ -153,7 +161,7 @@ final class LocalFiles {
     return Math.max(0, registered);
   }
 
-  /** The kernel's number, or below 0: an errno. */
+  /** Returns the kernel's backing file id, or a negated errno. */
   private int register(int file) {
     long map = scratch.get();
     NativeMemory.clear(map, MAP_BYTES);

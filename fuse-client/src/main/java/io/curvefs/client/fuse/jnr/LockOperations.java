@@ -9,7 +9,7 @@ import java.io.IOException;
 import java.util.List;
 
 /**
- * What requests about locks come to in the VFS. Without these the kernel keeps locks itself.
+ * Maps FUSE lock requests to VFS calls. Without these callbacks the kernel manages locks locally.
  * Thread-safe.
  */
 final class LockOperations {
@@ -19,11 +19,11 @@ final class LockOperations {
   private static final int LENGTH = 16;
   private static final int PID = 24;
 
-  /** F_RDLCK, F_WRLCK and F_UNLCK, by their numbers. */
+  /** F_RDLCK, F_WRLCK and F_UNLCK, indexed by their numeric values. */
   private static final List<FileLock.Type> TYPES =
       List.of(FileLock.Type.SHARED, FileLock.Type.EXCLUSIVE, FileLock.Type.NONE);
 
-  /** Of flock(2). */
+  /** Operation flags of flock(2). */
   private static final int LOCK_SH = 1;
 
   private static final int LOCK_EX = 2;

@@ -3,13 +3,13 @@ package io.curvefs.client.fuse.jnr;
 import io.curvefs.libc.NativeMemory;
 
 /**
- * What requests say that libfuse 2.9 does not know of. One that is newer as a whole is given to it
- * as the older one that has the same body, or as one that the kernel never sends to us (access,
- * bmap). Whoever answers, on the same thread, asks here for the rest. See linux/fuse.h.
- * Thread-safe.
+ * Supports FUSE opcodes and flags that libfuse 2.9 does not know. A newer opcode is rewritten to an
+ * older one with the same body, or to one that the kernel never sends to this process (access,
+ * bmap). The request handler, running on the same thread, reads the remaining fields from this
+ * class. See linux/fuse.h. Thread-safe.
  */
 final class NewerRequests {
-  /** In the header of a request, behind its length. */
+  /** Offset in the request header, after the length field. */
   private static final int OPCODE = 4;
 
   private static final int UNIQUE = 8;
@@ -27,7 +27,7 @@ final class NewerRequests {
 
   private static final int HEADER_BYTES = 40;
 
-  /** struct fuse_setattr_in begins with it. */
+  /** The first field of struct fuse_setattr_in. */
   private static final int SETATTR_VALID = HEADER_BYTES;
 
   private static final int FATTR_KILL_SUIDGID = 1 << 11;
@@ -44,7 +44,7 @@ final class NewerRequests {
 
   private final ThreadLocal<Told> told = ThreadLocal.withInitial(Told::new);
 
-  /** Of the request that a thread serves. */
+  /** Extra fields of the request that the current thread is serving. */
   private static final class Told {
     boolean wantsAttributes;
     boolean endsPrivileges;
@@ -53,9 +53,9 @@ final class NewerRequests {
   }
 
   /**
-   * Makes a request that this thread has received one that libfuse knows.
+   * Rewrites a request received by this thread, in place, into a form that libfuse understands.
    *
-   * @return how many bytes it begins further on then
+   * @return the number of bytes by which the start of the request has moved forward
    */
   int translate(long request) {
     Told now = told.get();
@@ -83,7 +83,7 @@ final class NewerRequests {
       case SETATTR -> now.endsPrivileges = takeFlag(request + SETATTR_VALID, FATTR_KILL_SUIDGID);
       case WRITE -> now.endsPrivileges = takeFlag(request + WRITE_FLAGS, WRITE_KILL_SUIDGID);
       default -> {
-        // libfuse knows it, or refuses it
+        // libfuse handles or rejects this opcode
       }
     }
     return 0;
@@ -95,12 +95,14 @@ final class NewerRequests {
     return (flags & flag) != 0;
   }
 
-  /** Whether names of a directory are to come with their attributes. */
+  /** Whether directory entries must be returned with their attributes (READDIRPLUS). */
   boolean wantsAttributes() {
     return told.get().wantsAttributes;
   }
 
-  /** Whether a write or truncate is by somebody who may not leave setuid and setgid in place. */
+  /**
+   * Whether a write or truncate must clear setuid and setgid because the caller is unprivileged.
+   */
   boolean endsPrivileges() {
     return told.get().endsPrivileges;
   }
@@ -110,12 +112,12 @@ final class NewerRequests {
     return told.get().renameFlags;
   }
 
-  /** The kernel's number for the request. */
+  /** Returns the kernel's unique id of the request. */
   long number() {
     return NativeMemory.getLong(told.get().body - HEADER_BYTES + UNIQUE);
   }
 
-  /** The field of 64 bits at an index of the request's body. */
+  /** Returns the 64-bit field at the given index of the request body. */
   long field(int index) {
     return NativeMemory.getLong(told.get().body + (long) index * Long.BYTES);
   }

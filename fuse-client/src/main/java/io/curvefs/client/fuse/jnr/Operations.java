@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** What each request of the kernel comes to in the VFS. Thread-safe. */
+/** Maps FUSE requests to VFS calls. Thread-safe. */
 final class Operations {
   private static final Logger log = LoggerFactory.getLogger(Operations.class);
 
@@ -46,7 +46,7 @@ final class Operations {
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
 
-  /** A bucket has no end; df needs a total all the same: 1 PiB, 2^40 files. */
+  /** A bucket has no capacity limit, but df needs a total: 1 PiB and 2^40 files. */
   private static final long TOTAL_BYTES = 1L << 50;
 
   private static final long TOTAL_FILES = 1L << 40;
@@ -63,17 +63,19 @@ final class Operations {
   private final NewerRequests newer;
   private final RecentReads recentReads = new RecentReads();
 
-  /** Makes the kernel ask again for an inode's attributes. */
+  /** Invalidates the kernel's cached attributes of an inode. */
   @FunctionalInterface
   interface Invalidator {
     void forgetAttributes(long kernelInode);
   }
 
   /**
-   * @param pages told which pages are stale
-   * @param noOpen whether the kernel does not ask to open files
-   * @param localFiles what the kernel reads by itself; null: nothing
-   * @param newer says what libfuse does not of a request
+   * Creates the request handlers.
+   *
+   * @param pages invalidates stale pages in the kernel
+   * @param noOpen whether the kernel skips open requests
+   * @param localFiles the passthrough files, or null if passthrough is disabled
+   * @param newer supplies the request fields that libfuse does not know
    */
   Operations(
       Vfs vfs,
@@ -99,8 +101,8 @@ final class Operations {
   }
 
   /**
-   * Ends an open that its caller does not get. The request may be answered and freed already, so
-   * that a failure goes to the log and never into another answer.
+   * Releases a handle that was never delivered to the caller. The request may already have been
+   * replied to and freed, so a failure is only logged and never causes a second reply.
    */
   private static void takeBack(Place operation, Requests.Work release) {
     try {
@@ -136,7 +138,7 @@ final class Operations {
     callbacks.set(Place.CREATE, this::create);
   }
 
-  // ---- names ----
+  // ---- namespace ----
 
   private void lookup(long request, long parent, long nameAddress) throws IOException {
     InodeId directory = requests.inode(parent);
@@ -218,7 +220,8 @@ final class Operations {
 
   private void link(long request, long inode, long newParent, long newName) throws IOException {
     vfs.renames().link(requests.inode(inode), requests.inode(newParent), Requests.name(newName));
-    // The kernel takes the length from it, so what is not committed has to be in it.
+    // The kernel takes the file length from this reply, so the attributes must include uncommitted
+    // writes.
     replyEntry(request, newParent, newName, attributes(requests.inode(inode)));
   }
 
@@ -264,7 +267,10 @@ final class Operations {
     replies.attributes(request, attributes(requests.inode(inode)));
   }
 
-  /** Attributes as they are now; pages of older content are gone when somebody sees them. */
+  /**
+   * Returns the current attributes. Stale pages are invalidated before the caller can see the new
+   * attributes.
+   */
   private Attributes attributes(InodeId inode) throws RefusedException {
     Attributes found = vfs.attributes(inode);
     if (noOpen) {
@@ -277,8 +283,8 @@ final class Operations {
       throws IOException {
     long id = requests.inode(inode).value();
     SetAttributes.Builder set = StatLayout.read(id, stat, (int) toSet, clock.now());
-    // What a new owner means for setuid and setgid is left to us. With nothing to set the
-    // kernel asks for just that, before a write or an fallocate.
+    // The kernel leaves it to the file system to clear setuid and setgid on an owner change. An
+    // empty setattr, sent before a write or fallocate, requests only that.
     if (newer.endsPrivileges() || set.hasUid() || set.hasGid() || toSet == 0) {
       vfs.endPrivileges(set, replies.asker(request));
     }
@@ -309,7 +315,8 @@ final class Operations {
       if (e.refusal() != Refusal.EEXIST || (Replies.flags(fileInfo) & EXCLUSIVE) != 0) {
         throw e;
       }
-      // Another host was faster: the kernel looks again, and opens what there is.
+      // Another host created the file first: ESTALE makes the kernel repeat the lookup and open the
+      // existing file.
       vfs.forgetName(requests.inode(parent), Requests.name(nameAddress));
       throw new RefusedException(Refusal.ESTALE);
     }
@@ -336,13 +343,13 @@ final class Operations {
 
   private void open(long request, long inode, long fileInfo) throws IOException {
     if (noOpen) {
-      replies.notThere(request); // and the kernel does not ask again
+      replies.notThere(request); // the kernel sends no further open requests
       return;
     }
     int thread = replies.thread(request);
     Vfs.Access access = access(Replies.flags(fileInfo));
     if (requests.isRetry(thread) && access == Vfs.Access.APPEND) {
-      access = Vfs.Access.WRITE; // the kernel walks once more, not twice; see write()
+      access = Vfs.Access.WRITE; // the kernel retries the path walk only once; see write()
     }
     Vfs.Opened opened = vfs.open(requests.inode(inode), access, thread);
     if (opened.lengthChanged()) {
@@ -405,13 +412,13 @@ final class Operations {
     if (Replies.isOfMappedFile(fileInfo)) {
       vfs.writeWhole(handle, offset, data);
     } else {
-      // The parts of a direct write arrive in any order, so they must stay where the kernel put
-      // them.
+      // The parts of a direct write arrive in any order, so they must keep the offsets that the
+      // kernel assigned.
       boolean appends = (Replies.flags(fileInfo) & APPEND) != 0 && !isDirect(fileInfo);
       long at = appends ? vfs.endToAppendTo(handle, offset) : offset;
       written = vfs.write(handle, at, data);
       if (at != offset) {
-        pages.stale(requests.inode(inode)); // the kernel has them in the wrong place
+        pages.stale(requests.inode(inode)); // the kernel cached the data at the wrong offset
       } else if (!isDirect(fileInfo) && recentReads.hasOvertaken(newer.number(), inode, at, size)) {
         pages.stale(requests.inode(inode));
         pages.await();
@@ -504,7 +511,7 @@ final class Operations {
     replies.done(request);
   }
 
-  /** Names are in the raft log before any operation on them is answered. */
+  /** Does nothing: directory operations are in the Raft log before they are acknowledged. */
   private void fsyncdir(long request, long inode, long dataOnly, long fileInfo) throws IOException {
     replies.done(request);
   }

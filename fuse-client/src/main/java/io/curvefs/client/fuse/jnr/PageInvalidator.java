@@ -12,13 +12,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has the kernel drop pages, in a thread of its own: it waits for reads of these pages that are
- * under way, which the threads that answer it must stay free for. Thread-safe.
+ * Invalidates kernel page cache entries on a dedicated thread. An invalidation waits for in-flight
+ * reads of those pages, so it must not occupy the request threads that serve them. Thread-safe.
  */
 final class PageInvalidator implements StalePages, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(PageInvalidator.class);
 
-  /** How long an answer waits for pages to be dropped. Reads that take longer are failing ones. */
+  /** The longest time a reply waits for pages to be invalidated. Only failing reads take longer. */
   private static final long WAIT_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
   private final LongConsumer dropPages;
@@ -27,14 +27,16 @@ final class PageInvalidator implements StalePages, AutoCloseable {
   @GuardedBy("this")
   private final Set<InodeId> waiting = new LinkedHashSet<>();
 
-  /** What is waiting or being dropped. */
+  /** The number of queued and running invalidations. */
   private volatile int pending;
 
   @GuardedBy("this")
   private boolean closed;
 
   /**
-   * @param dropPages drops all pages of an inode in the kernel; may block
+   * Starts the invalidation thread.
+   *
+   * @param dropPages drops all pages of an inode from the kernel's page cache; may block
    */
   PageInvalidator(LongConsumer dropPages) {
     this.dropPages = dropPages;
@@ -60,7 +62,7 @@ final class PageInvalidator implements StalePages, AutoCloseable {
         }
         try {
           dropPages.accept(next.value());
-        } catch (RuntimeException e) { // the others must not wait for ever
+        } catch (RuntimeException e) { // keep running, or later invalidations would wait forever
           log.error("cannot invalidate the page cache of inode {}", next, e);
         } finally {
           done();
@@ -88,7 +90,7 @@ final class PageInvalidator implements StalePages, AutoCloseable {
     notifyAll();
   }
 
-  /** Returns when no page that is stale by now is left in the kernel, or after a bounded wait. */
+  /** Waits, with a timeout, until all pages marked stale so far have been invalidated. */
   void await() {
     if (pending == 0) {
       return;

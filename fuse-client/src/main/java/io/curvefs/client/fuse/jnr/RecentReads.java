@@ -24,12 +24,12 @@ final class RecentReads {
 
   private record Read(long number, long inode, long offset, long end) {}
 
-  /** To be called before the data is read. */
+  /** Records a read. Must be called before the data is read. */
   void add(long number, long inode, long offset, long length) {
     ring.set(next.getAndIncrement() & (SIZE - 1), new Read(number, inode, offset, offset + length));
   }
 
-  /** Whether a later read of the range has begun. To be called after the data is written. */
+  /** Whether a later read of the range has started. Must be called after the data is written. */
   boolean hasOvertaken(long number, long inode, long offset, long length) {
     int last = next.get() - 1;
     for (int i = 0, earlier = 0; i < SIZE && earlier < EARLIER_MAX; i++) {

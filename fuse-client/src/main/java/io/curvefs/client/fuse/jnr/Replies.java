@@ -21,8 +21,8 @@ import ru.serce.jnrfuse.struct.FuseFileInfo;
 import ru.serce.jnrfuse.struct.Statvfs;
 
 /**
- * Answers to requests of the kernel. Each request is answered exactly once. Thread-safe: every
- * thread has scratch memory of its own.
+ * Sends replies to FUSE requests. Each request gets exactly one reply. Thread-safe: each thread has
+ * its own scratch memory.
  */
 final class Replies {
   /** struct fuse_entry_param: ino, generation, attr, attr_timeout, entry_timeout. */
@@ -30,43 +30,43 @@ final class Replies {
 
   private static final int ENTRY_BYTES = ENTRY_ATTR + StatLayout.BYTES + 16;
 
-  /** Most bytes of one read or write, and of what a directory listing asks for at once. */
+  /** The maximum size in bytes of one read, write or readdir request. */
   static final int DATA_BYTES_MAX = 1 << 20;
 
-  /** Only asked for its offsets. */
+  /** Used only to obtain field offsets. */
   private static final FuseFileInfo FILE_INFO =
       FuseFileInfo.of(Pointer.wrap(Runtime.getSystemRuntime(), 0L));
 
   private static final long FLAGS = FILE_INFO.flags.offset();
   private static final long HANDLE = FILE_INFO.fh.offset();
 
-  /** The bit field that jnr-fuse models as padding lies just before the handle. */
+  /** Offset of the bit field just before the handle, which jnr-fuse models as padding. */
   private static final long BITS = HANDLE - 4;
 
-  /** An int that jnr-fuse has no name for. */
+  /** Offset of the writepage field, which jnr-fuse does not expose. */
   private static final long WRITE_PAGE = HANDLE - 8;
 
   private static final int KEEP_CACHE = 1 << 1;
 
-  /** struct fuse_open_out of the kernel: handle, flags, number of a local file. */
+  /** The kernel's struct fuse_open_out: handle, flags, backing file id. */
   private static final int OPEN_OUT_BYTES = 16;
 
   private static final int FOPEN_KEEP_CACHE = 1 << 1;
 
-  /** Since Linux 5.16, which libfuse 2 does not know; older kernels pass it over. */
+  /** Added in Linux 5.16 and unknown to libfuse 2. Older kernels ignore it. */
   private static final int FOPEN_NO_FLUSH = 1 << 5;
 
-  /** The kernel reads a local file instead, see {@link LocalFiles}. */
+  /** Makes the kernel read from a local backing file; see {@link LocalFiles}. */
   private static final int FOPEN_PASSTHROUGH = 1 << 7;
 
   private static final int USAGE_BLOCK_BYTES = 4096;
 
-  /** Of errno(3). */
+  /** See errno(3). */
   private static final int ENOSYS = 38;
 
   private static final int NAME_BYTES_MAX = 255;
 
-  /** Supplementary groups that are looked at; more are very rare. */
+  /** The maximum number of supplementary groups checked; more are very rare. */
   private static final int GROUPS_MAX = 1024;
 
   private final LibFuse libFuse;
@@ -77,7 +77,7 @@ final class Replies {
   private final IntConsumer failed;
   private final ThreadLocal<Scratch> scratch = ThreadLocal.withInitial(Scratch::new);
 
-  /** Memory of one thread. */
+  /** Per-thread native buffers. */
   private static final class Scratch {
     final long entry = NativeMemory.allocate(ENTRY_BYTES);
     final long statvfs =
@@ -87,7 +87,9 @@ final class Replies {
   }
 
   /**
-   * @param failed hears of each errno before it is answered
+   * Creates the reply sender for one mount.
+   *
+   * @param failed called with each errno before the reply is sent
    */
   Replies(
       LibFuse libFuse,
@@ -104,7 +106,7 @@ final class Replies {
     this.negativeSeconds = negativeSeconds;
   }
 
-  /** Every answer leaves through here. */
+  /** Marks the request as done in the metrics. Every reply goes through this method. */
   private LibFuse answer() {
     metrics.done();
     return libFuse;
@@ -115,7 +117,7 @@ final class Replies {
     answer().fuse_reply_err(request, errno);
   }
 
-  /** There is no such operation: the kernel does without, and never asks for it again. */
+  /** Replies ENOSYS, after which the kernel stops sending this operation. */
   void notThere(long request) {
     answer().fuse_reply_err(request, ENOSYS);
   }
@@ -125,7 +127,9 @@ final class Replies {
   }
 
   /**
-   * @param cached whether the kernel may cache the name
+   * Replies with a directory entry.
+   *
+   * @param cached whether the kernel may cache the entry
    */
   void entry(long request, Attributes attributes, boolean cached) {
     answer().fuse_reply_entry(request, entry(attributes, cached));
@@ -141,7 +145,7 @@ final class Replies {
     return entry;
   }
 
-  /** The same of the root of the mount, for which the kernel has a number of its own. */
+  /** Replies with the entry of the mount's root, for which the kernel uses a fixed inode number. */
   void rootEntry(long request, Attributes attributes) {
     long entry = entry(attributes, true);
     NativeMemory.putLong(entry, Requests.KERNEL_ROOT);
@@ -149,7 +153,7 @@ final class Replies {
     answer().fuse_reply_entry(request, entry);
   }
 
-  /** No such name; the kernel may remember that. */
+  /** Replies that the name does not exist. The kernel may cache the negative entry. */
   void absent(long request) {
     if (negativeSeconds <= 0) {
       error(request, Refusal.ENOENT.code());
@@ -175,7 +179,10 @@ final class Replies {
   }
 
   /**
-   * @return whether the open stands; if not, the caller that asked is gone
+   * Replies to an open request.
+   *
+   * @return whether the reply was delivered; false if the calling process was interrupted or has
+   *     exited
    */
   boolean opened(long request, long fileInfo, long handle, boolean keepPages) {
     setHandle(fileInfo, handle, keepPages);
@@ -183,10 +190,10 @@ final class Replies {
   }
 
   /**
-   * As {@link #opened}, for who cannot write: the kernel need not flush at each close.
+   * Like {@link #opened}, for a read-only open: the kernel need not send a flush on each close.
    *
-   * @param localFile that the kernel reads instead; 0: none
-   * @param isLocked a close may end locks, and has to be told all the same
+   * @param localFile the id of the passthrough backing file, or 0 for none
+   * @param isLocked whether a close may release locks, in which case the flush is still required
    */
   boolean openedToRead(
       long request,
@@ -204,7 +211,7 @@ final class Replies {
     return answer().fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
   }
 
-  /** See {@link #opened}. */
+  /** Replies to a create request; see {@link #opened}. */
   boolean created(long request, long fileInfo, long handle, Attributes attributes, boolean cached) {
     setHandle(fileInfo, handle, true);
     return answer().fuse_reply_create(request, entry(attributes, cached), fileInfo) == 0;
@@ -220,19 +227,21 @@ final class Replies {
     return NativeMemory.getLong(fileInfo + HANDLE);
   }
 
-  /** The process or open file that locks, or closes. */
+  /** Returns the id of the process or open file that is locking or closing. */
   static long lockOwner(long fileInfo) {
     return NativeMemory.getLong(fileInfo + HANDLE + Long.BYTES);
   }
 
   /**
-   * @param lock a struct flock
+   * Replies to a getlk request.
+   *
+   * @param lock the address of a struct flock
    */
   void lock(long request, long lock) {
     answer().fuse_reply_lock(request, lock);
   }
 
-  /** Whether a signal has come for whoever waits for the answer. */
+  /** Whether a signal has interrupted the process that waits for the reply. */
   boolean isInterrupted(long request) {
     return libFuse.fuse_req_interrupted(request) != 0;
   }
@@ -246,7 +255,7 @@ final class Replies {
     return NativeMemory.getInt(fileInfo + FLAGS);
   }
 
-  /** Whether a write is of the kernel's own accord: pages of a mapped file. */
+  /** Whether the kernel issued the write to flush pages of a memory-mapped file. */
   static boolean isOfMappedFile(long fileInfo) {
     return NativeMemory.getInt(fileInfo + WRITE_PAGE) != 0;
   }
@@ -260,13 +269,13 @@ final class Replies {
     return scratch.get().dataBuffer.clear();
   }
 
-  /** Answers with what has been put into {@link #dataBuffer}. */
+  /** Replies with the content of {@link #dataBuffer}. */
   void data(long request) {
     Scratch own = scratch.get();
     answer().fuse_reply_buf(request, own.data, own.dataBuffer.position());
   }
 
-  /** Answers with the content of direct buffers, which the kernel copies from where they are. */
+  /** Replies with the content of direct buffers, without an intermediate copy. */
   void data(long request, List<ByteBuffer> buffers) {
     long vector = scratch.get().data; // struct iovec: base, length
     for (int i = 0; i < buffers.size(); i++) {
@@ -277,11 +286,11 @@ final class Replies {
   }
 
   /**
-   * Puts a name into {@link #dataBuffer}, with what a lookup of it would answer. The kernel looks
-   * it up once the attributes are old, rather than to ask for those alone: what lies beside the
-   * name is then asked for with it.
+   * Appends a directory entry and its lookup result to {@link #dataBuffer}. The entry expires no
+   * later than its attributes, so the kernel refreshes it with a lookup rather than a getattr; a
+   * lookup also prefetches the adjacent entries.
    *
-   * @param mayCache called if the name fits: whether the kernel may cache it
+   * @param mayCache whether the kernel may cache the entry; called only if the entry fits
    * @see DirentLayout#putWithAttributes
    */
   boolean name(
@@ -319,7 +328,7 @@ final class Replies {
     answer().fuse_reply_xattr(request, count);
   }
 
-  /** How full the file system is; see statvfs(3). */
+  /** Replies with the file system's capacity and usage; see statvfs(3). */
   void usage(long request, long totalBytes, long usedBytes, long totalFiles, long usedFiles) {
     long address = scratch.get().statvfs;
     Statvfs statvfs = Statvfs.of(Pointer.wrap(Runtime.getSystemRuntime(), address));
@@ -337,12 +346,12 @@ final class Replies {
     answer().fuse_reply_statfs(request, address);
   }
 
-  /** The thread that asks, by the kernel's number. */
+  /** Returns the kernel thread id of the caller. */
   int thread(long request) {
     return NativeMemory.getInt(libFuse.fuse_req_ctx(request) + 8);
   }
 
-  /** Who asks: struct fuse_ctx has uid, gid, pid and umask. */
+  /** Returns the caller's identity from struct fuse_ctx: uid, gid, pid and umask. */
   Caller caller(long request) {
     long context = libFuse.fuse_req_ctx(request);
     return new Caller(
@@ -351,7 +360,10 @@ final class Replies {
         NativeMemory.getInt(context + 12) & 0777);
   }
 
-  /** The same, with all of its groups: they are looked up once somebody asks for one. */
+  /**
+   * Returns the caller's identity including its supplementary groups, which are looked up on
+   * demand.
+   */
   ControlAttributes.Asker asker(long request) {
     Caller caller = caller(request);
     return new ControlAttributes.Asker() {

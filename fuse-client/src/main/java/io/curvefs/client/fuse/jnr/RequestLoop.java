@@ -3,8 +3,9 @@ package io.curvefs.client.fuse.jnr;
 import io.curvefs.libc.NativeMemory;
 
 /**
- * Takes requests from the kernel and has libfuse call whoever answers them, as its own session loop
- * would, but for those that it does not know ({@link NewerRequests}). Thread-safe.
+ * Receives requests from the kernel and dispatches them through libfuse. Replaces libfuse's session
+ * loop so that opcodes unknown to libfuse can be translated first ({@link NewerRequests}).
+ * Thread-safe.
  */
 final class RequestLoop {
   /** -EINTR. */
@@ -26,8 +27,8 @@ final class RequestLoop {
   }
 
   /**
-   * Serves one request after the other, until the mount ends. Must begin after the {@link
-   * Handshake}, which says how long requests may be.
+   * Serves requests one at a time until unmount. Must start after the {@link Handshake}, which
+   * negotiates the maximum request size.
    */
   RequestThreads.Exit run(RequestThreads threads) {
     long bytes = libFuse.fuse_chan_bufsize(channel);
@@ -35,7 +36,7 @@ final class RequestLoop {
     long holder = NativeMemory.allocate(Long.BYTES);
     try {
       while (true) {
-        NativeMemory.putLong(holder, channel); // which receiving may change
+        NativeMemory.putLong(holder, channel); // fuse_chan_recv may overwrite it
         int received = libFuse.fuse_chan_recv(holder, buffer, bytes);
         if (received > 0) {
           threads.begun();

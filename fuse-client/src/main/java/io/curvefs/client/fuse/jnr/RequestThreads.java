@@ -51,10 +51,12 @@ final class RequestThreads {
   }
 
   /**
-   * @param count threads that are always there
+   * Creates the pool.
+   *
+   * @param count the minimum number of threads
    * @param loop serves requests, each between {@link #begun} and {@link #ended}
    * @param tick runs twice a second
-   * @param lastMax how long the requests that are in flight at the unmount may take
+   * @param lastMax how long to wait for in-flight requests at unmount
    */
   RequestThreads(int count, Supplier<Exit> loop, Runnable tick, Duration lastMax) {
     this.count = count;

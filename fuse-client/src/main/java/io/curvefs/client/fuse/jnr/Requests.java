@@ -12,7 +12,10 @@ import io.curvefs.id.InodeId;
 import io.curvefs.libc.NativeMemory;
 import java.io.IOException;
 
-/** How requests of the kernel are carried out, and what names inodes in them. Thread-safe. */
+/**
+ * Runs FUSE request handlers, turns their failures into errno replies, and decodes inode numbers
+ * and names. Thread-safe.
+ */
 final class Requests {
   /** The kernel's number for the root of the mount, whichever directory that is. */
   static final long KERNEL_ROOT = 1;
@@ -45,14 +48,14 @@ final class Requests {
     void run() throws IOException;
   }
 
-  /** Carries out a request; one that fails is answered with its errno. */
+  /** Runs a request handler, and replies with an errno if it fails. */
   void run(Place operation, long request, Work work) {
     metrics.begun(operation);
 
     try {
       work.run();
     } catch (Throwable failure) {
-      // Nothing may be thrown into libfuse, and each request needs its answer.
+      // No exception may propagate into libfuse, and every request needs a reply.
       int errno = Errnos.of(operation, failure);
       if (errno == Refusal.ENOENT.code() && operation.isOnNamed()) {
         errno = Refusal.ESTALE.code();
@@ -64,7 +67,7 @@ final class Requests {
       replies.error(request, errno);
     } finally {
 
-      metrics.done(); // a lock that waits is answered later, by another thread
+      metrics.done(); // a blocking lock request is replied to later, by another thread
     }
   }
 

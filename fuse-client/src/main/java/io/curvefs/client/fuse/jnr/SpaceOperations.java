@@ -6,7 +6,7 @@ import io.curvefs.error.Refusal;
 import io.curvefs.error.RefusedException;
 import java.io.IOException;
 
-/** What requests about holes, space and copies come to in the VFS. Thread-safe. */
+/** Maps fallocate, lseek and copy_file_range requests to VFS calls. Thread-safe. */
 final class SpaceOperations {
   /** FALLOC_FL_ flags of fallocate(2). */
   private static final int KEEP_SIZE = 1;
@@ -14,7 +14,7 @@ final class SpaceOperations {
   private static final int PUNCH_HOLE = 2;
   private static final int ZERO_RANGE = 0x10;
 
-  /** Of lseek(2); the kernel asks for SEEK_DATA otherwise. */
+  /** See lseek(2). The only other value that the kernel sends is SEEK_DATA. */
   private static final int SEEK_HOLE = 4;
 
   private final Vfs vfs;

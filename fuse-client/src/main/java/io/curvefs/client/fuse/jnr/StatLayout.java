@@ -11,11 +11,13 @@ import jnr.ffi.Runtime;
 import jnr.ffi.Struct;
 import ru.serce.jnrfuse.struct.FileStat;
 
-/** Attributes as {@code struct stat}. Offsets are jnr-fuse's for the platform. */
+/**
+ * Converts attributes to and from {@code struct stat}, using jnr-fuse's offsets for the platform.
+ */
 final class StatLayout {
   private static final int BLOCK_BYTES = 512;
 
-  /** What programs should read and write at once: one FUSE request. */
+  /** The preferred I/O size reported to applications: one FUSE request. */
   private static final int PREFERRED_IO_BYTES = 128 << 10;
 
   private static final FileStat LAYOUT = new FileStat(Runtime.getSystemRuntime());
@@ -75,7 +77,7 @@ final class StatLayout {
     NativeMemory.putLong(stat + CTIME_NANOS, attributes.ctimeNanos());
   }
 
-  /** The same as the kernel has it: {@code struct fuse_attr}, 88 bytes. */
+  /** Writes the attributes in the kernel's format: {@code struct fuse_attr}, 88 bytes. */
   static void putKernels(ByteBuffer data, Attributes attributes) {
     data.putLong(attributes.id().value()).putLong(attributes.length()).putLong(blocks(attributes));
     data.putLong(attributes.atimeSeconds());
@@ -123,7 +125,7 @@ final class StatLayout {
     return mode & PERMISSIONS;
   }
 
-  /** What a setattr asks for. */
+  /** Decodes the changes of a setattr request. */
   static SetAttributes.Builder read(long inode, long stat, int toSet, Timestamp now) {
     SetAttributes.Builder set = SetAttributes.newBuilder().setInode(inode);
     if ((toSet & SET_MODE) != 0) {

@@ -11,7 +11,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 
-/** What requests about extended attributes come to in the VFS. Thread-safe. */
+/** Maps FUSE extended attribute requests to VFS calls. Thread-safe. */
 final class XattrOperations {
   /** XATTR_CREATE and XATTR_REPLACE, setxattr(2). */
   private static final int XATTR_CREATE = 1;
@@ -26,7 +26,10 @@ final class XattrOperations {
   private final boolean acls;
 
   /**
-   * @param acls whether the kernel enforces ACLs: else none is shown or set
+   * Creates the request handlers.
+   *
+   * @param acls whether the kernel enforces ACLs; if not, ACL attributes are hidden and cannot be
+   *     set
    */
   XattrOperations(Xattrs xattrs, Replies replies, Requests requests, boolean acls) {
     this.acls = acls;
@@ -42,7 +45,10 @@ final class XattrOperations {
     callbacks.set(Place.REMOVEXATTR, this::removexattr);
   }
 
-  /** Warmups that are asked for so have an ENOENT of their own. */
+  /**
+   * Sets an attribute. A warmup requested through an attribute can fail with its own ENOENT, which
+   * does not indicate a stale inode.
+   */
   private void setxattr(
       long request, long inode, long nameAddress, long value, long size, long flags)
       throws IOException {
@@ -77,7 +83,10 @@ final class XattrOperations {
             .toList());
   }
 
-  /** As getxattr(2): the size when asked with size 0, ERANGE when it does not fit. */
+  /**
+   * Replies as getxattr(2) does: with the required size if {@code size} is 0, and with ERANGE if
+   * the value does not fit.
+   */
   private void replyXattr(long request, long size, List<ByteString> parts) throws RefusedException {
     int bytes = parts.stream().mapToInt(ByteString::size).sum();
     if (size == 0) {

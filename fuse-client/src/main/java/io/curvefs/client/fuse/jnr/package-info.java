@@ -1,6 +1,6 @@
 /**
- * The front end through jnr-fuse and libfuse 2's inode API: inodes in, inodes out, no paths. The
- * only code that knows libfuse.
+ * The FUSE front end, built on jnr-fuse and the inode-based (low-level) API of libfuse 2. No other
+ * package depends on libfuse.
  */
 @NullMarked
 package io.curvefs.client.fuse.jnr;

@@ -3,11 +3,11 @@ package io.curvefs.space.device.flush;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 
 /**
- * Which acknowledged writes are not durable yet, as far as it matters when a server may have lost
- * them. Any thread may use it.
+ * Tracks whether acknowledged writes are still unflushed, to detect when a server may have lost
+ * them. Thread-safe.
  *
- * <p>A generation is the time between two losses. A write counts only when no loss happened while
- * it was under way; otherwise nobody knows which side of the loss it fell on.
+ * <p>A generation is the period between two possible losses. A write is accepted only if no loss
+ * occurred while it was in flight, because it is otherwise unknown whether the loss affected it.
  */
 public final class Durability {
   @GuardedBy("this")
@@ -22,20 +22,20 @@ public final class Durability {
   @GuardedBy("this")
   private boolean beingFlushed;
 
-  /** An epoch grew, and no flush has failed for it yet. */
+  /** Set if the epoch has increased and no flush has reported that as a failure yet. */
   @GuardedBy("this")
   private boolean unreported;
 
-  /** To be asked before a write begins. */
+  /** Returns the current generation. Must be read before a write starts. */
   public synchronized long generation() {
     return generation;
   }
 
   /**
-   * A write was acknowledged.
+   * Records an acknowledged write.
    *
-   * @param begun the generation in which it began
-   * @return false when it must be repeated, because of a loss meanwhile
+   * @param begun the generation in which the write started
+   * @return false if it must be retried because a loss occurred in the meantime
    */
   public synchronized boolean written(long begun) {
     if (begun != generation) {
@@ -45,16 +45,18 @@ public final class Durability {
     return true;
   }
 
-  /** A flush is about to be sent; it covers all writes so far. One at a time. */
+  /**
+   * Records the start of a flush, which covers all writes so far. Only one flush may run at a time.
+   */
   public synchronized void flushBegins() {
     beingFlushed |= unflushed;
     unflushed = false;
   }
 
   /**
-   * The flush succeeded.
+   * Records a successful flush.
    *
-   * @return false when writes before it may have been lost; said once
+   * @return false if earlier writes may have been lost; each loss is reported once
    */
   public synchronized boolean flushed() {
     beingFlushed = false;
@@ -63,7 +65,9 @@ public final class Durability {
     return whole;
   }
 
-  /** The flush failed: what it covered may be lost, also if nothing else was. */
+  /**
+   * Records a failed flush. The writes that it covered may be lost, even if no other loss occurred.
+   */
   public synchronized void flushFailed() {
     generation++;
     epoch++;
@@ -72,7 +76,7 @@ public final class Durability {
     unreported = false;
   }
 
-  /** A server may have lost what it had not made durable. */
+  /** Records that a server may have lost its unflushed writes. */
   public synchronized void lost() {
     generation++;
     if (unflushed || beingFlushed) {
@@ -83,7 +87,7 @@ public final class Durability {
     }
   }
 
-  /** Grows when acknowledged writes may be lost. */
+  /** Returns a counter that increases whenever acknowledged writes may have been lost. */
   public synchronized long epoch() {
     return epoch;
   }

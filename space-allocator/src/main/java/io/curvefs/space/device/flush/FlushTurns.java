@@ -7,20 +7,20 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Flushes one at a time. Callers that come while one is under way share the next: it begins after
- * their writes. One at a time also keeps a failure from being overlooked: whoever flushes after it
- * sees the epoch that it raised.
+ * Runs one flush at a time. Callers that arrive during a flush share the next one, which starts
+ * after their writes. Serializing also ensures that no failure is missed: every later flush sees
+ * the epoch that the failure incremented.
  */
 public final class FlushTurns {
 
   /** One flush of the device. */
   @FunctionalInterface
   public interface Flush {
-    /** Ends within the bound of an operation. */
+    /** Flushes the device, within the operation timeout. */
     void run() throws IOException;
   }
 
-  /** A flush that is under way or about to be, and its outcome. */
+  /** A running or pending flush, and its outcome. */
   private static final class Turn {
     private boolean done;
     private @Nullable IOException failure;

@@ -1,7 +1,8 @@
 /**
- * What a flush promises: callers that share one, and writes that a failure may have lost.
+ * Flush semantics: coalescing concurrent flushes, and tracking the writes that a failure may have
+ * lost.
  *
- * <p>Must not know: how a device flushes.
+ * <p>Must not depend on how a device flushes.
  */
 @NullMarked
 package io.curvefs.space.device.flush;

@@ -7,26 +7,30 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
 
 /**
- * Has a device recognised before it is used: at first, after a failure, and when it was idle. A
- * logical unit can be replaced beneath a session, a disk beneath an open descriptor; commands fail
- * meanwhile, or there are none. Thread-safe, without a lock: who comes together looks together.
+ * Verifies a device's identity before its first use, after a failure and after an idle period. A
+ * logical unit can be replaced under a session, and a disk under an open descriptor; during the
+ * replacement, commands either fail or are not issued. Thread-safe and lock-free: concurrent
+ * callers each run the check.
  */
 public final class IdentityCheck {
-  /** Nobody replaces a volume by another within this time. */
+  /** A volume cannot be swapped for another within this time. */
   private static final long IDLE_NANOS_MAX = 100_000_000;
 
   private final Recognition recognition;
   private final LongSupplier leaseNanos;
 
-  /** Failures so far, and how many of them the last look came after. */
+  /** The number of failures so far, and (below) its value at the last verification. */
   private final AtomicInteger failures = new AtomicInteger();
 
   private volatile int seen = -1;
   private volatile long usedNanos;
 
   /**
-   * @param recognition knows the device
-   * @param leaseNanos a clock that goes on while this host is suspended: it may find another device
+   * Creates a check.
+   *
+   * @param recognition verifies the device
+   * @param leaseNanos a clock that keeps running while this host is suspended, because the device
+   *     may be replaced during that time
    */
   public IdentityCheck(Recognition recognition, LongSupplier leaseNanos) {
     this.recognition = recognition;
@@ -34,11 +38,11 @@ public final class IdentityCheck {
   }
 
   /**
-   * Before each operation.
+   * Verifies the device if necessary. Must be called before each operation.
    *
-   * @param device as it is without this check
-   * @return nanoseconds that it took to look; 0: there was no need to
-   * @throws io.curvefs.space.device.DeviceRefusedException when it has become another
+   * @param device the underlying device, without this check
+   * @return the duration of the verification in nanoseconds; 0 if none was needed
+   * @throws io.curvefs.space.device.DeviceRefusedException if the device has been replaced
    */
   public long require(ReadableDevice device) throws IOException {
     int before = failures.get();
@@ -53,12 +57,12 @@ public final class IdentityCheck {
     return ended - began;
   }
 
-  /** After an operation that succeeded. */
+  /** Records a successful operation. */
   public void succeeded() {
     usedNanos = leaseNanos.getAsLong();
   }
 
-  /** After one that did not. */
+  /** Records a failed operation, which forces a new verification. */
   public void failed() {
     failures.incrementAndGet();
   }

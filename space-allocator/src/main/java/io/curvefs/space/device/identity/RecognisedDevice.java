@@ -10,15 +10,18 @@ import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * A device that is used only as long as it is the one that is wanted. For devices without
- * connections: those look at each.
+ * Wraps a device and allows I/O only while its identity is verified. For devices without
+ * connections; connection-based devices verify each connection themselves.
  */
 public final class RecognisedDevice implements BlockDevice {
   private final BlockDevice device;
   private final IdentityCheck identity;
   private final long lookNanosMax;
 
-  /** What the device had not made durable before it was another one may be lost. */
+  /**
+   * Number of identity mismatches. Added to the epoch, because unflushed writes may be lost when a
+   * device is replaced.
+   */
   private final AtomicLong refusals = new AtomicLong();
 
   private RecognisedDevice(BlockDevice device, DeviceOptions options) {
@@ -28,9 +31,9 @@ public final class RecognisedDevice implements BlockDevice {
   }
 
   /**
-   * Takes a device over, and closes it when it is refused.
+   * Takes ownership of a device, and closes it if verification fails.
    *
-   * @throws DeviceRefusedException when it is another one
+   * @throws DeviceRefusedException if it is a different device
    */
   public static RecognisedDevice of(BlockDevice device, DeviceOptions options) throws IOException {
     RecognisedDevice recognised = new RecognisedDevice(device, options);
@@ -43,7 +46,7 @@ public final class RecognisedDevice implements BlockDevice {
     }
   }
 
-  /** Something to be done with the device. */
+  /** An operation on the device. */
   @FunctionalInterface
   private interface Operation<T> {
     T run() throws IOException;
@@ -58,8 +61,8 @@ public final class RecognisedDevice implements BlockDevice {
       throw e;
     }
     if (lookNanos > lookNanosMax) {
-      // The operation has a bound of its own, and whoever asked for it counts on one: his right to
-      // write may have run out, also while this host was suspended.
+      // The operation gets its own full timeout, but the caller allows for only one. Its write
+      // lease may have expired during a slow check, including while this host was suspended.
       throw new DeviceTimeoutException(
           device.name() + ": timed out verifying that it is still the same device");
     }

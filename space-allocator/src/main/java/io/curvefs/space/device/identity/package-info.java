@@ -1,7 +1,7 @@
 /**
- * Whether a device is still the one that was opened.
+ * Verifies that a device is still the one that was opened.
  *
- * <p>Must not know: drivers, and by what a device is recognised.
+ * <p>Must not depend on drivers or on how a device is identified.
  */
 @NullMarked
 package io.curvefs.space.device.identity;

@@ -5,13 +5,13 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where a logical unit is: {@code iscsi://[user%password@]host[:port]/target/lun}.
+ * The address of a logical unit: {@code iscsi://[user%password@]host[:port]/target/lun}.
  *
  * @param portal host and port
- * @param user for CHAP, empty for none
- * @param password for CHAP
- * @param target its name, such as {@code iqn.2024-01.org.example:volume}
- * @param unit number of the logical unit
+ * @param user the CHAP user; empty for none
+ * @param password the CHAP password
+ * @param target the target's name, such as {@code iqn.2024-01.org.example:volume}
+ * @param unit the logical unit number
  */
 public record IscsiAddress(String portal, String user, String password, String target, int unit) {
   private static final Pattern FORM =
@@ -20,9 +20,9 @@ public record IscsiAddress(String portal, String user, String password, String t
   private static final String DEFAULT_PORT = ":3260";
 
   /**
-   * Takes a URI apart.
+   * Parses a URI.
    *
-   * @throws IllegalArgumentException with the form it should have
+   * @throws IllegalArgumentException if it is malformed; the message shows the expected form
    */
   public static IscsiAddress parse(String text) {
     Matcher parts = FORM.matcher(text);

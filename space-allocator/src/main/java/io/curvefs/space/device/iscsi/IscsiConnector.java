@@ -17,29 +17,39 @@ import java.util.concurrent.ThreadLocalRandom;
 import jnr.ffi.LibraryLoader;
 
 /**
- * Logs in to an iSCSI target, and refuses a logical unit that cannot be a volume. All sessions of a
- * connector have one ISID: a new login ends the one before it at the target, with its commands.
+ * Logs in to an iSCSI target, and rejects a logical unit that is unsuitable as a volume. All
+ * sessions of a connector use the same ISID, so a new login terminates the previous session and its
+ * commands at the target.
  */
 public final class IscsiConnector implements Connector {
   private static final String INITIATOR = "iqn.2026-01.io.curvefs:";
 
-  /** {@code struct scsi_readcapacity16}: last block, bytes of a block, whether it is thin. */
+  /**
+   * Offsets in {@code struct scsi_readcapacity16}, which holds the last block, the block size and
+   * the thin provisioning flag.
+   */
   private static final int CAPACITY_BLOCK_BYTES = 8;
 
   private static final int CAPACITY_THIN = 16;
 
-  /** {@code struct scsi_inquiry_block_limits}, in blocks; 0 means none. */
+  /**
+   * Offsets in {@code struct scsi_inquiry_block_limits}. The limits are in blocks; 0 means no
+   * limit.
+   */
   private static final int LIMITS_TRANSFER = 20;
 
   private static final int LIMITS_UNMAP = 32;
   private static final int LIMITS_PAGE = 0xb0;
 
-  /** {@code struct scsi_inquiry_logical_block_provisioning}: whether it knows UNMAP. */
+  /** Offset of the UNMAP support flag in {@code struct scsi_inquiry_logical_block_provisioning}. */
   private static final int PROVISIONING_UNMAP = 16;
 
   private static final int PROVISIONING_PAGE = 0xb2;
 
-  /** {@code struct scsi_mode_sense}: a byte whose highest bit is write protection. */
+  /**
+   * Offset in {@code struct scsi_mode_sense} of the byte whose highest bit indicates write
+   * protection.
+   */
   private static final int MODE_DEVICE = 3;
 
   private static final int ALL_PAGES = 0x3f;
@@ -74,7 +84,7 @@ public final class IscsiConnector implements Connector {
     }
   }
 
-  /** The others are the places where it was looked for. */
+  /** Drops the remaining lines of the message, which list the search paths. */
   private static String firstLine(UnsatisfiedLinkError e) {
     return String.valueOf(e.getMessage()).lines().findFirst().orElse("no reason given");
   }
@@ -131,7 +141,8 @@ public final class IscsiConnector implements Connector {
                     == 0
                 ? 1
                 : 0);
-    // Only now: the login sets it back. The wire is given up instead, which tells of lost writes.
+    // Must follow the login, which resets this setting. The connection is abandoned instead of
+    // reconnected, so that lost writes are reported.
     library.iscsi_set_noautoreconnect(context, 1);
   }
 
@@ -165,7 +176,7 @@ public final class IscsiConnector implements Connector {
     return new IscsiWire(library, session, unit, blockBytes, export);
   }
 
-  /** What the logical unit says of itself; 0: it has no such page. */
+  /** Fetches a vital product data page of the logical unit; returns 0 if it has no such page. */
   private long page(IscsiSession session, Questions questions, int page) throws IOException {
     return questions.askGently(
         id ->
@@ -199,16 +210,19 @@ public final class IscsiConnector implements Connector {
     }
   }
 
-  /** A limit that the target gave in its blocks, or ours; in whole blocks of ours. */
+  /**
+   * Converts a target limit from its blocks to bytes, capped at our own limit and rounded down to
+   * our block size.
+   */
   private static long bytes(long limits, int place, int blockBytes, long ours) {
     long theirs = limits == 0 ? 0 : Integer.toUnsignedLong(NativeMemory.getInt(limits + place));
     long bytes = theirs == 0 ? ours : Math.min(ours, theirs * blockBytes);
     return Math.max(BlockDevice.BLOCK_BYTES, bytes - bytes % BlockDevice.BLOCK_BYTES);
   }
 
-  /** Asks the target one thing after the other while nobody else uses the session. */
+  /** Runs setup commands sequentially and synchronously, before the session is used for I/O. */
   private static final class Questions {
-    /** Sends a question under a number; returns 0 when it could not. */
+    /** Submits a command with the given id; returns 0 on failure. */
     interface Question {
       long send(long id);
     }
@@ -226,7 +240,7 @@ public final class IscsiConnector implements Connector {
       this.deadlineNanos = deadlineNanos;
     }
 
-    /** The answer's structure; 0 when there is none. */
+    /** Runs a command and returns the address of its response structure; 0 if there is none. */
     long ask(Question question) throws IOException {
       IOException busy = new IOException("the target is busy");
       for (int i = 0; i < TRIES; i++) {
@@ -239,7 +253,7 @@ public final class IscsiConnector implements Connector {
       throw busy;
     }
 
-    /** The same, where a target that does not know the question is none the worse. */
+    /** Like {@link #ask}, but returns 0 if the target rejects the command, which is optional. */
     long askGently(Question question) throws IOException {
       try {
         return ask(question);

@@ -10,11 +10,11 @@ import java.util.Queue;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A context of libiscsi and what has ended on it. Concurrent: no. Nothing here blocks; the library
- * works only within {@link #service}.
+ * A libiscsi context and its queue of completed commands. Not thread-safe. Never blocks; the
+ * library makes progress only within {@link #service}.
  */
 final class IscsiSession {
-  /** Of iscsi.h, {@code enum scsi_status}. */
+  /** Values of {@code enum scsi_status} in iscsi.h. */
   private static final int GOOD = 0;
 
   private static final int CHECK_CONDITION = 2;
@@ -22,10 +22,10 @@ final class IscsiSession {
   private static final int TASK_SET_FULL = 0x28;
   private static final int TASK_ABORTED = 0x40;
 
-  /** First of the statuses of the library itself; this one comes without words. */
+  /** The first of the library's own statuses. It comes without an error message. */
   private static final int CANCELLED = 0x0f000000;
 
-  /** {@code struct scsi_sense}: its size, and where key and code are. */
+  /** The size of {@code struct scsi_sense}, and the offsets of its key and code. */
   private static final int SENSE_BYTES = 16;
 
   private static final int SENSE_KEY = 4;
@@ -37,17 +37,17 @@ final class IscsiSession {
   /** Additional sense codes 0x29xx: the target was reset or restarted. */
   private static final int RESET = 0x29;
 
-  /** 0x20xx: the logical unit does not know the command. */
+  /** 0x20xx: the logical unit does not support the command. */
   private static final int NO_COMMAND = 0x20;
 
-  /** 0x25xx: the target has no such logical unit, or no more. */
+  /** 0x25xx: the logical unit does not exist, or no longer exists. */
   private static final int NO_UNIT = 0x25;
 
   /**
-   * What has ended.
+   * A completed command.
    *
-   * @param answer what the target sent, for commands that ask something: a structure of the library
-   *     that stays until the session is closed
+   * @param answer for setup commands, the address of the response: a libiscsi structure that stays
+   *     valid until the session is closed
    */
   record Ended(long id, @Nullable IOException failure, long answer) {}
 
@@ -59,7 +59,7 @@ final class IscsiSession {
   private final Queue<Long> answers = new ArrayDeque<>();
   private boolean closing;
 
-  /** An id below this is of a command that asks something. */
+  /** Ids below this belong to setup commands, which return a response structure. */
   static final long FIRST_TRANSFER = 100;
 
   IscsiSession(LibIscsi library, String initiator) throws IOException {
@@ -74,7 +74,7 @@ final class IscsiSession {
     return context;
   }
 
-  /** For commands. */
+  /** Returns the completion callback to pass with each command. */
   LibIscsi.Ended callback() {
     return callback;
   }
@@ -149,7 +149,7 @@ final class IscsiSession {
         key == DATA_PROTECT ? words + ". The logical unit is write-protected." : words);
   }
 
-  /** Commands under way are dropped. */
+  /** Closes the session. In-flight commands are dropped. */
   void close() {
     closing = true;
     answers.forEach(library::scsi_free_scsi_task);

@@ -24,8 +24,10 @@ final class IscsiWire implements Wire {
   private long nextId = IscsiSession.FIRST_TRANSFER;
 
   /**
-   * @param session closed with the wire
-   * @param blockBytes of the logical unit's own blocks
+   * Wraps a logged-in session.
+   *
+   * @param session closed together with this connection
+   * @param blockBytes the logical unit's block size
    */
   IscsiWire(LibIscsi library, IscsiSession session, int unit, int blockBytes, Export export) {
     this.library = library;
@@ -66,7 +68,7 @@ final class IscsiWire implements Wire {
               session.context(), unit, 0, 0, 0, 0, session.callback(), id);
     }
     if (task == 0) {
-      // It refuses without a connection, and for nothing else that we ask.
+      // For the commands that we send, libiscsi fails to submit only when it has no connection.
       throw new ConnectionLostException(session.error());
     }
     return id;

@@ -3,17 +3,22 @@ package io.curvefs.space.device.iscsi;
 import jnr.ffi.annotations.Delegate;
 import org.jspecify.annotations.Nullable;
 
-/** The functions of libiscsi that we call; see iscsi.h. Contexts and tasks are plain numbers. */
+/**
+ * The libiscsi functions that we call; see iscsi.h. Contexts and tasks are passed as raw addresses.
+ */
 @SuppressWarnings("MethodName") // named by libiscsi
 public interface LibIscsi {
   int SESSION_NORMAL = 2;
   int HEADER_DIGEST_NONE_CRC32C = 1;
 
-  /** What the library calls when a command has ended. */
+  /** The callback that the library invokes when a command completes. */
   public interface Ended {
     /**
-     * @param task of the command, or another pointer or null for what is none
-     * @param id what was given with the command
+     * Reports a completion.
+     *
+     * @param task the command's task; for operations that are not SCSI commands, another pointer or
+     *     null
+     * @param id the id that was passed with the command
      */
     @Delegate
     void ended(long context, int status, long task, long id);

@@ -1,7 +1,7 @@
 /**
- * Logical units of iSCSI targets, by libiscsi.
+ * Access to the logical units of iSCSI targets through libiscsi.
  *
- * <p>Must not know: how lost connections are replaced.
+ * <p>Must not depend on how lost connections are replaced.
  */
 @NullMarked
 package io.curvefs.space.device.iscsi;

@@ -10,22 +10,24 @@ import java.util.concurrent.ConcurrentLinkedDeque;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Small reads past the page cache that wake nobody but their caller, who waits for the kernel
- * itself, and still goes after the bound. What the kernel could not begin without waiting is left
- * to {@link Lanes}. Thread-safe.
+ * Performs small direct I/O reads through kernel AIO, without a handoff to another thread. The
+ * caller waits on the kernel itself and can still time out. Reads that the kernel cannot start
+ * without blocking are left to {@link Lanes}. Thread-safe.
  */
 final class AsyncReads {
-  /** For longer ones it does not matter who waits. */
+  /** For larger reads, the cost of a thread handoff is negligible. */
   private static final int BYTES_MAX = 256 << 10;
 
   private final int descriptor;
   private final Lanes lanes;
 
-  /** The last one used first: its memory is in the processor's cache. */
+  /** Most recently used first, because its memory is still in the CPU cache. */
   private final Deque<KernelQueue> idle = new ConcurrentLinkedDeque<>();
 
   /**
-   * @param descriptor opened for direct I/O; below 0: there is none, and nothing is read here
+   * Creates a reader.
+   *
+   * @param descriptor opened for direct I/O; if negative, this reader is disabled
    */
   AsyncReads(int descriptor, Lanes lanes) {
     this.descriptor = descriptor;
@@ -33,12 +35,12 @@ final class AsyncReads {
   }
 
   /**
-   * Reads.
+   * Attempts a read.
    *
-   * @param into direct; from its position on, which does not move
-   * @return how much was read: the rest, or all of it, is for somebody who may wait, and is told
-   *     why it fails
-   * @throws DeviceTimeoutException when the device does not answer; it may use the buffer still
+   * @param into a direct buffer, filled from its position, which does not change
+   * @return the number of bytes read; the caller must read any remainder with a blocking call,
+   *     which also reports the cause of a failure
+   * @throws DeviceTimeoutException if the device does not respond; it may still access the buffer
    */
   long read(ByteBuffer into, long length, long offset) throws DeviceTimeoutException {
     long address = NativeMemory.address(into);
@@ -73,12 +75,14 @@ final class AsyncReads {
   }
 
   /**
-   * @param reachable until the kernel does not write to it any more
+   * Waits for a timed-out read to finish.
+   *
+   * @param reachable the buffer, which is kept reachable until the kernel has stopped writing to it
    */
   private void awaitEnd(KernelQueue queue, ByteBuffer reachable) {
     try {
       while (!queue.await(Long.MAX_VALUE)) {
-        // as long as it takes
+        // wait indefinitely
       }
     } finally {
       Reference.reachabilityFence(reachable);
@@ -86,7 +90,7 @@ final class AsyncReads {
     idle.push(queue);
   }
 
-  /** Only when no read is under way, and none begins. */
+  /** Closes the reader. No read may be in flight or start afterwards. */
   void close() {
     idle.forEach(KernelQueue::close);
     idle.clear();

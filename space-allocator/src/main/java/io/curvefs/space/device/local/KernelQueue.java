@@ -8,8 +8,8 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Asynchronous I/O of the kernel, for one read at a time: io_setup(2), io_submit(2),
- * io_getevents(2). Containers usually allow these, and forbid io_uring. Not thread-safe.
+ * A Linux AIO context for one read at a time: io_setup(2), io_submit(2), io_getevents(2).
+ * Containers usually allow these calls but forbid io_uring. Not thread-safe.
  */
 final class KernelQueue {
   /** Numbers of the system calls: setup, destroy, submit, getevents. */
@@ -20,7 +20,7 @@ final class KernelQueue {
         default -> null;
       };
 
-  /** Offsets in {@code struct iocb}; its kind 0 is a read. */
+  /** Offsets in {@code struct iocb}. Its default opcode, 0, is a read. */
   private static final int FLAGS = 12;
 
   private static final int DESCRIPTOR = 20;
@@ -28,7 +28,10 @@ final class KernelQueue {
   private static final int LENGTH = 32;
   private static final int OFFSET = 40;
 
-  /** Behind it: {@code struct io_event}, {@code struct timespec}, where the iocb is, the queue. */
+  /**
+   * Offsets of the data after the iocb: {@code struct io_event}, {@code struct timespec}, the
+   * pointer to the iocb, and the AIO context.
+   */
   private static final int EVENT = 64;
 
   private static final int EVENT_RESULT = EVENT + 16;
@@ -48,7 +51,7 @@ final class KernelQueue {
     NativeMemory.putLong(memory + IOCB_ADDRESS, memory);
   }
 
-  /** Opens one; null where there is none to be had. */
+  /** Creates a context; null if AIO is unavailable. */
   static @Nullable KernelQueue open() {
     if (CALLS == null) {
       return null;
@@ -61,7 +64,7 @@ final class KernelQueue {
     return new KernelQueue(CALLS, memory);
   }
 
-  /** Begins a read, if that can be done without waiting. */
+  /** Submits a read, if that is possible without blocking. */
   boolean read(int descriptor, long address, long length, long offset) {
     NativeMemory.putInt(memory + FLAGS, LibC.RWF_NOWAIT);
     NativeMemory.putInt(memory + DESCRIPTOR, descriptor);
@@ -71,7 +74,7 @@ final class KernelQueue {
     return SystemCall.of(calls[2], queue, 1, memory + IOCB_ADDRESS, 0, 0) == 1;
   }
 
-  /** Waits for the end of the read, and says whether it has come in time. */
+  /** Waits for the read to complete, and returns whether it did so in time. */
   boolean await(long nanosMax) {
     long deadline = System.nanoTime() + nanosMax;
     for (long left = nanosMax; left > 0; left = deadline - System.nanoTime()) {
@@ -88,12 +91,12 @@ final class KernelQueue {
     return false;
   }
 
-  /** Of the read that has ended: bytes, or a negative errno. */
+  /** Returns the result of the completed read: a byte count or a negative errno. */
   long result() {
     return NativeMemory.getLong(memory + EVENT_RESULT);
   }
 
-  /** Only when no read is under way. */
+  /** Destroys the context. No read may be in flight. */
   void close() {
     SystemCall.of(calls[1], queue, 0, 0, 0, 0);
     NativeMemory.free(memory);

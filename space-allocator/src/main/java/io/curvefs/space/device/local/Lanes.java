@@ -17,9 +17,9 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
 
 /**
- * Threads that wait for the kernel in place of the caller. A system call on a dead disk or file
- * server cannot be ended; its thread then stays in it, and the caller goes after the bound. When
- * all threads are stuck, callers wait for one, within their bound.
+ * A thread pool that runs blocking system calls on behalf of callers. A system call on a dead disk
+ * or file server cannot be cancelled, so its thread stays blocked while the caller times out. If
+ * all threads are stuck, callers wait for one until their timeout.
  */
 final class Lanes {
   /** A call that may block. */
@@ -28,7 +28,7 @@ final class Lanes {
     T run() throws IOException;
   }
 
-  /** For messages about calls that do not end. */
+  /** Advice for error messages about calls that hang. */
   static final String REMEDY = "Check the kernel log (dmesg) for a failed disk or file server.";
 
   private static final int LANES = 64;
@@ -40,12 +40,14 @@ final class Lanes {
   private final Semaphore free = new Semaphore(LANES);
   private final ThreadPoolExecutor threads;
 
-  /** Calls that were given up, and perhaps have not ended. */
+  /** Calls that timed out and may still be running. */
   private final Set<FutureTask<?>> leftBehind = ConcurrentHashMap.newKeySet();
 
   /**
-   * @param leaseNanos the clock by which the right of callers runs out, also while this host is
-   *     suspended
+   * Creates a pool for one device.
+   *
+   * @param leaseNanos the clock on which callers' write leases expire; keeps running while this
+   *     host is suspended
    */
   Lanes(String device, Duration timeout, LongSupplier leaseNanos) {
     this.leaseNanos = leaseNanos;
@@ -75,7 +77,7 @@ final class Lanes {
     return run(what, timeoutNanos, call);
   }
 
-  /** The same with a bound of its own. */
+  /** Runs a call on another thread and waits for it, with a custom timeout. */
   <T> T run(String what, long nanosMax, Call<T> call) throws IOException {
     boolean interrupted = Thread.interrupted();
     try {
@@ -86,7 +88,8 @@ final class Lanes {
               () -> {
                 try {
                   if (leaseNanos.getAsLong() - expiry > 0) {
-                    // This process or host may have slept: the blocks may be somebody else's.
+                    // This process or host may have been suspended, and the blocks may now belong
+                    // to another file.
                     throw timeout(what + " did not start", nanosMax);
                   }
                   return call.run();
@@ -124,20 +127,21 @@ final class Lanes {
     }
   }
 
-  /** Begins a call that does not block, in the caller's thread; false when it may not. */
+  /** Acquires a permit for a non-blocking call on the caller's thread; false if none is free. */
   boolean tryEnter() {
     return free.tryAcquire();
   }
 
-  /** Ends it. */
+  /** Releases the permit from {@link #tryEnter}. */
   void leave() {
     free.release();
   }
 
   /**
-   * Has another thread wait for the end of a call that a caller began here and gives up.
+   * Hands over a timed-out call that was started with {@link #tryEnter} to a thread that waits for
+   * its completion.
    *
-   * @return what the caller fails with
+   * @return the exception for the caller to throw
    */
   DeviceTimeoutException leaveBehind(String what, Runnable end) {
     FutureTask<?> task =
@@ -155,7 +159,7 @@ final class Lanes {
     return timeout(what + " did not complete", timeoutNanos);
   }
 
-  /** How long a call may take. */
+  /** Returns the timeout of a call. */
   long timeoutNanos() {
     return timeoutNanos;
   }
@@ -177,13 +181,16 @@ final class Lanes {
         : new IOException("unexpected: " + e.getCause(), e);
   }
 
-  /** Whether no call that was given up is still under way. */
+  /** Whether all timed-out calls have finished. */
   boolean isSettled() {
     leftBehind.removeIf(FutureTask::isDone);
     return leftBehind.isEmpty();
   }
 
-  /** Waits until all calls have ended, at most for the bound, and says whether they have. */
+  /**
+   * Waits up to the timeout for all calls to finish, and returns whether they did. If so, the pool
+   * is shut down.
+   */
   boolean end() {
     boolean interrupted = Thread.interrupted();
     long deadline = System.nanoTime() + timeoutNanos;

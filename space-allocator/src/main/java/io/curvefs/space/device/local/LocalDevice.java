@@ -20,30 +20,33 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A plain file or a block device of this host, by system calls.
+ * A plain file or a block device of this host, accessed through system calls.
  *
- * <p>A block device is read and written past the page cache (O_DIRECT): several hosts that share a
- * volume would otherwise each see what they happened to have in memory. A plain file goes through
- * the page cache, which all processes of the host share; that is for one host. Only short reads of
- * what is not there go past it: their caller waits for them itself ({@link AsyncReads}), and who
- * mounts the file system has the bytes in its own page cache. A file on a file system that several
- * hosts share (NFS, say) must be opened with {@link Caching#DIRECT}.
+ * <p>A block device bypasses the page cache (O_DIRECT), because hosts that share a volume would
+ * otherwise read stale cached data. A plain file uses the page cache, which all processes of the
+ * host share, so it is safe for one host only. Only small reads that miss the page cache bypass it:
+ * the caller waits for them directly ({@link AsyncReads}), and the mounted file system keeps the
+ * data in its own page cache. A file on a file system that several hosts share, such as NFS, must
+ * be opened with {@link Caching#DIRECT}.
  */
 public final class LocalDevice implements BlockDevice {
   private static final Logger LOG = LoggerFactory.getLogger(LocalDevice.class);
   private static final LibC LIBC = LibC.INSTANCE;
 
-  /** A discard asks for at most this much at once, so that each piece is soon done. */
+  /** Maximum size of one discard call, so that each call finishes quickly. */
   private static final long DISCARD_BYTES_MAX = 1L << 30;
 
-  /** Pieces of a stream: shorter ones are perhaps overwritten before the kernel gets to them. */
+  /**
+   * Writes of at least this size are treated as streaming and start writeback immediately. Smaller
+   * ones may be overwritten before the kernel writes them.
+   */
   private static final int WRITEBACK_BYTES_MIN = 1 << 20;
 
-  /** Whether the kernel may answer from its memory. */
+  /** Whether I/O uses the kernel's page cache. */
   public enum Caching {
     /** Through the page cache. */
     PAGES,
-    /** O_DIRECT: what is read was read from the device. */
+    /** O_DIRECT: every read goes to the device. */
     DIRECT
   }
 
@@ -51,7 +54,10 @@ public final class LocalDevice implements BlockDevice {
   private final LocalKind kind;
   private final int descriptor;
 
-  /** For direct I/O: the same one, or another of the same file; below 0: it does not allow that. */
+  /**
+   * The descriptor for direct I/O: the main descriptor or a second one for the same file. Negative
+   * if the file does not support direct I/O.
+   */
   private final int direct;
 
   private final Transfers transfers;
@@ -62,7 +68,7 @@ public final class LocalDevice implements BlockDevice {
   private final Durability durability = new Durability();
   private final FlushTurns flushes = new FlushTurns();
 
-  /** Calls of fdatasync(2) under way. */
+  /** Number of fdatasync(2) calls in flight. */
   private final AtomicInteger syncs = new AtomicInteger();
 
   private final AtomicBoolean closed = new AtomicBoolean();
@@ -93,9 +99,9 @@ public final class LocalDevice implements BlockDevice {
   }
 
   /**
-   * Opens a plain file that exists.
+   * Opens an existing plain file.
    *
-   * @param name of the device in messages
+   * @param name the device's name for messages
    */
   public static LocalDevice file(String name, Path path, Caching caching, DeviceOptions options)
       throws IOException {
@@ -105,7 +111,7 @@ public final class LocalDevice implements BlockDevice {
   /**
    * Opens a block device.
    *
-   * @param name of the device in messages
+   * @param name the device's name for messages
    */
   public static LocalDevice block(String name, Path path, DeviceOptions options)
       throws IOException {
@@ -113,9 +119,9 @@ public final class LocalDevice implements BlockDevice {
   }
 
   /**
-   * The same.
+   * Opens a block device with a custom system root.
    *
-   * @param root where /sys and /proc are
+   * @param root the directory that contains /sys and /proc
    */
   static LocalDevice block(String name, Path path, DeviceOptions options, Path root)
       throws IOException {
@@ -177,7 +183,7 @@ public final class LocalDevice implements BlockDevice {
             "a read",
             () -> {
               transfers.read(address + found, range.length() - found, offset + found);
-              return into; // the thread may outlast this call
+              return into; // keeps the buffer reachable: the thread may outlast this call
             });
       }
     } finally {
@@ -185,7 +191,7 @@ public final class LocalDevice implements BlockDevice {
     }
   }
 
-  /** In this thread: it does not wait. */
+  /** Reads from the page cache on the calling thread, without blocking. */
   private long readCached(long address, DeviceRange range) {
     if (!lanes.tryEnter()) {
       return 0;
@@ -210,7 +216,7 @@ public final class LocalDevice implements BlockDevice {
             if (cached && range.length() >= WRITEBACK_BYTES_MIN) {
               transfers.beginWriteback(offset, range.length());
             }
-            return from; // the thread may outlast this call
+            return from; // keeps the buffer reachable: the thread may outlast this call
           });
       if (durability.written(generation)) {
         return;
@@ -228,7 +234,7 @@ public final class LocalDevice implements BlockDevice {
             refuseWhenClosed();
             lanes.run("a flush", flushNanosMax, this::sync);
           } catch (IOException e) {
-            // The kernel counts the pages as clean from now on.
+            // After a failed flush, the kernel treats the pages as clean.
             durability.flushFailed();
             throw e;
           }
@@ -237,8 +243,9 @@ public final class LocalDevice implements BlockDevice {
   }
 
   /**
-   * The kernel tells of a failed write once. So a call that was given up, and is told later, says
-   * so itself; and as long as one is under way, the success of the next means nothing.
+   * Calls fdatasync. The kernel reports a write error only once, so a call that has timed out and
+   * fails later must record the failure itself. While such a call is in flight, the success of a
+   * later call proves nothing.
    */
   private Boolean sync() throws IOException {
     syncs.incrementAndGet();
@@ -296,7 +303,7 @@ public final class LocalDevice implements BlockDevice {
     }
   }
 
-  /** Waits for operations under way, at most for their bound. */
+  /** Closes the device after waiting for in-flight operations, at most for their timeout. */
   @Override
   public void close() {
     if (closed.getAndSet(true)) {
@@ -309,7 +316,7 @@ public final class LocalDevice implements BlockDevice {
       }
       LIBC.close(descriptor);
     } else {
-      // Its number must not go to another file while a system call may still use it.
+      // The descriptor number must not be reused while a system call may still use it.
       LOG.warn("{} stays open: operations on it are stuck", name);
     }
   }

@@ -8,7 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 
-/** What plain files and block devices do differently. */
+/** The behavior that differs between plain files and block devices. */
 enum LocalKind {
   FILE(0100000, "plain file") {
     @Override
@@ -56,9 +56,9 @@ enum LocalKind {
   abstract int tryDiscard(int descriptor, long offset, long length);
 
   /**
-   * A descriptor for reading and writing.
+   * Opens a descriptor for reading and writing.
    *
-   * @param unused refuse a block device that is mounted, or that another program claims
+   * @param unused whether to reject a block device that is mounted or claimed by another program
    */
   int open(String name, Path path, boolean direct, boolean unused) throws IOException {
     try {
@@ -82,9 +82,9 @@ enum LocalKind {
   }
 
   /**
-   * Opens the file of a descriptor again, to be read past the page cache.
+   * Reopens a descriptor's file for direct reads.
    *
-   * @return below 0: its file system does not allow that
+   * @return the new descriptor; negative if the file system does not support direct I/O
    */
   static int openDirect(int descriptor) {
     int flags = LibC.O_CLOEXEC | directFlag();
@@ -101,7 +101,7 @@ enum LocalKind {
     return "A volume is a plain file (file:///path) or a block device (block:///dev/name).";
   }
 
-  /** O_DIRECT has a number of its own on ARM. */
+  /** O_DIRECT has a different value on ARM. */
   private static int directFlag() {
     String machine = System.getProperty("os.arch", "");
     return machine.equals("aarch64") || machine.startsWith("arm") ? 0x10000 : 0x4000;

@@ -13,36 +13,41 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * What the kernel tells of a block device that it has from a process of this host, through its NBD
- * client (/dev/nbdN), or that lies on such a one.
+ * Properties of a block device that a local process serves through the kernel's NBD client
+ * (/dev/nbdN), or that is layered on such a device.
  *
- * <p>CurveBS volumes are mapped so, by curve-nbd. Its client notes in its own memory what was
- * discarded, and frees a segment of 1 GiB once all of it was: with what other hosts have written
- * there since. So a volume that hosts share must not be discarded.
+ * <p>curve-nbd maps CurveBS volumes this way. Its client tracks discarded ranges in its own memory
+ * and frees a 1 GiB segment once all of it has been discarded, including data that other hosts have
+ * written there since. Discards must therefore be disabled on a volume that hosts share.
  *
- * @param mayDiscard whether the device may be told what is not needed
+ * @param mayDiscard whether discards are safe on the device
  * @param lateWritesMax see {@link io.curvefs.space.device.BlockDevice#lateWritesMax}
  */
 record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
-  /** Nothing is known that would matter. */
+  /** No known restrictions. */
   static final NbdMapping NONE = new NbdMapping(true, Duration.ZERO);
 
   private static final String CURVE_NBD = "curve-nbd";
 
-  /** Of {@code curve-nbd map}, unless {@code --timeout} says another. */
+  /** The default of {@code curve-nbd map}, unless {@code --timeout} overrides it. */
   private static final Duration CURVE_TIMEOUT = Duration.ofHours(1);
 
-  /** The namespace in which the kernel counts processes: its number is fixed. */
+  /**
+   * The initial PID namespace, in which the kernel reports process ids. Its inode number is fixed.
+   */
   private static final String FIRST_NAMESPACE = "pid:[4026531836]";
 
-  /** Partitions, logical volumes and the like: nobody stacks more of them. */
+  /**
+   * Maximum depth of stacked devices, such as partitions and logical volumes. Real setups use
+   * fewer.
+   */
   private static final int LAYERS_MAX = 8;
 
   /**
-   * Looks a device up.
+   * Looks up a device in sysfs.
    *
-   * @param root where /sys and /proc are
-   * @param node of the device in /dev
+   * @param root the directory that contains /sys and /proc
+   * @param node the device's node in /dev
    */
   static NbdMapping of(Path root, Path node) {
     try {
@@ -52,12 +57,12 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
       Path device = root.resolve("sys/dev/block/" + major + ":" + minor).toRealPath();
       return of(root, device, LAYERS_MAX);
     } catch (IOException | NumberFormatException e) {
-      return NONE; // no sysfs here, or none that we know
+      return NONE; // sysfs is missing or has an unknown layout
     }
   }
 
   private static NbdMapping of(Path root, Path device, int layersMax) throws IOException {
-    for (Path one : List.of(device, device.resolve(".."))) { // of a partition that is the disk
+    for (Path one : List.of(device, device.resolve(".."))) { // a partition's parent is its disk
       if (Files.exists(one.resolve("pid"))) {
         return served(root, one);
       }
@@ -82,7 +87,8 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
   private static NbdMapping served(Path root, Path device) throws IOException {
     Path namespace = root.resolve("proc/self/ns/pid");
     if (!Files.readSymbolicLink(namespace).toString().equals(FIRST_NAMESPACE)) {
-      // In a container that number is another process, or none: it may be curve-nbd.
+      // In a container, the pid refers to another process or to none, so assume that it may be
+      // curve-nbd.
       return new NbdMapping(false, kernelTimeout(device));
     }
     String process = Files.readString(device.resolve("pid")).strip();
@@ -90,7 +96,7 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
     List<String> command =
         Files.exists(commandLine)
             ? List.of(Files.readString(commandLine, StandardCharsets.ISO_8859_1).split("\0"))
-            : List.of(); // as nbd-client, which does not stay
+            : List.of(); // for example nbd-client, which exits after setup
     return isCurve(command) ? new NbdMapping(false, timeout(command)) : NONE;
   }
 
@@ -99,7 +105,7 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
         && command.get(0).substring(command.get(0).lastIndexOf('/') + 1).equals(CURVE_NBD);
   }
 
-  /** {@code --timeout N} or {@code --timeout=N}; 0: it never gives up. */
+  /** Parses {@code --timeout N} or {@code --timeout=N}; 0 means no timeout. */
   private static Duration timeout(List<String> command) {
     List<String> words = new ArrayList<>();
     command.forEach(word -> words.addAll(Arrays.asList(word.split("=", 2))));
@@ -119,7 +125,7 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
     }
   }
 
-  /** As far as this kernel tells. */
+  /** Returns the kernel's I/O timeout for the device; zero if this kernel does not report it. */
   private static Duration kernelTimeout(Path device) throws IOException {
     Path file = device.resolve("queue/io_timeout");
     return Files.exists(file)

@@ -6,7 +6,10 @@ import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import java.io.IOException;
 
-/** Reads and writes of a descriptor: whole, and with the memory that direct I/O wants. */
+/**
+ * Reads and writes on a descriptor. Completes short transfers, and uses an aligned bounce buffer
+ * where direct I/O requires one.
+ */
 final class Transfers {
   private static final LibC LIBC = LibC.INSTANCE;
   private static final int BOUNCE_BYTES = 1 << 20;
@@ -22,8 +25,8 @@ final class Transfers {
   }
 
   /**
-   * Reads what the page cache has, without waiting for any device, and returns how much that was:
-   * so that who finds everything there needs no other thread.
+   * Reads the data that is in the page cache without blocking, and returns the number of bytes
+   * read. A full cache hit thus needs no other thread.
    */
   long readCached(long address, long length, long offset) {
     long[] vector = {address, length};
@@ -66,9 +69,9 @@ final class Transfers {
     }
   }
 
-  /** Has the disk begin with what was written, so that less is left for the flush. */
+  /** Starts writeback of a written range, so that the next flush has less to do. */
   void beginWriteback(long offset, long length) {
-    // A failure shows at the flush.
+    // Any failure is reported by the flush.
     LIBC.sync_file_range(descriptor, offset, length, LibC.SYNC_FILE_RANGE_WRITE);
   }
 

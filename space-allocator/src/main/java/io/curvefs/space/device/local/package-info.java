@@ -1,7 +1,7 @@
 /**
  * Plain files and block devices of this host.
  *
- * <p>Must not know: servers.
+ * <p>Must not depend on remote servers.
  */
 @NullMarked
 package io.curvefs.space.device.local;

@@ -3,12 +3,12 @@ package io.curvefs.space.device.nbd;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The functions of libnbd that we call; see its manual, section 3. Handles are plain numbers.
- * Versions from 1.4 on have them all, but for {@link #nbd_set_pread_initialize}.
+ * The libnbd functions that we call; see section 3 of its manual. Handles are passed as raw
+ * addresses. All are available from version 1.4, except {@link #nbd_set_pread_initialize}.
  */
 @SuppressWarnings("MethodName") // named by libnbd
 public interface LibNbd {
-  /** Of {@link #nbd_get_block_size}. */
+  /** Selectors for {@link #nbd_get_block_size}. */
   int SIZE_MINIMUM = 0;
 
   int SIZE_MAXIMUM = 2;

@@ -8,25 +8,29 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Where an export is: {@code nbd://host[:port]/export} or {@code nbd+unix:///export?socket=/path}.
+ * The address of an NBD export: {@code nbd://host[:port]/export} or {@code
+ * nbd+unix:///export?socket=/path}.
  *
  * @param host empty for a Unix socket
  * @param port 0 for a Unix socket
- * @param socket path of a Unix socket, or null
- * @param export may be empty: the server's default
+ * @param socket the path of a Unix socket, or null
+ * @param export the export's name; empty for the server's default
  */
 public record NbdAddress(String host, int port, @Nullable String socket, String export) {
   private static final int DEFAULT_PORT = 10809;
   private static final String SOCKET = "socket=";
 
-  /** An IPv6 address, which the library wants without its brackets, or a name; a port. */
+  /**
+   * Matches a host name or an IPv6 address, captured without brackets as the library requires, and
+   * an optional port.
+   */
   private static final Pattern SERVER =
       Pattern.compile("(?:\\[([^]]+)]|([^:@\\[\\]]+))(?::(\\d{1,5}))?");
 
   /**
-   * Takes a URI apart.
+   * Parses a URI.
    *
-   * @throws IllegalArgumentException with what is missing
+   * @throws IllegalArgumentException with a message that names the missing part
    */
   public static NbdAddress parse(URI uri) {
     String path = uri.getPath() == null ? "" : uri.getPath();
@@ -40,7 +44,7 @@ public record NbdAddress(String host, int port, @Nullable String socket, String 
       String socket = decode(query.substring(SOCKET.length()));
       return new NbdAddress("", 0, socket, export);
     }
-    // Not URI.getHost, which knows no names with an underscore.
+    // Not URI.getHost, which rejects names with an underscore.
     Matcher server = SERVER.matcher(uri.getRawAuthority() == null ? "" : uri.getRawAuthority());
     if (!server.matches()) {
       throw new IllegalArgumentException(uri + " has no host: use nbd://host:10809/export");

@@ -10,12 +10,12 @@ import io.curvefs.space.device.remote.Export;
 import io.curvefs.space.device.remote.Wire;
 import java.io.IOException;
 
-/** Connects to an NBD export, and refuses what cannot be a volume. */
+/** Connects to an NBD export, and rejects one that is unsuitable as a volume. */
 public final class NbdConnector implements Connector {
-  /** More at once would keep other commands of the connection waiting. */
+  /** Larger transfers would delay the other commands on the connection. */
   private static final long TRANSFER_BYTES_MAX = 4 << 20;
 
-  /** Servers must take trims of almost 4 GiB; this much is soon done. */
+  /** Servers must accept trims of almost 4 GiB, but this size completes quickly. */
   private static final long DISCARD_BYTES_MAX = 1L << 30;
 
   private final String name;
@@ -24,8 +24,10 @@ public final class NbdConnector implements Connector {
   private final LibNbd functions;
 
   /**
-   * @param name of the device in messages
-   * @throws IOException when libnbd is not installed
+   * Creates a connector and loads libnbd.
+   *
+   * @param name the device's name for messages
+   * @throws IOException if libnbd is not installed
    */
   public NbdConnector(String name, NbdAddress address) throws IOException {
     this(name, address, NbdLibrary.load(name));
@@ -132,7 +134,7 @@ public final class NbdConnector implements Connector {
     }
   }
 
-  /** Bits of poll(2). */
+  /** Converts a libnbd direction to poll(2) event bits. */
   static int pollEvents(int direction) {
     return ((direction & LibNbd.DIRECTION_READ) != 0 ? LibC.POLLIN : 0)
         | ((direction & LibNbd.DIRECTION_WRITE) != 0 ? LibC.POLLOUT : 0);

@@ -11,14 +11,14 @@ import jnr.ffi.LibraryLoader;
 import org.jspecify.annotations.Nullable;
 
 /**
- * libnbd, loaded when the first export is opened. The functions that send commands take a structure
- * of three pointers by value (the callback on completion; none here), which jnr-ffi cannot pass:
- * they are called through jffi beneath it.
+ * Loads libnbd when the first export is opened. The functions that send commands take a struct of
+ * three pointers by value (the completion callback, unused here). jnr-ffi cannot pass that, so they
+ * are called through the underlying jffi.
  */
 final class NbdLibrary {
   private static final String FILE = "libnbd.so.0";
 
-  /** A callback that is not there: three null pointers. */
+  /** An absent callback: three null pointers. */
   private static final byte[] NO_CALLBACK = new byte[3 * Long.BYTES];
 
   private static final Struct CALLBACK = Struct.newStruct(Type.POINTER, Type.POINTER, Type.POINTER);
@@ -56,9 +56,9 @@ final class NbdLibrary {
   }
 
   /**
-   * Loads one of several.
+   * Loads a specific copy of the library.
    *
-   * @param file its path, or its name in the system's directories
+   * @param file its path, or its name on the system's library path
    */
   static NbdLibrary load(String device, String file) throws IOException {
     Library library = Library.openLibrary(file, Library.LAZY | Library.LOCAL);
@@ -73,8 +73,8 @@ final class NbdLibrary {
   }
 
   /**
-   * What is to be read into need not be filled with zeros first: where reading fails, nobody looks.
-   * Versions before 1.12 never do that.
+   * Disables the zeroing of read buffers, which is unnecessary because their contents are never
+   * used after a failed read. Versions before 1.12 never zero them.
    */
   void leaveMemoryAsItIs(long handle) throws IOException {
     if (initializes && functions.nbd_set_pread_initialize(handle, false) < 0) {
@@ -82,12 +82,12 @@ final class NbdLibrary {
     }
   }
 
-  /** All functions without structures. */
+  /** Returns the functions that take no struct arguments. */
   LibNbd functions() {
     return functions;
   }
 
-  /** What the last function of this thread failed with. */
+  /** Returns the error message of this thread's last failed call. */
   String error() {
     String error = functions.nbd_get_error();
     return error == null ? "libnbd reported no reason" : error;

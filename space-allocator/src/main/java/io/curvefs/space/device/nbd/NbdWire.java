@@ -10,7 +10,7 @@ import io.curvefs.space.device.remote.Wire;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
-/** A connected handle of libnbd, which sends and receives only when told. */
+/** A connected libnbd handle, which sends and receives only when it is called. */
 final class NbdWire implements Wire {
   private static final int BROKEN = LibC.POLLERR | LibC.POLLHUP;
 
@@ -21,7 +21,9 @@ final class NbdWire implements Wire {
   private int unanswered;
 
   /**
-   * @param handle closed with the wire
+   * Wraps a connected handle.
+   *
+   * @param handle closed together with this transport
    */
   NbdWire(NbdLibrary library, long handle, Export export) {
     this.library = library;
@@ -81,7 +83,7 @@ final class NbdWire implements Wire {
     return functions.nbd_aio_is_dead(handle) == 1 || functions.nbd_aio_is_closed(handle) == 1;
   }
 
-  /** Also moves a handshake on. */
+  /** Processes socket events. Also advances a handshake. */
   static void service(NbdLibrary library, long handle, int ready) throws ConnectionLostException {
     LibNbd functions = library.functions();
     boolean broken = (ready & BROKEN) != 0;
@@ -121,7 +123,7 @@ final class NbdWire implements Wire {
         });
   }
 
-  /** Says goodbye if that needs no waiting. */
+  /** Closes the handle, first sending a disconnect request if that does not block. */
   @Override
   public void close() {
     if (functions.nbd_aio_is_ready(handle) == 1) {

@@ -1,7 +1,7 @@
 /**
- * NBD exports, by libnbd.
+ * Access to NBD exports through libnbd.
  *
- * <p>Must not know: how lost connections are replaced.
+ * <p>Must not depend on how lost connections are replaced.
  */
 @NullMarked
 package io.curvefs.space.device.nbd;

@@ -18,38 +18,42 @@ import java.util.regex.Pattern;
 
 /** Opens volumes by URI. */
 public final class BlockDevices {
-  /** What volumes can be, for messages and help. */
+  /** The supported URI forms, for messages and help. */
   public static final String FORMS =
       "file:///path, block:///dev/name, nbd://host:port/export,"
           + " nbd+unix:///export?socket=/path, iscsi://[user%password@]host[:port]/target/lun";
 
-  /** At the end of any of them: the device is never told what is not needed on it any more. */
+  /** A suffix for any URI form that disables discards. */
   private static final Pattern NO_DISCARD = Pattern.compile("[?&]nodiscard$");
 
-  /** A volume's headers lie within its first MiB; a device without more is none. */
+  /**
+   * The minimum device size. The headers occupy the first MiB, so a volume must be larger than
+   * that.
+   */
   public static final long BYTES_MIN = 2 << 20;
 
   private BlockDevices() {}
 
   /**
-   * Opens a device for reading and writing. Whoever opens it closes it.
+   * Opens a device for reading and writing. The caller must close it.
    *
    * <ul>
-   *   <li>{@code file:///path}: a plain file that exists, through the page cache of this host. With
-   *       {@code ?direct} past it, for a file system that several hosts share.
-   *   <li>{@code block:///dev/name}: a block device of this host, past the page cache.
-   *   <li>{@code nbd://host[:port]/export}, {@code nbd+unix:///export?socket=/path}: by libnbd.
-   *   <li>{@code iscsi://[user%password@]host[:port]/target/lun}: by libiscsi.
+   *   <li>{@code file:///path}: an existing plain file, through this host's page cache. {@code
+   *       ?direct} bypasses the cache, for a file system that several hosts share.
+   *   <li>{@code block:///dev/name}: a block device of this host, bypassing the page cache.
+   *   <li>{@code nbd://host[:port]/export}, {@code nbd+unix:///export?socket=/path}: through
+   *       libnbd.
+   *   <li>{@code iscsi://[user%password@]host[:port]/target/lun}: through libiscsi.
    * </ul>
    *
-   * <p>With {@code ?nodiscard} at the end ({@code &nodiscard} behind another option) {@link
-   * BlockDevice#discard} does nothing.
+   * <p>The suffix {@code ?nodiscard} ({@code &nodiscard} after another option) makes {@link
+   * BlockDevice#discard} a no-op.
    *
-   * <p>{@link DeviceOptions#recognition} is asked before anything else is done with the device, on
-   * each new connection, after failures, and when the device was idle.
+   * <p>{@link DeviceOptions#recognition} verifies the device before any other use, on each new
+   * connection, after failures, and after idle periods.
    *
-   * @throws IOException when it cannot be opened; the message names what to do
-   * @throws IllegalArgumentException when the text is no such URI
+   * @throws IOException if the device cannot be opened; the message names the fix
+   * @throws IllegalArgumentException if the text is not a supported URI
    */
   public static BlockDevice open(String text, DeviceOptions options) throws IOException {
     String plain = NO_DISCARD.matcher(text).replaceFirst("");
@@ -77,13 +81,15 @@ public final class BlockDevices {
   }
 
   /**
-   * @param name of a device of this host
-   * @param text the same without what all devices take
+   * Opens a device with the driver for its scheme.
+   *
+   * @param name the name of a local device, for messages
+   * @param text the URI without the options that are common to all devices
    */
   private static BlockDevice openAny(String name, String text, DeviceOptions options)
       throws IOException {
     if (text.startsWith("iscsi:")) {
-      // A user%password is no valid URI.
+      // The user%password syntax is not a valid URI.
       IscsiAddress address = IscsiAddress.parse(text);
       return RemoteDevice.open(new IscsiConnector(address), options);
     }
@@ -125,7 +131,9 @@ public final class BlockDevices {
     return Path.of(path);
   }
 
-  /** Block devices are always direct: earlier releases took the word for it too. */
+  /**
+   * Block devices always use direct I/O; {@code ?direct} is accepted for backward compatibility.
+   */
   private static Path blockPath(URI uri) {
     if (uri.getQuery() != null && !uri.getQuery().equals("direct")) {
       throw new IllegalArgumentException(

@@ -1,4 +1,4 @@
-/** From a URI to a device: the one place that knows all drivers. */
+/** Opens devices by URI. The only package that depends on all drivers. */
 @NullMarked
 package io.curvefs.space.device.open;
 

@@ -7,20 +7,22 @@ import java.io.IOException;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Waits until a descriptor is ready or somebody wakes it: poll(2) on the descriptor and an
- * eventfd(2). One thread may wait at a time; any may wake it.
+ * Waits until a descriptor is ready or another thread calls {@link #wake}, using poll(2) on the
+ * descriptor and an eventfd(2). Only one thread may wait at a time; any thread may wake it.
  */
 public final class Poller implements AutoCloseable {
   private static final LibC LIBC = LibC.INSTANCE;
 
-  /** The number 1, which wakes; never freed. */
+  /** The value 1, which is written to the eventfd to wake the waiter. Never freed. */
   private static final long ONE = NativeMemory.allocate(Long.BYTES);
 
   static {
     NativeMemory.putLong(ONE, 1);
   }
 
-  /** Offsets in two {@code struct pollfd} and the number that an eventfd is emptied into. */
+  /**
+   * Offsets within two {@code struct pollfd}, and of the buffer into which the eventfd is drained.
+   */
   private static final int EVENTS = 4;
 
   private static final int READY = 6;
@@ -42,11 +44,11 @@ public final class Poller implements AutoCloseable {
   }
 
   /**
-   * Waits.
+   * Waits for events on a descriptor.
    *
    * @param events {@link LibC#POLLIN}, {@link LibC#POLLOUT}, both or 0
-   * @param nanosMax how long at most
-   * @return what happened to the descriptor; 0 when time passed or somebody woke the waiting
+   * @param nanosMax the timeout
+   * @return the events that occurred; 0 after a timeout or a wakeup
    */
   public int await(int descriptor, int events, long nanosMax) throws IOException {
     NativeMemory.putInt(memory, descriptor);
@@ -68,12 +70,12 @@ public final class Poller implements AutoCloseable {
     return NativeMemory.getShort(memory + READY);
   }
 
-  /** Ends the waiting, or the next one if nobody waits. */
+  /** Wakes the waiting thread, or ends the next wait if no thread is waiting. */
   public void wake() {
     LIBC.write(wakeUp, ONE, Long.BYTES);
   }
 
-  /** Only when nobody waits or wakes any more. */
+  /** Closes the poller. No thread may wait or wake it concurrently or afterwards. */
   @Override
   public void close() {
     LIBC.close(wakeUp);

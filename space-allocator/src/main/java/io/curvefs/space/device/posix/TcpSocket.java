@@ -5,8 +5,8 @@ import io.curvefs.libc.NativeMemory;
 import java.time.Duration;
 
 /**
- * What libraries leave unset on their sockets: tcp(7), socket(7). On sockets of another kind
- * nothing happens.
+ * Sets socket options that the native libraries leave unset; see tcp(7) and socket(7). Has no
+ * effect on non-TCP sockets.
  */
 public final class TcpSocket {
   private static final LibC LIBC = LibC.INSTANCE;
@@ -24,7 +24,9 @@ public final class TcpSocket {
 
   private TcpSocket() {}
 
-  /** Has the kernel end the connection after so long without a sign of the other host. */
+  /**
+   * Makes the kernel close the connection when the peer has been unresponsive for the given time.
+   */
   public static void endWhenSilent(int descriptor, Duration silenceMax) {
     int seconds = (int) Math.max(1, silenceMax.toSeconds() / (PROBES + 1));
     set(descriptor, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -35,7 +37,7 @@ public final class TcpSocket {
   }
 
   /**
-   * Has the next close drop what was not sent, instead of sending it for minutes in the background.
+   * Makes the next close discard unsent data instead of sending it in the background for minutes.
    */
   public static void dropUnsent(int descriptor) {
     set(descriptor, SOL_SOCKET, SO_LINGER, 1, 0);

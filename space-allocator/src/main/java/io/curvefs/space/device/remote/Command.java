@@ -2,18 +2,22 @@ package io.curvefs.space.device.remote;
 
 import java.util.function.LongSupplier;
 
-/** What a server is asked to do. Addresses are of memory that stays until the command has ended. */
+/**
+ * A command for a remote device. The memory at its address must stay valid until the command
+ * completes.
+ */
 public sealed interface Command {
 
-  /** Whether it must not be sent any more, nor repeated. */
+  /** Whether the command has expired and must not be sent or retried. */
   default boolean isVoid() {
     return false;
   }
 
   /**
-   * When a right to change a range runs out: its blocks may be somebody else's afterwards.
+   * The time at which the right to modify a range expires. Its blocks may belong to another file
+   * afterwards.
    *
-   * @param clock that goes on while this host is suspended
+   * @param clock a clock that keeps running while this host is suspended
    */
   record Expiry(LongSupplier clock, long nanos) {
     private boolean isPast() {
@@ -32,10 +36,10 @@ public sealed interface Command {
     }
   }
 
-  /** Makes all acknowledged writes durable, those of other connections too. */
+  /** Makes all acknowledged writes durable, including those of other connections. */
   record Flush() implements Command {}
 
-  /** Says that a range is not needed. */
+  /** Discards a range. */
   record Discard(long offset, long length, Expiry expiry) implements Command {
     @Override
     public boolean isVoid() {

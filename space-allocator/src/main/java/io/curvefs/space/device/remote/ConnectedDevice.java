@@ -7,7 +7,7 @@ import java.io.IOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 
-/** What a connection leads to, whatever it is. */
+/** A read-only view of the device behind a connection, without an identity check. */
 record ConnectedDevice(String name, Connection connection, long deadlineNanos)
     implements ReadableDevice {
 

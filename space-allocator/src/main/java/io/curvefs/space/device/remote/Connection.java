@@ -16,17 +16,18 @@ import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Carries the commands of many threads over one wire, all at once. It has no thread of its own: of
- * those that wait for an answer one leads, which is to say waits on the socket, outside the lock,
- * and hands out what comes. Whoever goes names the next leader. So a lone caller meets no other
- * thread.
+ * Multiplexes the commands of many threads over one transport. Uses the leader/followers pattern
+ * instead of its own thread: one waiting thread is the leader, which polls the socket outside the
+ * lock and dispatches completions. A departing thread wakes the next leader. A single caller
+ * therefore needs no thread handoff.
  *
- * <p>States: <i>alive</i>, then <i>lost</i>, for one reason, for ever. A lost connection's wire is
- * not touched again, so the memory of its commands is free at once; the last to leave closes it.
+ * <p>A connection is <i>alive</i> and then permanently <i>lost</i>, with the first reason recorded.
+ * A lost connection's transport is never serviced again, so the memory of its commands is free
+ * immediately. The last thread to leave closes it.
  */
 final class Connection {
 
-  /** A thread that waits for its command to end. */
+  /** A thread that waits for its command to complete. */
   private static final class Waiter {
     private final Command command;
     private final Condition turn;
@@ -39,7 +40,7 @@ final class Connection {
     }
   }
 
-  /** Reading and answering of a ping are two steps. */
+  /** Maximum number of polls per idle service. Reading a ping and replying to it take one each. */
   private static final int QUESTIONS_MAX = 16;
 
   private final String name;
@@ -53,21 +54,23 @@ final class Connection {
   @GuardedBy("lock")
   private final Wire wire;
 
-  /** By number of command. */
+  /** Keyed by command id. */
   @GuardedBy("lock")
   private final Map<Long, Waiter> waiters = new LinkedHashMap<>();
 
   @GuardedBy("lock")
   private boolean led;
 
-  /** What the leader waits for on the socket. */
+  /** The socket events that the leader is waiting for. */
   @GuardedBy("lock")
   private int awaited;
 
   @GuardedBy("lock")
   private int inside;
 
-  /** When something last moved, or the first of the present commands began. */
+  /**
+   * The time of the last socket activity, or at which the first of the current commands started.
+   */
   @GuardedBy("lock")
   private long movedNanos;
 
@@ -77,7 +80,7 @@ final class Connection {
   @GuardedBy("lock")
   private boolean closed;
 
-  /** Commands were under way when it was lost. */
+  /** Whether commands were in flight when the connection was lost. */
   @GuardedBy("lock")
   private boolean cutShort;
 
@@ -86,11 +89,13 @@ final class Connection {
   private boolean written;
 
   /**
-   * @param name of the device in messages
-   * @param wire closed with the connection
-   * @param identity of the device that is wanted
-   * @param silenceNanosMax after so long without any answer the server counts as gone
-   * @param longWork of all connections to the server
+   * Wraps a connected transport.
+   *
+   * @param name the device's name for messages
+   * @param wire closed together with this connection
+   * @param identity verifies that the device is the expected one
+   * @param silenceNanosMax the server is considered failed after this long without any response
+   * @param longWork tracks the slow commands of all connections to the server
    */
   Connection(
       String name, Wire wire, IdentityCheck identity, long silenceNanosMax, LongWork longWork)
@@ -110,20 +115,21 @@ final class Connection {
   }
 
   /**
-   * Makes sure that this leads to the device that is wanted, unless that is known.
+   * Verifies that the connection leads to the expected device, unless a recent check is still
+   * valid.
    *
-   * @throws DeviceRefusedException when it does not
+   * @throws DeviceRefusedException if it does not
    */
   void recognise(long deadlineNanos) throws IOException {
     identity.require(new ConnectedDevice(name, this, deadlineNanos));
   }
 
   /**
-   * Has a command carried out by the device that is wanted.
+   * Runs a command after verifying the device's identity.
    *
-   * @throws ConnectionLostException when nobody knows whether it was
-   * @throws ServerBusyException when it was not, and may be repeated if there is time left
-   * @throws DeviceRefusedException when another device is there now
+   * @throws ConnectionLostException if it is unknown whether the command was executed
+   * @throws ServerBusyException if it was not executed and may be retried within the deadline
+   * @throws DeviceRefusedException if the device has been replaced
    */
   void run(Command command, long deadlineNanos) throws IOException {
     recognise(deadlineNanos);
@@ -136,7 +142,7 @@ final class Connection {
     identity.succeeded();
   }
 
-  /** Has a command carried out by whatever device is there. */
+  /** Runs a command without verifying the device's identity. */
   void runAnywhere(Command command, long deadlineNanos) throws IOException {
     boolean isLong = LongWork.isLong(command);
     if (isLong) {
@@ -194,12 +200,12 @@ final class Connection {
   }
 
   /**
-   * Answers what the server asks while no command is under way: iSCSI targets ping, and end the
-   * session of whoever says nothing. Does not wait.
+   * Responds to server requests while no command is in flight. iSCSI targets send pings and close
+   * sessions that do not reply. Does not block.
    */
   void attend() throws IOException {
     if (!lock.tryLock()) {
-      return; // it is in use
+      return; // the connection is in use
     }
     try {
       inside++;
@@ -218,7 +224,7 @@ final class Connection {
     }
   }
 
-  /** Whether a flush would find something to do here. */
+  /** Whether this connection has unflushed writes. */
   boolean written() {
     lock.lock();
     try {
@@ -228,7 +234,7 @@ final class Connection {
     }
   }
 
-  /** Ends the connection, and all commands on it. */
+  /** Closes the connection and fails all its commands. */
   void lose(String reason) {
     lock.lock();
     try {
@@ -280,7 +286,7 @@ final class Connection {
     }
   }
 
-  /** Whether anything has happened on the socket. */
+  /** Polls the socket once as the leader. Returns whether any event occurred. */
   @GuardedBy("lock")
   private boolean lead(long nanosMax) throws IOException {
     led = true;
@@ -299,7 +305,8 @@ final class Connection {
       return false;
     }
     if (waiters.values().stream().anyMatch(waiter -> waiter.command.isVoid())) {
-      // The rest of it must not go; what the kernel has taken already may.
+      // The rest of an expired write must not be sent; data that the kernel has already accepted
+      // may still be.
       markLost("a write timed out, or this host was suspended");
       return false;
     }
@@ -361,7 +368,8 @@ final class Connection {
     if (lost != null && inside == 0 && !closed) {
       closed = true;
       if (cutShort) {
-        // A write is repeated on another connection; the old one must not arrive after later ones.
+        // A write is retried on another connection, so the original must not arrive after later
+        // writes.
         TcpSocket.dropUnsent(wire.descriptor());
       }
       wire.close();

@@ -2,11 +2,11 @@ package io.curvefs.space.device.remote;
 
 import java.io.IOException;
 
-/** A connection broke. Whether its commands were carried out is unknown. */
+/** Thrown when a connection breaks. Whether its commands were executed is unknown. */
 public final class ConnectionLostException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Takes how it broke. */
+  /** Creates an exception whose message describes the failure. */
   public ConnectionLostException(String message) {
     super(message);
   }

@@ -23,21 +23,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The connections of a device. They are made together, and given up together when one is lost: the
- * server may have been restarted, which must be seen once, and before anything is asked of the new
- * one.
+ * The connections of one device. They are opened together, and all are closed when one is lost. The
+ * server may have restarted, and that must be recorded exactly once, before any command is sent to
+ * the new instance.
  *
- * <p>Locks: {@code connecting}, then {@code this}.
+ * <p>Lock order: {@code connecting}, then {@code this}.
  */
 final class Connections {
   private static final Logger LOG = LoggerFactory.getLogger(Connections.class);
   private static final ExponentialBackoff BACKOFF_NANOS =
       new ExponentialBackoff(20_000_000, 500_000_000);
 
-  /** How long a device that was refused is not looked at again. */
+  /** How long a rejection of the device is cached before it is checked again. */
   private static final long REFUSED_NANOS = 500_000_000;
 
-  /** Targets wait for at least a second or two. */
+  /** Interval for answering pings. Targets wait at least one or two seconds for a reply. */
   private static final long ATTEND_MILLIS = 500;
 
   private final Connector connector;
@@ -50,21 +50,21 @@ final class Connections {
   private final ReentrantLock connecting = new ReentrantLock();
   private final AtomicInteger turn = new AtomicInteger();
 
-  /** Without a thread before {@link #attend}. */
+  /** Has no thread until {@link #attend} is called. */
   private final ScheduledExecutorService idle =
       Executors.newSingleThreadScheduledExecutor(Connections::thread);
 
   @GuardedBy("connecting")
   private boolean opened;
 
-  /** Why what answered last is not used; null: it is. */
+  /** Why the device that last responded was rejected; null if it was accepted. */
   @GuardedBy("connecting")
   private @Nullable DeviceRefusedException refusal;
 
   @GuardedBy("connecting")
   private long refusedNanos;
 
-  /** Those that are alive, as far as is known; empty until they are made. */
+  /** The connections that are believed to be alive; empty until they are opened. */
   private volatile List<Connection> alive = List.of();
 
   @GuardedBy("this")
@@ -76,11 +76,11 @@ final class Connections {
     this.recognition = options.recognition();
     this.leaseNanos = options.leaseNanos();
     this.connectionsMax = options.connectionsMax();
-    // Time enough for two servers that fall silent, and a third that answers.
+    // Leaves time for two unresponsive servers and a third that responds.
     this.silenceNanosMax = options.timeout().toNanos() / 3;
   }
 
-  /** Connects for the first time, without a second try, and says what the server offers. */
+  /** Connects for the first time, without retries, and returns the properties of the export. */
   Export first(long deadlineNanos) throws IOException {
     try {
       return connect(deadlineNanos).get(0).export();
@@ -92,7 +92,9 @@ final class Connections {
     }
   }
 
-  /** From now on answers a server that asks whether we are there, also while nobody uses it. */
+  /**
+   * Starts responding to the server's pings in the background, so that idle connections stay open.
+   */
   void attend() {
     idle.scheduleWithFixedDelay(
         () -> {
@@ -109,17 +111,18 @@ final class Connections {
         TimeUnit.MILLISECONDS);
   }
 
-  /** One of {@link #all}, in turn. */
+  /** Returns one of {@link #all}, round-robin. */
   Connection next(long deadlineNanos) throws IOException {
     List<Connection> all = all(deadlineNanos);
     return all.get(Math.floorMod(turn.getAndIncrement(), all.size()));
   }
 
   /**
-   * Connections that were alive a moment ago, at least one; connects until the deadline.
+   * Returns at least one connection that was recently alive, reconnecting until the deadline if
+   * necessary.
    *
-   * @throws DeviceTimeoutException when the server could not be reached until then
-   * @throws DeviceRefusedException when what it offers cannot be used any more
+   * @throws DeviceTimeoutException if the server could not be reached by then
+   * @throws DeviceRefusedException if the exported device is no longer usable
    */
   List<Connection> all(long deadlineNanos) throws IOException {
     List<Connection> present = alive;
@@ -168,7 +171,7 @@ final class Connections {
         return present;
       }
       refuseWhenClosed();
-      // Silence during the handshake is as bad as later.
+      // The idle timeout also applies to the handshake.
       long deadline = Math.min(deadlineNanos, System.nanoTime() + silenceNanosMax);
       List<Connection> made = new ArrayList<>();
       made.add(connectUnlessRefused(deadline));
@@ -182,7 +185,10 @@ final class Connections {
     }
   }
 
-  /** What was refused is left alone for a moment: it may be somebody else's. */
+  /**
+   * Does not reconnect to a rejected device for a short time, because it may belong to another
+   * user.
+   */
   @GuardedBy("connecting")
   private Connection connectUnlessRefused(long deadline) throws IOException {
     if (refusal != null && System.nanoTime() - refusedNanos < REFUSED_NANOS) {
@@ -206,7 +212,7 @@ final class Connections {
     }
   }
 
-  /** A server may allow fewer than we would like: those that it gives are enough. */
+  /** Opens additional connections. If the server allows fewer than requested, those are used. */
   private void connectMore(List<Connection> made, long deadline) {
     try {
       while (made.size() < connectionsMax) {
@@ -244,7 +250,10 @@ final class Connections {
     alive = made;
   }
 
-  /** A connection broke. Of those that were alive together only the first counts as a loss. */
+  /**
+   * Handles a broken connection. Of the connections that were opened together, only the first to
+   * break counts as a loss.
+   */
   synchronized void lost(Connection connection, String reason) {
     connection.lose(reason);
     if (alive.contains(connection)) {
@@ -255,7 +264,8 @@ final class Connections {
   }
 
   /**
-   * Ends all connections, to make them anew when needed. The server is not suspected of anything.
+   * Closes all connections so that they are reopened on demand. This does not count as a loss of
+   * writes.
    */
   synchronized void renew() {
     giveUp("reconnecting");

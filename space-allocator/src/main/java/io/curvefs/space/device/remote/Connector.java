@@ -3,20 +3,20 @@ package io.curvefs.space.device.remote;
 import io.curvefs.space.device.DeviceRefusedException;
 import java.io.IOException;
 
-/** Makes connections to one device of one server. Concurrent: yes. */
+/** Opens connections to one device of one server. Thread-safe. */
 public interface Connector {
 
-  /** The device as messages call it. */
+  /** Returns the device's name for messages. */
   String name();
 
   /**
-   * Connects.
+   * Opens a connection.
    *
-   * @param deadlineNanos of {@link System#nanoTime}
-   * @throws DeviceRefusedException when trying again would not help
+   * @param deadlineNanos the deadline, on {@link System#nanoTime}
+   * @throws DeviceRefusedException if a retry would not help
    */
   Wire connect(long deadlineNanos) throws IOException;
 
-  /** What to look at when the server does not answer: a sentence. */
+  /** Returns one sentence of troubleshooting advice for an unresponsive server. */
   String remedy();
 }

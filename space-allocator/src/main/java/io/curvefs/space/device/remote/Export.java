@@ -3,23 +3,23 @@ package io.curvefs.space.device.remote;
 import java.io.IOException;
 
 /**
- * What a server said about the device.
+ * The properties that a server reports for a device.
  *
- * @param size in whole blocks
- * @param transferBytesMax of one read or write
- * @param discardBytesMax of one discard; 0 where it is not supported
+ * @param size the size in bytes, rounded down to whole blocks
+ * @param transferBytesMax the maximum size of one read or write
+ * @param discardBytesMax the maximum size of one discard; 0 if discard is not supported
  * @param manyConnections whether a flush on one connection covers the writes of all
  */
 public record Export(
     long size, int transferBytesMax, long discardBytesMax, boolean manyConnections) {
 
-  /** One command of a long transfer. */
+  /** Runs one command of a split transfer. */
   @FunctionalInterface
   interface Piece {
     void run(long from, int length) throws IOException;
   }
 
-  /** Does a transfer in pieces that the server takes. */
+  /** Splits a transfer into commands of a size that the server accepts. */
   void inPieces(long length, Piece piece) throws IOException {
     for (long done = 0; done < length; done += transferBytesMax) {
       piece.run(done, (int) Math.min(transferBytesMax, length - done));

@@ -3,8 +3,8 @@ package io.curvefs.space.device.remote;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 
 /**
- * Commands that a server may take long for, as a flush of what it has gathered in memory. While
- * there are some, that it says nothing on any connection does not mean that it has gone.
+ * Tracks commands that a server may take long to complete, such as a flush of its write cache.
+ * While one is in flight, a lack of responses on any connection is not treated as a server failure.
  * Thread-safe.
  */
 final class LongWork {
@@ -28,9 +28,9 @@ final class LongWork {
   }
 
   /**
-   * Since when a silence counts.
+   * Returns the time from which the idle timeout is measured.
    *
-   * @param movedNanos when a connection last heard something
+   * @param movedNanos the time of the connection's last activity
    */
   synchronized long countsSince(long movedNanos, long now) {
     if (running > 0) {

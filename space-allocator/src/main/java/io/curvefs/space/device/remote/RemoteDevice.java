@@ -21,10 +21,10 @@ import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.LongSupplier;
 
 /**
- * A device behind a server. A command whose connection breaks, or falls silent for a third of the
- * bound, is repeated on a new one until the bound; reads, writes, flushes and discards of whole
- * blocks may be repeated. A server that comes back may have lost what was not flushed: see {@link
- * Durability}.
+ * A device on a remote server. If a command's connection breaks or is unresponsive for a third of
+ * the timeout, the command is retried on a new connection until the timeout expires. This is safe
+ * because reads, writes, flushes and discards of whole blocks are idempotent. A restarted server
+ * may have lost unflushed writes; see {@link Durability}.
  */
 public final class RemoteDevice implements BlockDevice {
   private static final ExponentialBackoff BACKOFF_NANOS =
@@ -38,12 +38,15 @@ public final class RemoteDevice implements BlockDevice {
   private final FlushTurns flushes = new FlushTurns();
   private final Connections connections;
 
-  /** Read: an operation. Write: connections are being made anew on purpose. */
+  /** Operations hold the read lock; a deliberate reconnect holds the write lock. */
   private final ReadWriteLock renewal = new ReentrantReadWriteLock();
 
   private volatile Export export;
 
-  /** Until the server refuses one: some offer what what is behind them cannot do. */
+  /**
+   * Cleared when the server rejects a discard. Some servers advertise discard although their
+   * backend does not support it.
+   */
   private volatile boolean discards;
 
   private volatile boolean closed;
@@ -59,7 +62,7 @@ public final class RemoteDevice implements BlockDevice {
     connections.attend();
   }
 
-  /** Opens a device; the first connection is tried once. */
+  /** Opens a device. The first connection is not retried. */
   public static RemoteDevice open(Connector connector, DeviceOptions options) throws IOException {
     return new RemoteDevice(connector, options);
   }
@@ -82,7 +85,7 @@ public final class RemoteDevice implements BlockDevice {
     return export.size();
   }
 
-  /** Connects anew: a server says the size of a device once in a connection. */
+  /** Reconnects, because a server reports a device's size only once per connection. */
   @Override
   public long refreshSize() throws IOException {
     refuseWhenClosed();
@@ -92,7 +95,8 @@ public final class RemoteDevice implements BlockDevice {
       throw timeout("operations in flight did not complete");
     }
     try {
-      flushDurably(deadline); // past the turns: another's flush may wait for the lock
+      // bypasses the coalescer: another caller's flush may be waiting for the lock
+      flushDurably(deadline);
       connections.renew();
       export = connections.next(deadline).export();
       return export.size();
@@ -165,7 +169,7 @@ public final class RemoteDevice implements BlockDevice {
       return false;
     }
     long deadline = deadline();
-    Command.Expiry expiry = expiry(); // of all pieces
+    Command.Expiry expiry = expiry(); // shared by all commands of this discard
     try {
       for (long at = offset; at < range.end(); at += max) {
         run(new Command.Discard(at, Math.min(max, range.end() - at), expiry), deadline);
@@ -192,7 +196,7 @@ public final class RemoteDevice implements BlockDevice {
     repeat(deadline, () -> runOn(connections.next(deadline), command, deadline));
   }
 
-  /** Flushes; after a failure writes since the last flush count as lost. */
+  /** Flushes. After a failure, the writes since the last flush count as lost. */
   private void flushDurably(long deadline) throws IOException {
     try {
       flushAll(deadline);
@@ -203,11 +207,11 @@ public final class RemoteDevice implements BlockDevice {
   }
 
   /**
-   * Flushes on every connection that carried writes, and at least on one. One flush would cover all
-   * of them; but only an answer on a connection proves that the server which acknowledged its
-   * writes is still the same.
+   * Flushes on every connection that carried writes, and on at least one. A single flush would
+   * cover all writes, but only a response on each connection proves that the server that
+   * acknowledged its writes has not restarted.
    *
-   * @param deadline for reaching the server; what it does then may take longer
+   * @param deadline the deadline for reaching the server; the flush itself may take longer
    */
   private void flushAll(long deadline) throws IOException {
     repeat(
@@ -237,13 +241,13 @@ public final class RemoteDevice implements BlockDevice {
     }
   }
 
-  /** Something that may be repeated. */
+  /** An idempotent operation that may be retried. */
   @FunctionalInterface
   private interface Attempt {
     void run() throws IOException;
   }
 
-  /** Repeats an attempt until it was carried out, refused, or the deadline has passed. */
+  /** Retries an attempt until it succeeds, fails permanently, or the deadline passes. */
   private void repeat(long deadline, Attempt attempt) throws IOException {
     if (!TimedLock.acquire(renewal.readLock(), deadline)) {
       throw timeout("its size is being checked");
@@ -262,7 +266,7 @@ public final class RemoteDevice implements BlockDevice {
         if (left <= 0) {
           throw timeout(reason);
         }
-        // A first repetition goes at once.
+        // The first retry is immediate.
         LockSupport.parkNanos(Math.min(pause, left));
         pause = BACKOFF_NANOS.after(pause);
       }

@@ -2,11 +2,11 @@ package io.curvefs.space.device.remote;
 
 import java.io.IOException;
 
-/** The server did not carry a command out, and asks to be asked again. */
+/** Thrown when the server did not execute a command and the command should be retried. */
 public final class ServerBusyException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Takes the server's words. */
+  /** Creates an exception with the server's message. */
   public ServerBusyException(String message) {
     super(message);
   }

@@ -3,11 +3,11 @@ package io.curvefs.space.device.remote;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 
-/** Waiting for a lock until a deadline, interrupts or not. */
+/** Acquires a lock with a deadline, ignoring interrupts. */
 final class TimedLock {
   private TimedLock() {}
 
-  /** Whether the lock was got; an interrupt stays set. */
+  /** Returns whether the lock was acquired. Preserves the thread's interrupt flag. */
   static boolean acquire(Lock lock, long deadlineNanos) {
     if (lock.tryLock()) {
       return true;

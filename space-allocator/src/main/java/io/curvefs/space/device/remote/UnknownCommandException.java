@@ -2,11 +2,11 @@ package io.curvefs.space.device.remote;
 
 import java.io.IOException;
 
-/** The server has said that it cannot carry out commands of this kind, on this device. */
+/** Thrown when the server reports that it does not support this kind of command on this device. */
 public final class UnknownCommandException extends IOException {
   private static final long serialVersionUID = 1;
 
-  /** Takes the server's words. */
+  /** Creates an exception with the server's message. */
   public UnknownCommandException(String message) {
     super(message);
   }

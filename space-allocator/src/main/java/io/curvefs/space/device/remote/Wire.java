@@ -4,43 +4,46 @@ import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One connection to a server, as a protocol's library offers it. Nothing in it blocks, and it has
- * no threads: only {@link #service} moves bytes. Concurrent: no, {@link Connection} guards it.
- * After {@link ConnectionLostException} only {@link #close} may be called.
+ * One connection to a server, as provided by a protocol's library. Never blocks and has no threads;
+ * only {@link #service} transfers data. Not thread-safe: {@link Connection} guards it. After a
+ * {@link ConnectionLostException}, only {@link #close} may be called.
  */
 public interface Wire {
 
   /**
-   * A command that has ended.
+   * A completed command.
    *
-   * @param id what {@link #submit} returned
-   * @param failure null when it succeeded; {@link ServerBusyException} when it should be repeated
-   *     on the same connection, {@link ConnectionLostException} on another
+   * @param id the id that {@link #submit} returned
+   * @param failure null on success; {@link ServerBusyException} if the command should be retried on
+   *     the same connection, {@link ConnectionLostException} if on another
    */
   record Completion(long id, @Nullable IOException failure) {}
 
-  /** What the server said when the connection was made. */
+  /** Returns the properties that the server reported when the connection was opened. */
   Export export();
 
-  /** The socket. */
+  /** Returns the socket's descriptor. */
   int descriptor();
 
-  /** POLLIN, POLLOUT: what the connection waits for. */
+  /** Returns the poll events that the connection is waiting for: POLLIN, POLLOUT or both. */
   int events();
 
   /**
-   * Takes a command, and returns its number.
+   * Submits a command and returns its id.
    *
-   * @throws IOException when it can never be carried out
+   * @throws IOException if it can never be executed
    */
   long submit(Command command) throws IOException;
 
-  /** Moves what can be moved without waiting, given what poll(2) said of the socket. */
+  /**
+   * Transfers as much data as possible without blocking, given the socket events that poll(2)
+   * returned.
+   */
   void service(int ready) throws ConnectionLostException;
 
-  /** The next command that has ended, or null. */
+  /** Returns the next completed command, or null. */
   @Nullable Completion next();
 
-  /** Ends the connection. Memory of commands is not touched any more. */
+  /** Closes the connection. The memory of its commands is not accessed afterwards. */
   void close();
 }

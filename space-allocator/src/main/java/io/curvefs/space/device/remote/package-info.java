@@ -1,8 +1,8 @@
 /**
- * What devices behind a server share: connections that carry many commands at once, are lost and
- * made anew.
+ * Shared code for remote devices: connections that multiplex many commands and are reopened when
+ * lost.
  *
- * <p>Must not know: protocols.
+ * <p>Must not depend on specific protocols.
  */
 @NullMarked
 package io.curvefs.space.device.remote;
