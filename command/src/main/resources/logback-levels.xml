@@ -1,7 +1,7 @@
 <included>
   <!-- Elections, and servers that are lost or return: told once each, also where the rest is told from WARN on. -->
   <logger name="io.curvefs.metaserver.raft.GroupStateMachine" level="${curvefs.log.level:-INFO}"/>
-  <logger name="io.curvefs.metaserver.coordinator.ServerWatch" level="${curvefs.log.level:-INFO}"/>
+  <logger name="io.curvefs.metaserver.coordinator.ServerLivenessMonitor" level="${curvefs.log.level:-INFO}"/>
   <!-- JRaft and bolt report every lost connection with a stack trace; our own code says what it means. -->
   <logger name="com.alipay" level="ERROR"/>
   <logger name="com.alipay.sofa.common.log" level="OFF"/>
@@ -17,7 +17,7 @@
   <logger name="io.grpc.netty.shaded.io.netty.util.NetUtilInitializations" level="ERROR"/>
   <logger name="io.grpc.netty.shaded.io.netty.util.internal.MacAddressUtil" level="ERROR"/>
   <logger name="software.amazon.awssdk" level="WARN"/>
-  <!-- xmemcached (and "remoting", a part of it) reports every lost connection with a stack trace; ServerNode says it once. -->
+  <!-- xmemcached (and "remoting", a part of it) reports every lost connection with a stack trace; MemcachedNode says it once. -->
   <logger name="net.rubyeye.xmemcached" level="OFF"/>
   <logger name="com.google.code.yanf4j" level="OFF"/>
   <logger name="remoting" level="OFF"/>

@@ -1,11 +1,11 @@
 package io.curvefs.bench;
 
-import io.curvefs.client.cli.Json;
-import io.curvefs.client.epochs.Epochs;
+import io.curvefs.client.cli.JsonOutput;
+import io.curvefs.client.epochs.EpochsBenchmark;
 import io.curvefs.client.epochs.EpochsOptions;
 import io.curvefs.client.epochs.EpochsReport;
-import io.curvefs.client.installation.Installation;
-import io.curvefs.client.quickstart.TrainingSet;
+import io.curvefs.client.installation.LocalInstallation;
+import io.curvefs.client.quickstart.TrainingDataset;
 import io.curvefs.client.text.ByteSize;
 import java.io.IOException;
 import java.util.concurrent.Callable;
@@ -26,7 +26,7 @@ import picocli.CommandLine.Option;
     },
     mixinStandardHelpOptions = true)
 final class EpochsCommand implements Callable<Integer> {
-  private static final String UNCHANGING =
+  private static final String IMMUTABLE_DATASET_OPTIONS =
       "ro,attr_timeout=3600,entry_timeout=3600,open_cache=3600";
 
   private static final int DIRECTORIES_MAX = 100;
@@ -100,7 +100,7 @@ final class EpochsCommand implements Callable<Integer> {
       paramLabel = "OPT,...",
       description =
           "Mount options of the readers. Default: those for an immutable dataset, passthrough,"
-              + UNCHANGING
+              + IMMUTABLE_DATASET_OPTIONS
               + "; no_open instead of passthrough on kernels older than 6.9. With 'defaults',"
               + " lookups, attributes and opens are requested from the mount.")
   private @Nullable String mountOptions;
@@ -112,7 +112,7 @@ final class EpochsCommand implements Callable<Integer> {
       description = "Random seed for file contents and read order. Default: ${DEFAULT-VALUE}")
   private long seed;
 
-  @Mixin private MeasuringPlace place;
+  @Mixin private WorkDirectoryOptions workDirectory;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
@@ -121,11 +121,12 @@ final class EpochsCommand implements Callable<Integer> {
   public Integer call() throws IOException {
     EpochsReport report;
     EpochsOptions options = options();
-    try (Installation installation = place.open("epochs", Epochs.COMMAND_MAX)) {
-      report = new Epochs(options, installation).run();
+    try (LocalInstallation installation =
+        workDirectory.open("epochs", EpochsBenchmark.COMMAND_TIMEOUT)) {
+      report = new EpochsBenchmark(options, installation).run();
     }
     if (json) {
-      Json.print(report.values());
+      JsonOutput.print(report.values());
     } else {
       System.out.print(report.text());
     }
@@ -138,8 +139,8 @@ final class EpochsCommand implements Callable<Integer> {
   private EpochsOptions options() {
     int samples = files != null ? files : brief ? 4_000 : 20_000;
     String shardBytes = largeSize != null ? largeSize : brief ? "128M" : "256M";
-    TrainingSet.Shape shape =
-        new TrainingSet.Shape(
+    TrainingDataset.DatasetShape shape =
+        new TrainingDataset.DatasetShape(
             samples, Math.min(DIRECTORIES_MAX, samples), largeFiles, largeBytes(shardBytes));
     return new EpochsOptions(
         shape,
@@ -148,14 +149,14 @@ final class EpochsCommand implements Callable<Integer> {
         rounds,
         latencyMillis,
         ByteSize.parse("--s3-bandwidth", s3Bandwidth),
-        mountOptions != null ? mountOptions : fastest(),
+        mountOptions != null ? mountOptions : fastestMountOptions(),
         seed);
   }
 
-  private static String fastest() {
+  private static String fastestMountOptions() {
     String[] version = System.getProperty("os.version").split("\\D", 3);
     int kernel = 1000 * Integer.parseInt(version[0]) + Integer.parseInt(version[1]);
-    return (kernel >= 6009 ? "passthrough," : "no_open,") + UNCHANGING;
+    return (kernel >= 6009 ? "passthrough," : "no_open,") + IMMUTABLE_DATASET_OPTIONS;
   }
 
   private static int largeBytes(String text) {

@@ -2,7 +2,7 @@ package io.curvefs.bench;
 
 import com.google.protobuf.ByteString;
 import com.sun.management.OperatingSystemMXBean;
-import io.curvefs.client.bench.Crew;
+import io.curvefs.client.bench.ParallelRunner;
 import io.curvefs.client.bench.Quantiles;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
@@ -66,7 +66,7 @@ public final class GroupsComparison {
     int rounds = Integer.parseInt(arguments[3]);
     Path root = Files.createTempDirectory(Path.of(arguments[4]), "curvefs-cluster-");
     Map<String, List<Pass>> passes = new LinkedHashMap<>();
-    try (Crew crew = new Crew();
+    try (ParallelRunner crew = new ParallelRunner();
         LocalCluster one = LocalCluster.start(root.resolve("one"), 1, 1);
         LocalCluster many = LocalCluster.start(root.resolve("many"), 1, groups);
         Options options = new Options().setCreateIfMissing(true);
@@ -114,7 +114,7 @@ public final class GroupsComparison {
   private static InodeId create(NamespaceClient names, InodeId parent, FileType type, String name)
       throws IOException {
     return names
-        .names()
+        .mutator()
         .create(
             Create.newBuilder()
                 .setParent(parent.value())
@@ -124,7 +124,8 @@ public final class GroupsComparison {
         .id();
   }
 
-  private static Pass pass(Crew crew, int clients, double seconds, Work work) throws IOException {
+  private static Pass pass(ParallelRunner crew, int clients, double seconds, Work work)
+      throws IOException {
     LongAdder done = new LongAdder();
     LongAccumulator longest = new LongAccumulator(Math::max, 0);
     long before = written();

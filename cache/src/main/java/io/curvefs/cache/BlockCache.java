@@ -82,12 +82,12 @@ public interface BlockCache extends AutoCloseable {
   void expire();
 
   /** Size of the read-ahead buffer, which all streams share. */
-  long aheadBytesMax();
+  long readAheadCapacity();
 
   /**
    * Returns the useful read-ahead distance for one stream, given the link's bandwidth and latency.
    */
-  long usefulAheadBytes();
+  long usefulReadAheadBytes();
 
   /**
    * Starts caching a file on disk as one plain file, if there is space. Its blocks are added as
@@ -96,13 +96,13 @@ public interface BlockCache extends AutoCloseable {
    * @param blocks consecutive blocks of the file, starting at {@code offset}
    * @return whether the file is cached whole
    */
-  boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks);
+  boolean cacheWholeFile(WholeFileId file, long offset, List<BlockId> blocks);
 
   /**
    * Returns the local copy of a file cached whole, or of a block below the minimum size for such
    * files. Null if there is none, or if it is incomplete or not yet verified.
    */
-  @Nullable LocalCopy localCopy(CacheUnit unit);
+  @Nullable LocalFileCopy localCopy(CacheUnit unit);
 
   /**
    * Caches a newly written block if policy and capacity allow. Never blocks on disk I/O. The caller

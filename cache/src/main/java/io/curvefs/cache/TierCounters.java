@@ -13,7 +13,7 @@ public final class TierCounters {
   private final LongAdder bytesServed = new LongAdder();
 
   /** Records a hit or a miss for a read of the given size. */
-  public void read(boolean hit, int bytes) {
+  public void recordRead(boolean hit, int bytes) {
     if (hit) {
       hits.increment();
       bytesServed.add(bytes);

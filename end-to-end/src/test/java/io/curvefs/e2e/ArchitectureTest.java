@@ -367,7 +367,7 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .haveNameMatching(
-              ".*client.data.(WriteState|PendingBlocks?|BlockInJournal|FileCommits|BlockPlace|CommitPolicy|ChunkMap|Window|Gathering)");
+              ".*client.data.(WriteState|PendingBlocks?|BlockJournalState|BlockUploader|BlockSink|CommitPolicy|ChunkMap|DirtyBlock|DirtyBlocks)");
 
   @ArchTest
   static final ArchRule theSiblingsKnowNoBytes =

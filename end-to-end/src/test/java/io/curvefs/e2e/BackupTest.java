@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.Shell;
 import java.nio.file.Files;
@@ -56,7 +56,7 @@ class BackupTest {
       Await.until("some work", SOON, () -> Files.exists(mount.path("load/9")) || load.isDone());
       Path backup = cluster.directory().resolve("night.backup");
       assertThat(
-              InThisJvm.curvefs("backup", backup, "--meta", cluster.addresses(), "--json")
+              InProcessCommand.curvefs("backup", backup, "--meta", cluster.addresses(), "--json")
                   .ok()
                   .out())
           .contains("\"cluster\"", "\"held_millis\"");
@@ -69,10 +69,10 @@ class BackupTest {
 
       cluster.metaserver(1).stop();
       Path data = cluster.dataDirectory(1);
-      assertThat(InThisJvm.curvefs("restore", backup, "--data-dir", data).oneLineError())
+      assertThat(InProcessCommand.curvefs("restore", backup, "--data-dir", data).oneLineError())
           .contains(data + " is not empty");
       Files.move(data, cluster.directory().resolve("old"));
-      assertThat(InThisJvm.curvefs("restore", backup, "--data-dir", data).ok().out())
+      assertThat(InProcessCommand.curvefs("restore", backup, "--data-dir", data).ok().out())
           .contains("Next:", "--data-dir " + data);
       cluster.startMetaserver(1);
       mount.mount();

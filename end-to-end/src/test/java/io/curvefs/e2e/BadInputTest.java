@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Memcached;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
@@ -44,7 +44,7 @@ class BadInputTest {
   static void start() {
     askingNobody =
         CompletableFuture.supplyAsync(
-            () -> InThisJvm.curvefs("fs", "list", "--meta", "127.0.0.1:1"));
+            () -> InProcessCommand.curvefs("fs", "list", "--meta", "127.0.0.1:1"));
     withoutNetwork =
         CompletableFuture.supplyAsync(
             () ->
@@ -61,7 +61,8 @@ class BadInputTest {
   }
 
   private String mountError(Object spec, Object directory, String options) {
-    return InThisJvm.curvefs("mount", spec, directory, "-o", options(options)).oneLineError();
+    return InProcessCommand.curvefs("mount", spec, directory, "-o", options(options))
+        .oneLineError();
   }
 
   private String options(String more) {
@@ -268,20 +269,20 @@ class BadInputTest {
     Object[] command = new Object[1 + arguments.length];
     command[0] = "metaserver";
     System.arraycopy(arguments, 0, command, 1, arguments.length);
-    return InThisJvm.curvefs(command).oneLineError();
+    return InProcessCommand.curvefs(command).oneLineError();
   }
 
   @Test
   void unmounting_what_is_not_ours_or_in_use() throws IOException {
-    assertThat(InThisJvm.curvefs("umount", dir).oneLineError())
+    assertThat(InProcessCommand.curvefs("umount", dir).oneLineError())
         .contains("not a CurveFS mount point");
     Files.writeString(mount.path("f"), "x");
     try (var open = Files.newInputStream(mount.path("f"))) {
       assertThat(open.read()).isEqualTo('x');
-      assertThat(InThisJvm.curvefs("umount", mount.root()).oneLineError())
+      assertThat(InProcessCommand.curvefs("umount", mount.root()).oneLineError())
           .contains("in use", "fuser");
     }
-    assertThat(InThisJvm.curvefs("stats", dir.resolve("a\nb")).oneLineError())
+    assertThat(InProcessCommand.curvefs("stats", dir.resolve("a\nb")).oneLineError())
         .contains("a\\nb is not in a CurveFS mount");
   }
 

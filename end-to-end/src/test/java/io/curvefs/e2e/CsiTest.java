@@ -2,7 +2,7 @@ package io.curvefs.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.LocalClusterCommands;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.KubeNode;
@@ -54,7 +54,7 @@ class CsiTest {
 
   private static String newToken(String... options) {
     return SharedCluster.get()
-        .members(Commands.line("token", "create", List.of(options)).toArray())
+        .members(LocalClusterCommands.line("token", "create", List.of(options)).toArray())
         .ok()
         .out()
         .strip();
@@ -212,7 +212,7 @@ class CsiTest {
     Path classes = directory.resolve("classes");
     ProcessBuilder command =
         Checkout.process(
-            Commands.line(
+            LocalClusterCommands.line(
                 List.of(Checkout.CURVEFS, "csi", "--role", "controller"),
                 List.of("--endpoint", directory.resolve("csi.sock")),
                 List.of("--meta", SharedCluster.get().addresses())));

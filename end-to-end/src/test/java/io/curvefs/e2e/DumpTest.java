@@ -2,11 +2,11 @@ package io.curvefs.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.LocalClusterCommands;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
 import io.curvefs.e2e.testing.Shell;
@@ -95,7 +95,7 @@ class DumpTest {
     Mount before = old.mount("all");
     Shell.bash(before.root(), FILL);
     for (String clone : List.of("x", "y", "z")) {
-      InThisJvm.curvefs(
+      InProcessCommand.curvefs(
               "clone", before.path("clones/original"), before.path("clones/" + clone + "/copy"))
           .ok();
     }
@@ -287,9 +287,9 @@ class DumpTest {
       String before = loadingMark();
       Process load =
           Checkout.process(
-                  Commands.line(
+                  LocalClusterCommands.line(
                       List.of(Checkout.CURVEFS, "load", "many", dump, "--meta", next.addresses()),
-                      Commands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY)))
+                      LocalClusterCommands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY)))
               .start();
       Await.until("its begin", SOON, () -> !List.of("", before).contains(loadingMark()));
       Shell.run("kill", "-" + signal, load.pid()).ok();
@@ -332,13 +332,15 @@ class DumpTest {
   }
 
   private static Shell.Result run(Cluster cluster, Object... command) {
-    return InThisJvm.curvefs(
-        Commands.line(List.of(command), "--meta", cluster.addresses()).toArray());
+    return InProcessCommand.curvefs(
+        LocalClusterCommands.line(List.of(command), "--meta", cluster.addresses()).toArray());
   }
 
   private static Shell.Result load(Cluster cluster, Object... arguments) {
-    List<String> keys = Commands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
-    return run(cluster, Commands.line("load", Commands.line(arguments), keys).toArray());
+    List<String> keys = LocalClusterCommands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
+    return run(
+        cluster,
+        LocalClusterCommands.line("load", LocalClusterCommands.line(arguments), keys).toArray());
   }
 
   private static void delete(Cluster cluster, String name) {

@@ -54,7 +54,7 @@ class GrowingClusterTest {
         Stream.of(cluster.addresses().split(",")).map(HostPort::parse).toList();
     try (AdminClient client = new AdminClient(servers)) {
       return client
-          .ask(
+          .callCoordinator(
               CoordinateRequest.newBuilder()
                   .setBalance(BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.SHOW)),
               SOON)

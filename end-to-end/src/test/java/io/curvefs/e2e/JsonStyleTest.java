@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
 import io.curvefs.e2e.testing.Shell;
@@ -65,7 +65,7 @@ class JsonStyleTest {
   void the_page_lists_the_earlier_keys_that_the_code_knows_each_with_one_in_the_style()
       throws IOException {
     Map<String, String> known = new TreeMap<>();
-    Path source = Path.of("command/src/main/java/io/curvefs/client/cli/EarlierKeys.java");
+    Path source = Path.of("command/src/main/java/io/curvefs/client/cli/LegacyJsonKeys.java");
     Pattern.compile("\\(\"(\\w+)\", \"(\\w+)\"")
         .matcher(Files.readString(Checkout.HOME.resolve(source)))
         .results()
@@ -105,7 +105,7 @@ class JsonStyleTest {
     Mount mount = cluster.mount(bucket, "access_log=" + log);
     try {
       Shell.bash(mount.root(), "mkdir d; echo kept > d/kept; echo gone > gone; rm gone");
-      InThisJvm.curvefs("quota", "set", bucket, "/d", "--bytes", "1G", meta).ok();
+      InProcessCommand.curvefs("quota", "set", bucket, "/d", "--bytes", "1G", meta).ok();
       check("warmup", "add", mount.path("d"));
       check("warmup", "check", mount.path("d"));
       check("warmup", "list", mount.root());
@@ -137,7 +137,7 @@ class JsonStyleTest {
   private void check(Object... command) {
     List<Object> arguments = new ArrayList<>(List.of(command));
     arguments.add("--json");
-    Shell.Result result = InThisJvm.curvefs(arguments.toArray());
+    Shell.Result result = InProcessCommand.curvefs(arguments.toArray());
     assertThat(result.out()).as("%s: %s", arguments, result.err()).isNotBlank();
     checkKeys(arguments.toString(), JsonMapper.shared().readTree(result.out()));
   }

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.Shell;
 import io.curvefs.e2e.testing.Storage;
@@ -54,7 +54,7 @@ class LeaderKillTest {
     Await.until(
         "all groups on all servers",
         SOON,
-        () -> InThisJvm.curvefs("cluster", "--meta", cluster.addresses()).exit() == 0);
+        () -> InProcessCommand.curvefs("cluster", "--meta", cluster.addresses()).exit() == 0);
   }
 
   @Test
@@ -137,10 +137,10 @@ class LeaderKillTest {
     cluster.metaserver(2).kill();
     assertThatThrownBy(() -> impatient.path("f").toRealPath())
         .hasMessageContaining("Input/output error");
-    assertThat(InThisJvm.curvefs("stats", impatient.root(), "--once").ok().out())
+    assertThat(InProcessCommand.curvefs("stats", impatient.root(), "--once").ok().out())
         .contains("curvefs.");
     // Mounts of other tests are asked too, and those on volumes have no warmups.
-    Shell.Result listed = InThisJvm.curvefs("warmup", "list");
+    Shell.Result listed = InProcessCommand.curvefs("warmup", "list");
     if (Storage.CHOSEN == Storage.BUCKET) {
       assertThat(listed.out()).contains("" + impatient.root());
     } else {
@@ -148,7 +148,7 @@ class LeaderKillTest {
     }
     assertThat(impatient.tryMount().oneLineError()).contains("mounted already", "curvefs umount");
     assertThat(impatient.isMounted()).isTrue();
-    Shell.Result unmounted = InThisJvm.curvefs("umount", impatient.root()).ok();
+    Shell.Result unmounted = InProcessCommand.curvefs("umount", impatient.root()).ok();
     assertThat(unmounted.err()).doesNotContain("dead", "does not answer", "failed (errno");
     Mount.awaitEnd(process);
     assertThat(impatient.isMounted()).isFalse();

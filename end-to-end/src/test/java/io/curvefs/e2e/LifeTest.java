@@ -7,7 +7,7 @@ import io.curvefs.client.mount.MountTable;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.OnBuckets;
 import io.curvefs.e2e.testing.SharedCluster;
@@ -126,7 +126,7 @@ class LifeTest {
     String seen =
         cluster.fs("info", mount.fileSystem()).ok().out()
             + cluster.fs("list", "--json").ok().out()
-            + InThisJvm.curvefs("stats", mount.root(), "--once").ok().out()
+            + InProcessCommand.curvefs("stats", mount.root(), "--once").ok().out()
             + cluster.metaserver(1).log()
             + mount.log()
             + Files.readString(Path.of("/proc/mounts"))
@@ -202,7 +202,8 @@ class LifeTest {
     Path upwards = cluster.directory().resolve("upwards");
     Files.createSymbolicLink(upwards, Path.of("far/../dir")); // beside where "far" leads to
     assertThat(MountHandle.containing(upwards).root()).isEqualTo(dir);
-    assertThat(InThisJvm.curvefs("warmup", "add", links).ok().out()).contains("cached 1 files");
+    assertThat(InProcessCommand.curvefs("warmup", "add", links).ok().out())
+        .contains("cached 1 files");
     unmountBy(dir, Checkout.CURVEFS, "umount", link.resolve("dir"));
   }
 

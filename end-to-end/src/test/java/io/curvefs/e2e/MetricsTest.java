@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.OnBuckets;
 import io.curvefs.e2e.testing.Scrape;
@@ -193,7 +193,7 @@ class MetricsTest {
       assertThat(
               families.stream()
                   .filter(name -> !Pattern.compile("# HELP " + name + " \\S").matcher(page).find()))
-          .as("without a line in HelpTexts")
+          .as("without a line in MetricHelpTexts")
           .isEmpty();
     }
   }
@@ -331,7 +331,7 @@ class MetricsTest {
     try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       String address = "127.0.0.1:" + taken.getLocalPort();
       assertThat(
-              InThisJvm.curvefs(
+              InProcessCommand.curvefs(
                       "mount",
                       cluster.addresses() + "/" + mount.fileSystem(),
                       dir,
@@ -340,7 +340,7 @@ class MetricsTest {
                   .oneLineError())
           .contains("option metrics=" + address, "in use");
       assertThat(
-              InThisJvm.curvefs(
+              InProcessCommand.curvefs(
                       "metaserver",
                       "--id",
                       "1",
@@ -360,7 +360,9 @@ class MetricsTest {
   @Test
   void stats_goes_on_with_a_line_for_each_interval_and_repeats_no_header_on_one_screen() {
     String out =
-        InThisJvm.curvefs("stats", mount.root(), "--interval", "1", "--count", "2").ok().out();
+        InProcessCommand.curvefs("stats", mount.root(), "--interval", "1", "--count", "2")
+            .ok()
+            .out();
 
     List<String> lines = out.strip().lines().toList();
     assertThat(lines).hasSize(4);
@@ -377,7 +379,8 @@ class MetricsTest {
     assertThat(Shell.run(Checkout.CURVEFS, "stats", mount.root()).ok().out())
         .contains("curvefs.meta.requests{operation=LINK}", "process.cpu.seconds");
     JsonNode document =
-        JsonMapper.shared().readTree(InThisJvm.curvefs("stats", mount.root(), "--json").ok().out());
+        JsonMapper.shared()
+            .readTree(InProcessCommand.curvefs("stats", mount.root(), "--json").ok().out());
     assertThat(document.get("curvefs.meta.requests{operation=LINK}").asDouble()).isEqualTo(1);
   }
 
@@ -451,7 +454,7 @@ class MetricsTest {
     Shell.bash(dir, "{ cat " + accessLog + "; echo nonsense; } > " + log);
     long writes = Files.readAllLines(log).stream().filter(l -> l.contains("] write (")).count();
 
-    Shell.Result table = InThisJvm.curvefs("profile", log);
+    Shell.Result table = InProcessCommand.curvefs("profile", log);
     assertThat(table.ok().out())
         .contains("OP", "COUNT", "SHARE %")
         .containsPattern("write +" + writes + " ");
@@ -484,7 +487,7 @@ class MetricsTest {
 
   @Test
   void a_mount_without_an_access_log_cannot_be_profiled_and_says_what_to_do() {
-    assertThat(InThisJvm.curvefs("profile", other.root()).oneLineError())
+    assertThat(InProcessCommand.curvefs("profile", other.root()).oneLineError())
         .contains("-o access_log=FILE");
   }
 
@@ -493,9 +496,12 @@ class MetricsTest {
     String spec = cluster.addresses() + "/" + mount.fileSystem();
     String options = "cache_size=0,log_file=" + dir.resolve("log") + ",access_log=";
     assertThat(
-            InThisJvm.curvefs("mount", spec, dir, "-o", options + dir.resolve("a")).oneLineError())
+            InProcessCommand.curvefs("mount", spec, dir, "-o", options + dir.resolve("a"))
+                .oneLineError())
         .contains("access_log", "inside the mount itself");
-    assertThat(InThisJvm.curvefs("mount", spec, dir, "-o", options + "/absent/a").oneLineError())
+    assertThat(
+            InProcessCommand.curvefs("mount", spec, dir, "-o", options + "/absent/a")
+                .oneLineError())
         .contains("access_log=/absent/a");
   }
 }

@@ -3,7 +3,7 @@ package io.curvefs.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.testing.Await;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.SharedCluster;
 import io.curvefs.e2e.testing.Shell;
@@ -51,7 +51,7 @@ class PassthroughTest {
     Files.write(writer.path("set/shard"), SHARD);
     Files.writeString(writer.path("set/small"), "a label");
     Path set = trainer.path("set");
-    InThisJvm.curvefs("warmup", "add", set).ok();
+    InProcessCommand.curvefs("warmup", "add", set).ok();
     double opens = trainer.counted(LOCAL_OPENS);
     double bytes = trainer.counted(BYTES);
     for (int epoch = 1; epoch <= 3; epoch++) {
@@ -60,14 +60,14 @@ class PassthroughTest {
       assertThat(trainer.counted(LOCAL_OPENS) - opens).isEqualTo(2 * epoch);
     }
     assertThat(trainer.counted(BYTES)).isEqualTo(bytes);
-    assertThat(InThisJvm.curvefs("warmup", "check", set).ok().out()).contains("100");
+    assertThat(InProcessCommand.curvefs("warmup", "check", set).ok().out()).contains("100");
   }
 
   @Test
   void a_small_file_of_an_earlier_mount_is_checked_once_and_then_read_without_a_request()
       throws IOException {
     Files.writeString(writer.path("earlier"), "a label");
-    InThisJvm.curvefs("warmup", "add", trainer.path("earlier")).ok();
+    InProcessCommand.curvefs("warmup", "add", trainer.path("earlier")).ok();
     trainer.unmount();
     trainer.mount();
     for (int epoch = 0; epoch < 3; epoch++) {
@@ -82,7 +82,7 @@ class PassthroughTest {
   void a_cached_file_that_has_more_than_the_content_is_not_read_by_the_kernel() throws IOException {
     String content = "a label of a length that no other file has";
     Files.writeString(writer.path("longer"), content);
-    InThisJvm.curvefs("warmup", "add", trainer.path("longer")).ok();
+    InProcessCommand.curvefs("warmup", "add", trainer.path("longer")).ok();
     double opens = trainer.counted(LOCAL_OPENS);
     assertThat(
             Shell.bash(

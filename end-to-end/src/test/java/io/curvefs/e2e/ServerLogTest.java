@@ -53,7 +53,7 @@ class ServerLogTest {
             .filteredOn(line -> line.contains("group 0:"))
             .hasSizeGreaterThanOrEqualTo(2);
         assertThat(lines).noneMatch(line -> line.contains("monitoring the servers"));
-        assertThat(lines.stream().filter(line -> line.contains("ServerWatch")))
+        assertThat(lines.stream().filter(line -> line.contains("ServerLivenessMonitor")))
             .doesNotHaveDuplicates();
       }
     }

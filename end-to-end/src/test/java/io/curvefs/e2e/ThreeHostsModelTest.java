@@ -8,11 +8,11 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.QuotaClient;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Cluster;
-import io.curvefs.e2e.testing.InThisJvm;
+import io.curvefs.e2e.testing.InProcessCommand;
 import io.curvefs.e2e.testing.Mount;
 import io.curvefs.e2e.testing.MountAgent;
 import io.curvefs.e2e.testing.Storage;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
@@ -208,7 +208,7 @@ class ThreeHostsModelTest {
     Await.until(
         "all groups on all servers",
         SOON,
-        () -> InThisJvm.curvefs("cluster", "--meta", cluster.addresses()).exit() == 0);
+        () -> InProcessCommand.curvefs("cluster", "--meta", cluster.addresses()).exit() == 0);
   }
 
   private void steps(int count) throws Exception {
@@ -336,7 +336,7 @@ class ThreeHostsModelTest {
     return target.children.isEmpty() ? DONE : "ENOTEMPTY";
   }
 
-  private void setQuota() throws RefusedException {
+  private void setQuota() throws StatusException {
     List<Node> limited = root.tree().filter(node -> node.quota != null).toList();
     Node directory =
         limited.size() > 1 + random.nextInt(5)
@@ -432,7 +432,7 @@ class ThreeHostsModelTest {
               admin
                   .quotas()
                   .count(List.of(), SOON)
-                  .equals(new QuotaClient.Counted(expected, false)));
+                  .equals(new QuotaClient.QuotaUsageReport(expected, false)));
     } finally {
       assertThat(admin.quotas().count(List.of(), SOON).uses()).as(this::story).isEqualTo(expected);
     }

@@ -42,7 +42,7 @@ public record ClusterKey(KeyMaterial material) {
       return new ClusterKey(
           KeyMaterial.newBuilder()
               .setPrivateKey(ByteString.copyFrom(keys.getPrivate().getEncoded()))
-              .setCertificate(ByteString.copyFrom(SelfSigned.certificate(keys)))
+              .setCertificate(ByteString.copyFrom(SelfSignedCertificate.certificate(keys)))
               .setSecret(ByteString.copyFrom(secret))
               .build());
     } catch (GeneralSecurityException e) {
@@ -69,9 +69,9 @@ public record ClusterKey(KeyMaterial material) {
    *
    * @param servers the cluster's addresses, each {@code HOST:PORT}
    */
-  public Token issue(Grant grant, List<String> servers) {
+  public AccessToken issue(Grant grant, List<String> servers) {
     ByteString encoded = grant.toByteString();
-    return new Token(
+    return new AccessToken(
         TokenContent.newBuilder()
             .setCluster(fingerprint())
             .setSigned(SignedGrant.newBuilder().setGrant(encoded).setProof(proof(encoded)))

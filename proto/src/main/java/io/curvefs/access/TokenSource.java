@@ -30,16 +30,16 @@ public sealed interface TokenSource {
    *
    * @throws IOException with a one-line message that names the source and the fix
    */
-  List<Token> read() throws IOException;
+  List<AccessToken> read() throws IOException;
 
   /** Describes the source for messages. */
-  String place();
+  String location();
 
   /**
    * Whether the tokens were specified explicitly. If so, the client rejects a server that none of
    * them matches.
    */
-  default boolean isGiven() {
+  default boolean isExplicit() {
     return true;
   }
 
@@ -50,20 +50,22 @@ public sealed interface TokenSource {
    */
   static TokenSource of(@Nullable Path file) {
     if (file != null) {
-      return new InFile(file);
+      return new FileSource(file);
     }
     String text = System.getenv(VARIABLE);
-    return text == null || text.isBlank() ? Keyring.ofThisUser() : new InText(text, "$" + VARIABLE);
+    return text == null || text.isBlank()
+        ? Keyring.ofThisUser()
+        : new TextSource(text, "$" + VARIABLE);
   }
 
   /** Tokens read from a file. */
-  record InFile(Path file) implements TokenSource {
+  record FileSource(Path file) implements TokenSource {
     /** Enough for several thousand tokens. */
     private static final int BYTES_MAX = 1 << 20;
 
     @Override
-    public List<Token> read() throws IOException {
-      return new InText(text(), place()).read();
+    public List<AccessToken> read() throws IOException {
+      return new TextSource(text(), location()).read();
     }
 
     /**
@@ -82,27 +84,27 @@ public sealed interface TokenSource {
     }
 
     @Override
-    public String place() {
+    public String location() {
       return file.toString();
     }
   }
 
   /** Tokens parsed from a string. */
-  record InText(String text, String place) implements TokenSource {
+  record TextSource(String text, String location) implements TokenSource {
     @Override
-    public List<Token> read() throws IOException {
-      List<Token> tokens = new ArrayList<>();
+    public List<AccessToken> read() throws IOException {
+      List<AccessToken> tokens = new ArrayList<>();
       try {
-        words().forEach(word -> tokens.add(0, Token.parse(word)));
+        words().forEach(word -> tokens.add(0, AccessToken.parse(word)));
       } catch (IllegalArgumentException e) {
         throw new IOException(
             "what %s holds is no token (%s): copy the whole line that 'curvefs cluster token create' prints"
-                .formatted(place, e.getMessage()),
+                .formatted(location, e.getMessage()),
             e);
       }
       if (tokens.isEmpty()) {
         throw new IOException(
-            "no token in " + place + ": 'curvefs cluster token create' prints one");
+            "no token in " + location + ": 'curvefs cluster token create' prints one");
       }
       return tokens;
     }
@@ -116,7 +118,7 @@ public sealed interface TokenSource {
     /** Omits the tokens, so that they never reach a log. */
     @Override
     public String toString() {
-      return place;
+      return location;
     }
   }
 
@@ -130,7 +132,7 @@ public sealed interface TokenSource {
    */
   record Keyring(List<Path> directories) implements TokenSource {
     private static final String FILE = "tokens";
-    private static final String MORE = "tokens.d";
+    private static final String DROP_IN_DIRECTORY = "tokens.d";
 
     public Keyring {
       directories = List.copyOf(directories);
@@ -148,16 +150,16 @@ public sealed interface TokenSource {
 
     /** Returns the path at which a token with the given name is stored. */
     public Path fileFor(String name) {
-      return directories.get(0).resolve(MORE).resolve(name);
+      return directories.get(0).resolve(DROP_IN_DIRECTORY).resolve(name);
     }
 
     @Override
-    public List<Token> read() {
-      List<Token> tokens = new ArrayList<>();
+    public List<AccessToken> read() {
+      List<AccessToken> tokens = new ArrayList<>();
       for (Path directory : directories) {
-        tokens.addAll(readable(directory.resolve(FILE)));
-        try (Stream<Path> files = Files.list(directory.resolve(MORE))) {
-          files.sorted().forEach(file -> tokens.addAll(readable(file)));
+        tokens.addAll(readValid(directory.resolve(FILE)));
+        try (Stream<Path> files = Files.list(directory.resolve(DROP_IN_DIRECTORY))) {
+          files.sorted().forEach(file -> tokens.addAll(readValid(file)));
         } catch (IOException | UncheckedIOException e) {
           // the directory does not exist
         }
@@ -166,12 +168,12 @@ public sealed interface TokenSource {
     }
 
     /** Returns the well-formed tokens of a file. */
-    public static List<Token> readable(Path file) {
-      List<Token> tokens = new ArrayList<>();
+    public static List<AccessToken> readValid(Path file) {
+      List<AccessToken> tokens = new ArrayList<>();
       try {
-        for (String word : new InText(new InFile(file).text(), "").words().toList()) {
+        for (String word : new TextSource(new FileSource(file).text(), "").words().toList()) {
           try {
-            tokens.add(0, Token.parse(word));
+            tokens.add(0, AccessToken.parse(word));
           } catch (IllegalArgumentException e) {
             // the other lines may be valid
           }
@@ -183,7 +185,7 @@ public sealed interface TokenSource {
     }
 
     /** Appends a token to a file. A new file is accessible only to its owner. */
-    public static void keep(Path file, Token token, String comment) throws IOException {
+    public static void append(Path file, AccessToken token, String comment) throws IOException {
       Files.createDirectories(file.toAbsolutePath().getParent());
       try (FileChannel out =
           FileChannel.open(
@@ -203,14 +205,14 @@ public sealed interface TokenSource {
     }
 
     @Override
-    public String place() {
+    public String location() {
       return directories.stream()
           .map(directory -> directory.resolve(FILE).toString())
           .collect(Collectors.joining(" or "));
     }
 
     @Override
-    public boolean isGiven() {
+    public boolean isExplicit() {
       return false;
     }
   }

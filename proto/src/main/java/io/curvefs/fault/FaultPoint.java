@@ -13,69 +13,69 @@ import org.jspecify.annotations.Nullable;
  * Crash points in the life cycle of volume blocks, at which a process can be halted as if by
  * SIGKILL to test recovery. With {@code CURVEFS_DIE_AT=BLOCKS_RESERVED:3} in its environment, a
  * process halts the third time it reaches that point. If the variable holds a file path, points can
- * be armed at run time through a {@link DeathWish}. Without the variable, {@link #reached} costs
- * one comparison. Thread-safe.
+ * be armed at run time through a {@link CrashPointFile}. Without the variable, {@link #reached}
+ * costs one comparison. Thread-safe.
  */
 public enum FaultPoint {
   /** Blocks have been chosen for a client, but the reservation is not logged yet. */
-  RESERVE_PLANNED(Role.METASERVER),
+  RESERVE_PLANNED(ProcessRole.METASERVER),
   /** The entry is applied, but the response has not been sent to the client. */
-  RESERVE_APPLIED(Role.METASERVER),
+  RESERVE_APPLIED(ProcessRole.METASERVER),
   /** Blocks are about to be added to a file, but the commit is not logged yet. */
-  COMMIT_PLANNED(Role.METASERVER),
-  COMMIT_APPLIED(Role.METASERVER),
+  COMMIT_PLANNED(ProcessRole.METASERVER),
+  COMMIT_APPLIED(ProcessRole.METASERVER),
   /** A client's reserved blocks are about to be returned. */
-  RETURN_PLANNED(Role.METASERVER),
-  RETURN_APPLIED(Role.METASERVER),
+  RETURN_PLANNED(ProcessRole.METASERVER),
+  RETURN_APPLIED(ProcessRole.METASERVER),
   /** Blocks are about to be removed from a file by a truncate, a hole punch or an unlink. */
-  FREE_PLANNED(Role.METASERVER),
-  FREE_APPLIED(Role.METASERVER),
+  FREE_PLANNED(ProcessRole.METASERVER),
+  FREE_APPLIED(ProcessRole.METASERVER),
   /** A batch of the blocks of a deleted or truncated file is about to be quarantined. */
-  RECLAIM_PLANNED(Role.METASERVER),
-  RECLAIM_APPLIED(Role.METASERVER),
+  RECLAIM_PLANNED(ProcessRole.METASERVER),
+  RECLAIM_APPLIED(ProcessRole.METASERVER),
   /** Blocks whose quarantine has expired are about to be freed. */
-  RELEASE_PLANNED(Role.METASERVER),
-  RELEASE_APPLIED(Role.METASERVER),
+  RELEASE_PLANNED(ProcessRole.METASERVER),
+  RELEASE_APPLIED(ProcessRole.METASERVER),
   /** The reserved blocks of an expired session are about to be quarantined. */
-  EXPIRE_PLANNED(Role.METASERVER),
-  EXPIRE_APPLIED(Role.METASERVER),
+  EXPIRE_PLANNED(ProcessRole.METASERVER),
+  EXPIRE_APPLIED(ProcessRole.METASERVER),
   /** The coordinator has assigned a block group, but the Raft group does not hold it yet. */
-  HOLD_PLANNED(Role.METASERVER),
-  HOLD_APPLIED(Role.METASERVER),
+  HOLD_PLANNED(ProcessRole.METASERVER),
+  HOLD_APPLIED(ProcessRole.METASERVER),
   /** An empty block group is about to be returned to the coordinator. */
-  DROP_PLANNED(Role.METASERVER),
+  DROP_PLANNED(ProcessRole.METASERVER),
   /** The Raft group has dropped the block group, but has not notified the coordinator. */
-  DROP_APPLIED(Role.METASERVER),
+  DROP_APPLIED(ProcessRole.METASERVER),
   /** A Raft group is about to lend free blocks to another group. */
-  LEND_PLANNED(Role.METASERVER),
+  LEND_PLANNED(ProcessRole.METASERVER),
   /** The blocks are lent, but the borrower has not received the response. */
-  LEND_APPLIED(Role.METASERVER),
+  LEND_APPLIED(ProcessRole.METASERVER),
   /** The borrower is about to record the blocks that were lent to it. */
-  BORROW_PLANNED(Role.METASERVER),
-  BORROW_APPLIED(Role.METASERVER),
+  BORROW_PLANNED(ProcessRole.METASERVER),
+  BORROW_APPLIED(ProcessRole.METASERVER),
   /** The borrower is about to return borrowed blocks. */
-  HAND_BACK_PLANNED(Role.METASERVER),
+  HAND_BACK_PLANNED(ProcessRole.METASERVER),
   /** The borrower has dropped the blocks, but has not notified the lender. */
-  HAND_BACK_APPLIED(Role.METASERVER),
-  END_LOAN_PLANNED(Role.METASERVER),
-  END_LOAN_APPLIED(Role.METASERVER),
+  HAND_BACK_APPLIED(ProcessRole.METASERVER),
+  END_LOAN_PLANNED(ProcessRole.METASERVER),
+  END_LOAN_APPLIED(ProcessRole.METASERVER),
 
   /** A mount has been granted blocks and written to none of them. */
-  BLOCKS_RESERVED(Role.CLIENT),
+  BLOCKS_RESERVED(ProcessRole.CLIENT),
   /** Data has been written to a device but not flushed. */
-  BLOCKS_WRITTEN(Role.CLIENT),
+  BLOCKS_WRITTEN(ProcessRole.CLIENT),
   /** Devices are flushed, nothing is committed. */
-  DEVICES_FLUSHED(Role.CLIENT),
+  DEVICES_FLUSHED(ProcessRole.CLIENT),
   /** The metaserver has committed, but the waiting caller has not been notified. */
-  BLOCKS_COMMITTED(Role.CLIENT),
+  BLOCKS_COMMITTED(ProcessRole.CLIENT),
   /** Spare blocks have been returned. */
-  BLOCKS_RETURNED(Role.CLIENT),
+  BLOCKS_RETURNED(ProcessRole.CLIENT),
   /** A hole has been punched. */
-  HOLE_PUNCHED(Role.CLIENT),
+  HOLE_PUNCHED(ProcessRole.CLIENT),
   /** The mount has received freed blocks to discard. */
-  DISCARDS_HANDED(Role.CLIENT),
+  DISCARDS_HANDED(ProcessRole.CLIENT),
   /** Some blocks have been discarded, but the metaserver has not been notified. */
-  BLOCKS_DISCARDED(Role.CLIENT);
+  BLOCKS_DISCARDED(ProcessRole.CLIENT);
 
   /**
    * The environment variable that arms a crash point. Its value is NAME, NAME:COUNT to halt when
@@ -87,29 +87,29 @@ public enum FaultPoint {
   public static final int EXIT_STATUS = 137;
 
   /** The kind of process in which a point occurs. */
-  public enum Role {
+  public enum ProcessRole {
     METASERVER,
     CLIENT
   }
 
-  private final Role role;
+  private final ProcessRole role;
 
-  FaultPoint(Role role) {
+  FaultPoint(ProcessRole role) {
     this.role = role;
   }
 
-  public Role role() {
+  public ProcessRole role() {
     return role;
   }
 
   /** All points that processes of this kind pass. */
-  public static List<FaultPoint> of(Role role) {
+  public static List<FaultPoint> of(ProcessRole role) {
     return Arrays.stream(values()).filter(point -> point.role == role).toList();
   }
 
   /** Marks that the process has reached this point, and halts it if the point is armed. */
   public void reached() {
-    if (Armed.SETTING != null && Armed.SETTING.isMet(this)) {
+    if (TriggerHolder.TRIGGER != null && TriggerHolder.TRIGGER.shouldCrash(this)) {
       Runtime.getRuntime().halt(EXIT_STATUS);
     }
   }
@@ -120,33 +120,33 @@ public enum FaultPoint {
    * @throws IllegalArgumentException if the environment variable is invalid
    */
   public static Optional<String> armed() {
-    return Optional.ofNullable(parse(System.getenv(VARIABLE))).map(Setting::toString);
+    return Optional.ofNullable(parse(System.getenv(VARIABLE))).map(CrashTrigger::toString);
   }
 
   /** Lazily holds this process's crash trigger. */
-  private static final class Armed {
-    static final @Nullable Setting SETTING = parse(System.getenv(VARIABLE));
+  private static final class TriggerHolder {
+    static final @Nullable CrashTrigger TRIGGER = parse(System.getenv(VARIABLE));
   }
 
   /** Decides when a process halts. Thread-safe. */
-  interface Setting {
+  interface CrashTrigger {
     /** Whether the process must halt now, at the given point. */
-    boolean isMet(FaultPoint at);
+    boolean shouldCrash(FaultPoint at);
   }
 
   /** Triggers when one point is reached for the n-th time. */
-  private static final class Count implements Setting {
+  private static final class NthHitTrigger implements CrashTrigger {
     private final FaultPoint point;
     private final int count;
     private final AtomicInteger reached = new AtomicInteger();
 
-    Count(FaultPoint point, int count) {
+    NthHitTrigger(FaultPoint point, int count) {
       this.point = point;
       this.count = count;
     }
 
     @Override
-    public boolean isMet(FaultPoint at) {
+    public boolean shouldCrash(FaultPoint at) {
       return at == point && reached.incrementAndGet() == count;
     }
 
@@ -156,18 +156,18 @@ public enum FaultPoint {
     }
   }
 
-  static @Nullable Setting parse(@Nullable String value) {
+  static @Nullable CrashTrigger parse(@Nullable String value) {
     if (value == null || value.isEmpty()) {
       return null;
     }
     if (value.contains("/")) {
-      return new DeathWish(Path.of(value));
+      return new CrashPointFile(Path.of(value));
     }
     String[] parts = value.split(":", 2);
     try {
       int count = parts.length == 1 ? 1 : Integer.parseInt(parts[1]);
       if (count > 0) {
-        return new Count(valueOf(parts[0].toUpperCase(Locale.ROOT)), count);
+        return new NthHitTrigger(valueOf(parts[0].toUpperCase(Locale.ROOT)), count);
       }
     } catch (IllegalArgumentException e) {
       // reported below

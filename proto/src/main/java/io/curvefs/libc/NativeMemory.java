@@ -16,7 +16,7 @@ public final class NativeMemory {
   }
 
   /** Allocates without zeroing, so the kernel provides each page on its first write. */
-  public static long allocateUntouched(long bytes) {
+  public static long allocateUninitialized(long bytes) {
     return IO.allocateMemory(bytes, false);
   }
 

@@ -29,7 +29,8 @@ public final class SystemCall {
    * Invokes a system call. Surplus arguments are ignored. After a failure, {@link Errno#last} has
    * the cause.
    */
-  public static long of(long number, long first, long second, long third, long fourth, long fifth) {
+  public static long invoke(
+      long number, long first, long second, long third, long fourth, long fifth) {
     return Invoker.getInstance()
         .invokeN6(LONGS, FUNCTION, number, first, second, third, fourth, fifth);
   }

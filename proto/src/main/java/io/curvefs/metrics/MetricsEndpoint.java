@@ -14,8 +14,8 @@ import java.util.concurrent.Executors;
 
 /**
  * Serves a process's meters at {@code http://HOST:PORT/metrics} in the Prometheus text format
- * 0.0.4, each with its {@linkplain HelpTexts help} and the {@linkplain ProcessLabels labels of the
- * process}. One thread serves all requests; slow clients time out.
+ * 0.0.4, each with its {@linkplain MetricHelpTexts help} and the {@linkplain ProcessLabels labels
+ * of the process}. One thread serves all requests; slow clients time out.
  */
 public final class MetricsEndpoint implements AutoCloseable {
   private static final String PATH = "/metrics";
@@ -64,14 +64,14 @@ public final class MetricsEndpoint implements AutoCloseable {
     ExecutorService thread =
         Executors.newSingleThreadExecutor(new DefaultThreadFactory("metrics", true));
     server.setExecutor(thread);
-    server.createContext("/", exchange -> answer(exchange, registry));
+    server.createContext("/", exchange -> handle(exchange, registry));
     server.start();
     int port = server.getAddress().getPort();
     Gauge.builder("curvefs.metrics.port", () -> port).register(registry);
     return new MetricsEndpoint(server, new HostPort(listen.host(), port), thread);
   }
 
-  private static void answer(HttpExchange exchange, PrometheusMeterRegistry registry)
+  private static void handle(HttpExchange exchange, PrometheusMeterRegistry registry)
       throws IOException {
     try (exchange) {
       if (!exchange.getRequestURI().getPath().equals(PATH)) {
@@ -83,7 +83,7 @@ public final class MetricsEndpoint implements AutoCloseable {
             exchange,
             200,
             TEXT_FORMAT,
-            Exposition.completed(registry.scrape(), ProcessLabels.of(registry)));
+            PrometheusPageDecorator.decorate(registry.scrape(), ProcessLabels.of(registry)));
       }
     }
   }

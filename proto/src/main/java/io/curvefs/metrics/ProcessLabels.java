@@ -17,18 +17,19 @@ public final class ProcessLabels {
   /** The gauge that carries the labels. Its value is always 1. */
   static final String METER = "curvefs.info";
 
-  private static final String BUILT = "/META-INF/maven/io.curvefs/curvefs-proto/pom.properties";
+  private static final String POM_PROPERTIES =
+      "/META-INF/maven/io.curvefs/curvefs-proto/pom.properties";
   private static final String UNKNOWN = "unknown";
 
   private ProcessLabels() {}
 
   /** Labels a registry as belonging to a mount. */
-  public static void ofMount(MeterRegistry registry, String fileSystem, String mountPoint) {
+  public static void registerMount(MeterRegistry registry, String fileSystem, String mountPoint) {
     register(registry, "file_system", fileSystem, "mount_point", mountPoint);
   }
 
   /** Labels a registry as belonging to a metaserver. */
-  public static void ofServer(MeterRegistry registry, int id) {
+  public static void registerServer(MeterRegistry registry, int id) {
     register(registry, "server_id", Integer.toString(id));
   }
 
@@ -49,7 +50,7 @@ public final class ProcessLabels {
       return inManifest;
     }
     Properties built = new Properties();
-    try (InputStream in = ProcessLabels.class.getResourceAsStream(BUILT)) {
+    try (InputStream in = ProcessLabels.class.getResourceAsStream(POM_PROPERTIES)) {
       if (in != null) {
         built.load(in);
       }

@@ -1,8 +1,8 @@
 package io.curvefs.posix;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 
 /**
  * An access control list, acl(5), in Linux's extended attribute format: a version, then each
@@ -25,33 +25,33 @@ public record Acl(ByteString bytes) {
   /**
    * Validates and wraps an encoded ACL.
    *
-   * @throws RefusedException EINVAL if the bytes are not a valid ACL; ENOSPC if it has too many
+   * @throws StatusException EINVAL if the bytes are not a valid ACL; ENOSPC if it has too many
    *     entries
    */
-  public static Acl checked(ByteString bytes) throws RefusedException {
+  public static Acl checked(ByteString bytes) throws StatusException {
     Acl acl = new Acl(bytes);
     if (bytes.size() % ENTRY_BYTES != HEAD_BYTES
         || bytes.byteAt(0) != VERSION
         || acl.find(OWNER) < 0
         || acl.find(GROUP) < 0
         || acl.find(OTHERS) < 0) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
     if (bytes.size() / ENTRY_BYTES > ENTRIES_MAX) {
-      throw new RefusedException(Refusal.ENOSPC);
+      throw new StatusException(ErrorCode.ENOSPC);
     }
     return acl;
   }
 
   /** Whether the ACL is minimal, that is, fully expressible by the permission bits of a mode. */
-  public boolean isPlain() {
+  public boolean isMinimal() {
     return bytes.size() / ENTRY_BYTES == PLAIN_ENTRIES;
   }
 
   /** Returns the permission bits of a file with this ACL, 0 to 0777. */
   public int permissions() {
     int permissions = 0;
-    for (int at : placesOfMode()) {
+    for (int at : modeOffsets()) {
       permissions = (permissions << 3) | (bytes.byteAt(at) & 7);
     }
     return permissions;
@@ -61,14 +61,14 @@ public record Acl(ByteString bytes) {
   public Acl withMode(int mode) {
     byte[] changed = bytes.toByteArray();
     int shift = 9;
-    for (int at : placesOfMode()) {
+    for (int at : modeOffsets()) {
       shift -= 3;
       changed[at] = (byte) ((mode >> shift) & 7);
     }
     return new Acl(ByteString.copyFrom(changed));
   }
 
-  private int[] placesOfMode() {
+  private int[] modeOffsets() {
     return new int[] {find(OWNER), find(MASK) < 0 ? find(GROUP) : find(MASK), find(OTHERS)};
   }
 

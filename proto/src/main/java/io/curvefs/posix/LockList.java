@@ -17,20 +17,20 @@ public final class LockList {
 
   /** Returns a conflicting lock of another owner, or null if there is none. */
   public static @Nullable FileLock conflict(List<FileLock> held, FileLock wanted) {
-    return held.stream().filter(other -> excludes(other, wanted)).findFirst().orElse(null);
+    return held.stream().filter(other -> conflictsWith(other, wanted)).findFirst().orElse(null);
   }
 
-  public static boolean excludes(FileLock other, FileLock wanted) {
+  public static boolean conflictsWith(FileLock other, FileLock wanted) {
     return wanted.getType() != FileLock.Type.NONE
         && other.getFlock() == wanted.getFlock()
-        && !haveOneOwner(other, wanted)
+        && !haveSameOwner(other, wanted)
         && other.getFirst() <= wanted.getLast()
         && wanted.getFirst() <= other.getLast()
         && (other.getType() == FileLock.Type.EXCLUSIVE
             || wanted.getType() == FileLock.Type.EXCLUSIVE);
   }
 
-  private static boolean haveOneOwner(FileLock one, FileLock other) {
+  private static boolean haveSameOwner(FileLock one, FileLock other) {
     return one.getSession() == other.getSession()
         && one.getOwner() == other.getOwner()
         && one.getFlock() == other.getFlock();
@@ -46,7 +46,7 @@ public final class LockList {
     for (FileLock lock : held) {
       boolean touches =
           lock.getFirst() - 1 <= change.getLast() && change.getFirst() - 1 <= lock.getLast();
-      if (!haveOneOwner(lock, change) || !touches) {
+      if (!haveSameOwner(lock, change) || !touches) {
         after.add(lock);
       } else if (lock.getType() == change.getType()) {
         joined.setFirst(Math.min(joined.getFirst(), lock.getFirst()));

@@ -22,8 +22,8 @@ public record Deadline(long nanoTime) {
   }
 
   /** Returns the remaining time, capped at the given duration. */
-  public Duration leftAtMost(Duration bound) {
+  public Duration leftAtMost(Duration max) {
     Duration left = left();
-    return left.compareTo(bound) < 0 ? left : bound;
+    return left.compareTo(max) < 0 ? left : max;
   }
 }

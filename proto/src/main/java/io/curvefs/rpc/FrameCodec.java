@@ -10,7 +10,7 @@ import io.netty.channel.ChannelPromise;
 import io.netty.handler.codec.LengthFieldBasedFrameDecoder;
 import io.netty.handler.flush.FlushConsolidationHandler;
 
-/** Turns bytes into {@link Frame}s and back. One per connection. */
+/** Turns bytes into {@link RpcFrame}s and back. One per connection. */
 final class FrameCodec extends ChannelDuplexHandler {
   /**
    * Maximum number of flushes deferred while a connection is being read, so that many replies share
@@ -18,30 +18,30 @@ final class FrameCodec extends ChannelDuplexHandler {
    */
   private static final int FLUSHES_CONSOLIDATED = 256;
 
-  private final Frame.Bodies bodies;
+  private final RpcFrame.MethodAuthorizer authorizer;
 
-  private FrameCodec(Frame.Bodies bodies) {
-    this.bodies = bodies;
+  private FrameCodec(RpcFrame.MethodAuthorizer authorizer) {
+    this.authorizer = authorizer;
   }
 
   static void install(Channel channel) {
     install(channel, method -> {});
   }
 
-  static void install(Channel channel, Frame.Bodies bodies) {
+  static void install(Channel channel, RpcFrame.MethodAuthorizer authorizer) {
     channel.config().setOption(ChannelOption.TCP_NODELAY, true);
     channel
         .pipeline()
         .addLast(new FlushConsolidationHandler(FLUSHES_CONSOLIDATED, true))
-        .addLast(new LengthFieldBasedFrameDecoder(Frame.BYTES_MAX, 0, 4, 0, 4))
-        .addLast(new FrameCodec(bodies));
+        .addLast(new LengthFieldBasedFrameDecoder(RpcFrame.BYTES_MAX, 0, 4, 0, 4))
+        .addLast(new FrameCodec(authorizer));
   }
 
   @Override
   public void channelRead(ChannelHandlerContext context, Object message) throws Exception {
     ByteBuf in = (ByteBuf) message;
     try {
-      context.fireChannelRead(Frame.decode(in, RefusalMessage.parser(), bodies));
+      context.fireChannelRead(RpcFrame.decode(in, RefusalMessage.parser(), authorizer));
     } finally {
       in.release();
     }
@@ -49,6 +49,6 @@ final class FrameCodec extends ChannelDuplexHandler {
 
   @Override
   public void write(ChannelHandlerContext context, Object message, ChannelPromise promise) {
-    context.write(((Frame) message).encode(context.alloc()), promise);
+    context.write(((RpcFrame) message).encode(context.alloc()), promise);
   }
 }

@@ -1,8 +1,8 @@
 package io.curvefs.rpc;
 
 import com.google.protobuf.MessageLite;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.CoordinateReply;
@@ -28,7 +28,7 @@ public final class LeaderClient {
    * Timeout of one attempt. A leader that crashed without closing its connections delays a call by
    * this much, once.
    */
-  private static final Duration ATTEMPT_MAX = Duration.ofSeconds(4);
+  private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(4);
 
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(5, 200);
 
@@ -54,18 +54,18 @@ public final class LeaderClient {
   /**
    * Sends a request and retries until the leader responds.
    *
-   * @return the reply; fails with a {@link RefusedException} that carries the leader's error, or
+   * @return the reply; fails with a {@link StatusException} that carries the leader's error, or
    *     UNREACHABLE or TIMED_OUT if no leader responded in time
    */
   public <T extends MessageLite> CompletableFuture<T> call(
       GroupId group, RpcMethod method, MessageLite request, Class<T> replyType, Deadline deadline) {
-    return call(group, method, request, replyType, deadline, ATTEMPT_MAX);
+    return call(group, method, request, replyType, deadline, ATTEMPT_TIMEOUT);
   }
 
   /**
    * Sends a request with a custom timeout per attempt.
    *
-   * @param attemptMax the time after which a server is considered unresponsive
+   * @param attemptTimeout the time after which a server is considered unresponsive
    */
   public <T extends MessageLite> CompletableFuture<T> call(
       GroupId group,
@@ -73,47 +73,48 @@ public final class LeaderClient {
       MessageLite request,
       Class<T> replyType,
       Deadline deadline,
-      Duration attemptMax) {
+      Duration attemptTimeout) {
     CompletableFuture<T> result = new CompletableFuture<>();
-    new Call<>(group, method, request, replyType, deadline, attemptMax, result).attempt();
+    new RetryingCall<>(group, method, request, replyType, deadline, attemptTimeout, result)
+        .attempt();
     return result;
   }
 
   /** Sends a request to the coordinator; see {@link #call}. */
   public CompletableFuture<CoordinateReply> coordinate(
-      CoordinateRequest.Builder request, Duration bound) {
+      CoordinateRequest.Builder request, Duration timeout) {
     return call(
         GroupId.COORDINATOR,
         RpcMethod.COORDINATE,
         request.build(),
         CoordinateReply.class,
-        Deadline.in(bound));
+        Deadline.in(timeout));
   }
 
-  private final class Call<T extends MessageLite> {
+  private final class RetryingCall<T extends MessageLite> {
     private final GroupId group;
     private final RpcMethod method;
     private final MessageLite request;
     private final Class<T> replyType;
     private final Deadline deadline;
-    private final Duration attemptMax;
+    private final Duration attemptTimeout;
     private final CompletableFuture<T> result;
     private int attempts;
 
-    Call(
+    RetryingCall(
         GroupId group,
         RpcMethod method,
         MessageLite request,
         Class<T> replyType,
         Deadline deadline,
-        Duration attemptMax,
+        Duration attemptTimeout,
         CompletableFuture<T> result) {
       this.group = group;
       this.method = method;
       this.request = request;
       this.replyType = replyType;
       this.deadline = deadline;
-      this.attemptMax = attemptMax;
+      this.attemptTimeout = attemptTimeout;
       this.result = result;
     }
 
@@ -121,19 +122,20 @@ public final class LeaderClient {
       List<HostPort> known = members.apply(group);
       HostPort leader = leaders.get(group);
       if (leader == null && known.isEmpty()) {
-        pauseThenAttempt(
-            new RefusedException(Refusal.UNREACHABLE, "no server of group " + group + " is known"));
+        retryAfterBackoff(
+            new StatusException(
+                ErrorCode.UNREACHABLE, "no server of group " + group + " is known"));
         return;
       }
       HostPort target = leader != null ? leader : known.get(attempts % known.size());
-      rpc.call(target, method, request, replyType, deadline.leftAtMost(attemptMax))
+      rpc.call(target, method, request, replyType, deadline.leftAtMost(attemptTimeout))
           .whenComplete(
               (reply, failure) -> {
                 if (failure == null) {
                   leaders.putIfAbsent(group, target);
                   result.complete(reply);
                 } else {
-                  failed(target, RefusalReply.unwrap(failure));
+                  failed(target, RpcErrors.unwrap(failure));
                 }
               });
     }
@@ -150,19 +152,19 @@ public final class LeaderClient {
             return;
           }
         }
-        pauseThenAttempt(
-            new RefusedException(
-                Refusal.UNREACHABLE,
+        retryAfterBackoff(
+            new StatusException(
+                ErrorCode.UNREACHABLE,
                 "group "
                     + group
                     + " has no leader: 'curvefs cluster' shows which metaservers are down"));
-      } else if (failure instanceof RefusedException refused) {
-        switch (refused.refusal()) {
+      } else if (failure instanceof StatusException refused) {
+        switch (refused.errorCode()) {
           case UNREACHABLE, TIMED_OUT -> {
             leaders.remove(group, target);
-            pauseThenAttempt(refused);
+            retryAfterBackoff(refused);
           }
-          case BUSY -> pauseThenAttempt(refused);
+          case BUSY -> retryAfterBackoff(refused);
           default -> result.completeExceptionally(refused);
         }
       } else {
@@ -170,7 +172,7 @@ public final class LeaderClient {
       }
     }
 
-    private void pauseThenAttempt(RefusedException last) {
+    private void retryAfterBackoff(StatusException last) {
       attempts++;
       long pause = BACKOFF_MILLIS.delay(attempts);
       if (deadline.left().toMillis() <= pause) {
@@ -185,7 +187,7 @@ public final class LeaderClient {
    * Returns a group's cached leader: a server that has responded or was named in a redirect, and
    * has not failed since.
    */
-  public Optional<HostPort> known(GroupId group) {
+  public Optional<HostPort> cachedLeader(GroupId group) {
     return Optional.ofNullable(leaders.get(group));
   }
 

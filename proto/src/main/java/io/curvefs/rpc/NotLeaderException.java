@@ -1,6 +1,6 @@
 package io.curvefs.rpc;
 
-import io.curvefs.error.Refusal;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.ServerInfo;
 import java.io.Serial;
 import java.util.Optional;
@@ -12,7 +12,7 @@ public final class NotLeaderException extends Exception {
   private final transient @Nullable ServerInfo leader;
 
   public NotLeaderException(@Nullable ServerInfo leader) {
-    super(Refusal.NOT_LEADER.text(), null, false, false);
+    super(ErrorCode.NOT_LEADER.text(), null, false, false);
     this.leader = leader;
   }
 

@@ -17,33 +17,33 @@ import java.util.concurrent.TimeUnit;
  */
 public final class RpcClient implements AutoCloseable {
   private static final int CONNECT_MILLIS_MAX = 2_000;
-  private static final Duration SILENT_MAX = Duration.ofSeconds(3);
+  private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(3);
 
   private final NioEventLoopGroup threads;
   private final Bootstrap bootstrap;
   private final ConcurrentHashMap<HostPort, RpcConnection> connections = new ConcurrentHashMap<>();
 
-  private final Duration silentMax;
+  private final Duration idleTimeout;
 
-  private final Passport passport;
+  private final ClientCredentials credentials;
 
   /** Creates a client that uses this user's tokens. */
   public RpcClient(int ioThreads) {
-    this(ioThreads, Passport.ofThisUser());
+    this(ioThreads, ClientCredentials.ofThisUser());
   }
 
-  public RpcClient(int ioThreads, Passport passport) {
-    this(ioThreads, passport, SILENT_MAX);
+  public RpcClient(int ioThreads, ClientCredentials credentials) {
+    this(ioThreads, credentials, IDLE_TIMEOUT);
   }
 
   /**
    * Creates a client with a custom idle timeout.
    *
-   * @param silentMax see {@link RpcConnection}
+   * @param idleTimeout see {@link RpcConnection}
    */
-  RpcClient(int ioThreads, Passport passport, Duration silentMax) {
-    this.passport = passport;
-    this.silentMax = silentMax;
+  RpcClient(int ioThreads, ClientCredentials credentials, Duration idleTimeout) {
+    this.credentials = credentials;
+    this.idleTimeout = idleTimeout;
     threads = new NioEventLoopGroup(ioThreads, new DefaultThreadFactory("rpc-client", true));
     bootstrap =
         new Bootstrap()
@@ -58,7 +58,7 @@ public final class RpcClient implements AutoCloseable {
    * @param replyType the method's reply type; a mismatch fails at the first call
    * @param timeout the maximum time to wait
    * @return the reply; fails with {@link NotLeaderException} or with a {@link
-   *     io.curvefs.error.RefusedException}: TIMED_OUT if the request may have been executed,
+   *     io.curvefs.error.StatusException}: TIMED_OUT if the request may have been executed,
    *     UNREACHABLE if it was not sent, or the server's error
    */
   public <T extends MessageLite> CompletableFuture<T> call(
@@ -68,7 +68,7 @@ public final class RpcClient implements AutoCloseable {
       Class<T> replyType,
       Duration timeout) {
     return connections
-        .computeIfAbsent(address, a -> new RpcConnection(a, bootstrap, passport, silentMax))
+        .computeIfAbsent(address, a -> new RpcConnection(a, bootstrap, credentials, idleTimeout))
         .call(method, request, timeout)
         .thenApply(replyType::cast);
   }

@@ -3,9 +3,9 @@ package io.curvefs.rpc;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
-import io.curvefs.access.Tls;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.access.TlsContext;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.EnterRequest;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.RefusalMessage;
@@ -47,8 +47,8 @@ final class RpcConnection {
 
   private final HostPort address;
   private final Bootstrap bootstrap;
-  private final Passport passport;
-  private final Duration silentMax;
+  private final ClientCredentials credentials;
+  private final Duration idleTimeout;
   private final AtomicLong nextId = new AtomicLong();
 
   /** The pending or established connection. If null or failed, the next call reconnects. */
@@ -56,7 +56,7 @@ final class RpcConnection {
   private @Nullable CompletableFuture<Channel> connecting;
 
   /** The server's last working address. The name is resolved again when connecting to it fails. */
-  private volatile @Nullable InetSocketAddress reached;
+  private volatile @Nullable InetSocketAddress lastAddress;
 
   private volatile boolean hasTriedTls;
   private volatile boolean isAtFirstHandshake;
@@ -67,14 +67,15 @@ final class RpcConnection {
   /**
    * Creates a connection that is not yet established.
    *
-   * @param silentMax if nothing is received for this long while a request is unanswered, the
+   * @param idleTimeout if nothing is received for this long while a request is unanswered, the
    *     connection is closed, so that the next call replaces a possibly dead connection
    */
-  RpcConnection(HostPort address, Bootstrap bootstrap, Passport passport, Duration silentMax) {
-    this.passport = passport;
+  RpcConnection(
+      HostPort address, Bootstrap bootstrap, ClientCredentials credentials, Duration idleTimeout) {
+    this.credentials = credentials;
     this.address = address;
     this.bootstrap = bootstrap;
-    this.silentMax = silentMax;
+    this.idleTimeout = idleTimeout;
   }
 
   CompletableFuture<MessageLite> call(RpcMethod method, MessageLite request, Duration timeout) {
@@ -82,14 +83,14 @@ final class RpcConnection {
     long millis = timeout.toMillis();
     if (millis <= 0) {
       reply.completeExceptionally(
-          new RefusedException(
-              Refusal.UNREACHABLE, "timed out before the request could be sent to " + address));
+          new StatusException(
+              ErrorCode.UNREACHABLE, "timed out before the request could be sent to " + address));
       return reply;
     }
-    Frame frame =
-        new Frame(
+    RpcFrame frame =
+        new RpcFrame(
             nextId.incrementAndGet(),
-            Frame.Kind.REQUEST,
+            RpcFrame.Kind.REQUEST,
             method,
             (int) Math.min(millis, Integer.MAX_VALUE),
             request);
@@ -103,7 +104,8 @@ final class RpcConnection {
               reply.completeExceptionally(unreachable(null));
             }
           };
-      later(millis, () -> later(isAtFirstHandshake ? FIRST_HANDSHAKE_MILLIS - millis : 0, giveUp));
+      schedule(
+          millis, () -> schedule(isAtFirstHandshake ? FIRST_HANDSHAKE_MILLIS - millis : 0, giveUp));
     }
     connected.whenComplete(
         (channel, failure) -> {
@@ -113,15 +115,15 @@ final class RpcConnection {
           if (failure == null) {
             send(channel, frame, reply, true);
           } else {
-            Throwable cause = RefusalReply.unwrap(failure);
+            Throwable cause = RpcErrors.unwrap(failure);
             reply.completeExceptionally(
-                cause instanceof RefusedException ? cause : unreachable(cause));
+                cause instanceof StatusException ? cause : unreachable(cause));
           }
         });
     return reply;
   }
 
-  private void later(long millis, Runnable task) {
+  private void schedule(long millis, Runnable task) {
     bootstrap.config().group().schedule(task, millis, TimeUnit.MILLISECONDS);
   }
 
@@ -133,7 +135,7 @@ final class RpcConnection {
     boolean usable =
         current != null
             && (!current.isDone()
-                || (!current.isCompletedExceptionally() && isGood(current.join())));
+                || (!current.isCompletedExceptionally() && isUsable(current.join())));
     if (current == null || !usable) {
       current = connect();
       connecting = current;
@@ -144,12 +146,12 @@ final class RpcConnection {
   /**
    * Whether the channel can carry new requests. TLS or a different token may have become necessary.
    */
-  private boolean isGood(Channel channel) {
-    Replies replies = channel.pipeline().get(Replies.class);
+  private boolean isUsable(Channel channel) {
+    ReplyHandler replies = channel.pipeline().get(ReplyHandler.class);
     return channel.isActive()
         && replies != null
-        && !replies.isSpent
-        && (!passport.isOfCluster() || channel.pipeline().get(SslHandler.class) != null);
+        && !replies.isAuthRejected
+        && (!credentials.isBoundToCluster() || channel.pipeline().get(SslHandler.class) != null);
   }
 
   /**
@@ -157,16 +159,16 @@ final class RpcConnection {
    * processing responses from other servers.
    */
   private CompletableFuture<Channel> connect() {
-    InetSocketAddress before = reached;
-    if (before != null && passport.isLoaded()) {
+    InetSocketAddress before = lastAddress;
+    if (before != null && credentials.isLoaded()) {
       return connect(before);
     }
     return CompletableFuture.completedFuture(address)
         .thenComposeAsync(
             named -> {
               try {
-                passport.load();
-              } catch (RefusedException e) {
+                credentials.load();
+              } catch (StatusException e) {
                 return CompletableFuture.failedFuture(e);
               }
               return connect(before != null ? before : named.resolve());
@@ -182,10 +184,10 @@ final class RpcConnection {
     if (target.isUnresolved()) {
       return CompletableFuture.failedFuture(new UnknownHostException("unknown host"));
     }
-    return switch (passport.way(address, target.getAddress().isLoopbackAddress())) {
+    return switch (credentials.connectMode(address, target.getAddress().isLoopbackAddress())) {
       case PLAIN -> open(target);
-      case KNOCK -> open(target).thenCompose(channel -> knock(channel, target));
-      case TLS -> open(target).thenCompose(this::enter);
+      case KNOCK -> open(target).thenCompose(channel -> probePlaintext(channel, target));
+      case TLS -> open(target).thenCompose(this::authenticate);
     };
   }
 
@@ -199,13 +201,13 @@ final class RpcConnection {
                   @Override
                   protected void initChannel(Channel channel) {
                     FrameCodec.install(channel);
-                    channel.pipeline().addLast(new Replies());
+                    channel.pipeline().addLast(new ReplyHandler());
                   }
                 })
             .connect(target);
     channel.addListener(
         done -> {
-          reached = done.isSuccess() ? target : null;
+          lastAddress = done.isSuccess() ? target : null;
           if (done.isSuccess()) {
             connected.complete(channel.channel());
           } else {
@@ -216,58 +218,58 @@ final class RpcConnection {
   }
 
   /** Probes the server in plaintext, and reconnects with TLS if it requires authentication. */
-  private CompletableFuture<Channel> knock(Channel channel, InetSocketAddress target) {
-    return first(channel, RpcMethod.HELLO, HelloRequest.getDefaultInstance())
+  private CompletableFuture<Channel> probePlaintext(Channel channel, InetSocketAddress target) {
+    return sendSetupRequest(channel, RpcMethod.HELLO, HelloRequest.getDefaultInstance())
         .thenApply(hello -> channel)
         .exceptionallyCompose(
             failure -> {
               channel.close();
-              return RefusalReply.is(failure, Refusal.NO_TOKEN)
-                  ? open(target).thenCompose(this::enter)
-                  : notEntered(failure);
+              return RpcErrors.hasCode(failure, ErrorCode.NO_TOKEN)
+                  ? open(target).thenCompose(this::authenticate)
+                  : setupFailed(failure);
             });
   }
 
   /** Authenticates the server through TLS, then presents the tokens for its cluster. */
-  private CompletableFuture<Channel> enter(Channel channel) {
+  private CompletableFuture<Channel> authenticate(Channel channel) {
     isAtFirstHandshake = !hasTriedTls;
     hasTriedTls = true;
-    SslHandler tls = FirstByte.handler(ClientTls.ONE.client());
-    CompletableFuture<SSLEngine> shaken = new CompletableFuture<>();
+    SslHandler tls = OptionalTlsHandler.handler(ClientTlsHolder.ONE.client());
+    CompletableFuture<SSLEngine> handshake = new CompletableFuture<>();
     channel.pipeline().addFirst(tls);
     tls.handshakeFuture()
         .addListener(
             done -> {
               if (done.isSuccess()) {
-                shaken.complete(tls.engine());
+                handshake.complete(tls.engine());
               } else {
-                shaken.completeExceptionally(passport.unproved(address));
+                handshake.completeExceptionally(credentials.handshakeFailedError(address));
               }
             });
-    return shaken
-        .thenCompose(engine -> show(channel, engine))
+    return handshake
+        .thenCompose(engine -> presentTokens(channel, engine))
         .whenComplete((entered, failure) -> isAtFirstHandshake = false)
         .exceptionallyCompose(
             failure -> {
               channel.close();
-              if (RefusalReply.isOfToken(failure)) {
-                passport.refused();
+              if (RpcErrors.isAuthFailure(failure)) {
+                credentials.invalidateTokens();
               }
-              return notEntered(failure);
+              return setupFailed(failure);
             });
   }
 
-  private CompletableFuture<Channel> show(Channel channel, SSLEngine shaken) {
+  private CompletableFuture<Channel> presentTokens(Channel channel, SSLEngine handshake) {
     try {
-      ByteString cluster = Tls.peer(shaken);
-      EnterRequest shown = passport.shownTo(address, cluster);
-      if (shown == null) {
+      ByteString cluster = TlsContext.peer(handshake);
+      EnterRequest authRequest = credentials.authRequestFor(address, cluster);
+      if (authRequest == null) {
         return CompletableFuture.completedFuture(channel);
       }
-      return first(channel, RpcMethod.ENTER, shown)
+      return sendSetupRequest(channel, RpcMethod.ENTER, authRequest)
           .thenApply(
               reply -> {
-                passport.entered(cluster);
+                credentials.onAuthenticated(cluster);
                 return channel;
               });
     } catch (IOException | CertificateException e) {
@@ -279,50 +281,53 @@ final class RpcConnection {
    * Reports a timeout during connection setup as UNREACHABLE, because the caller's request was not
    * sent.
    */
-  private CompletableFuture<Channel> notEntered(Throwable failure) {
+  private CompletableFuture<Channel> setupFailed(Throwable failure) {
     return CompletableFuture.failedFuture(
-        RefusalReply.is(failure, Refusal.TIMED_OUT)
-            ? unreachable(RefusalReply.unwrap(failure))
+        RpcErrors.hasCode(failure, ErrorCode.TIMED_OUT)
+            ? unreachable(RpcErrors.unwrap(failure))
             : failure);
   }
 
-  private CompletableFuture<MessageLite> first(
+  private CompletableFuture<MessageLite> sendSetupRequest(
       Channel channel, RpcMethod method, MessageLite request) {
     CompletableFuture<MessageLite> reply = new CompletableFuture<>();
-    int millis = (int) FirstByte.HANDSHAKE_MAX.toMillis();
+    int millis = (int) OptionalTlsHandler.HANDSHAKE_TIMEOUT.toMillis();
     send(
         channel,
-        new Frame(nextId.incrementAndGet(), Frame.Kind.REQUEST, method, millis, request),
+        new RpcFrame(nextId.incrementAndGet(), RpcFrame.Kind.REQUEST, method, millis, request),
         reply,
         false);
     return reply;
   }
 
   /** Lazily holds the client's TLS context, which is slow to create. */
-  private static final class ClientTls {
-    static final Tls ONE = Tls.withoutKey();
+  private static final class ClientTlsHolder {
+    static final TlsContext ONE = TlsContext.withoutKey();
   }
 
   private void send(
-      Channel channel, Frame frame, CompletableFuture<MessageLite> reply, boolean isEntered) {
-    Replies replies = channel.pipeline().get(Replies.class);
+      Channel channel,
+      RpcFrame frame,
+      CompletableFuture<MessageLite> reply,
+      boolean isSetupComplete) {
+    ReplyHandler replies = channel.pipeline().get(ReplyHandler.class);
     if (replies == null) {
       reply.completeExceptionally(unreachable(null));
       return;
     }
-    replies.isEntered = isEntered;
+    replies.isSetupComplete = isSetupComplete;
     Deadline deadline = Deadline.in(Duration.ofMillis(frame.timeoutMillis()));
-    replies.waiting.put(frame.id(), new Waiting(reply, deadline, System.nanoTime()));
+    replies.waiting.put(frame.id(), new PendingRequest(reply, deadline, System.nanoTime()));
     channel.writeAndFlush(frame);
     if (!channel.isActive()) {
       replies.failAll(); // the connection broke before the reply was registered
     }
   }
 
-  private RefusedException unreachable(@Nullable Throwable cause) {
+  private StatusException unreachable(@Nullable Throwable cause) {
     String why = cause == null ? "" : " (" + cause.getMessage() + ")";
-    return new RefusedException(
-        Refusal.UNREACHABLE,
+    return new StatusException(
+        ErrorCode.UNREACHABLE,
         "cannot connect to a metaserver at " + address + why + ": is it running?");
   }
 
@@ -338,21 +343,22 @@ final class RpcConnection {
    *
    * @param sent the send time on the monotonic clock
    */
-  private record Waiting(CompletableFuture<MessageLite> reply, Deadline deadline, long sent) {}
+  private record PendingRequest(
+      CompletableFuture<MessageLite> reply, Deadline deadline, long sent) {}
 
   /** Tracks the in-flight requests of one connection and completes them with their replies. */
-  private final class Replies extends SimpleChannelInboundHandler<Frame> {
-    final ConcurrentHashMap<Long, Waiting> waiting = new ConcurrentHashMap<>();
+  private final class ReplyHandler extends SimpleChannelInboundHandler<RpcFrame> {
+    final ConcurrentHashMap<Long, PendingRequest> waiting = new ConcurrentHashMap<>();
     private @Nullable Future<?> sweep;
 
     /** Whether connection setup is complete, so that the requests come from callers. */
-    volatile boolean isEntered;
+    volatile boolean isSetupComplete;
 
     /** Whether the server has rejected this connection's token, or its lack of one. */
-    volatile boolean isSpent;
+    volatile boolean isAuthRejected;
 
     /** When the last reply arrived. */
-    private long heard = System.nanoTime();
+    private long lastReplyNanos = System.nanoTime();
 
     @Override
     public void channelActive(ChannelHandlerContext context) {
@@ -364,16 +370,16 @@ final class RpcConnection {
     }
 
     @Override
-    protected void channelRead0(ChannelHandlerContext context, Frame frame) {
-      heard = System.nanoTime();
-      Waiting asked = waiting.remove(frame.id());
-      if (asked == null) {
+    protected void channelRead0(ChannelHandlerContext context, RpcFrame frame) {
+      lastReplyNanos = System.nanoTime();
+      PendingRequest pending = waiting.remove(frame.id());
+      if (pending == null) {
         return; // the request has already timed out
       }
       if (frame.body() instanceof RefusalMessage refusal) {
-        asked.reply.completeExceptionally(refused(context, refusal));
+        pending.reply.completeExceptionally(toException(context, refusal));
       } else {
-        asked.reply.complete(frame.body());
+        pending.reply.complete(frame.body());
       }
     }
 
@@ -381,18 +387,18 @@ final class RpcConnection {
      * Converts an error reply. After an authentication failure, the next call reconnects with
      * reloaded tokens.
      */
-    private Exception refused(ChannelHandlerContext context, RefusalMessage message) {
-      Exception refusal = RefusalReply.toException(message);
-      if (!isEntered || !RefusalReply.isOfToken(refusal)) {
+    private Exception toException(ChannelHandlerContext context, RefusalMessage message) {
+      Exception refusal = RpcErrors.toException(message);
+      if (!isSetupComplete || !RpcErrors.isAuthFailure(refusal)) {
         return refusal;
       }
       boolean isPlain = context.pipeline().get(SslHandler.class) == null;
-      boolean hasTokens = passport.hasTokens();
-      passport.refused();
-      isSpent = true;
+      boolean hasTokens = credentials.hasTokens();
+      credentials.invalidateTokens();
+      isAuthRejected = true;
       // if the client has tokens, authentication was enabled after this connection was opened
       if (isPlain) {
-        return hasTokens ? unreachable(refusal) : passport.missing(address);
+        return hasTokens ? unreachable(refusal) : credentials.missingTokenError(address);
       }
       return refusal;
     }
@@ -412,15 +418,15 @@ final class RpcConnection {
 
     private void failOverdue(ChannelHandlerContext context) {
       boolean silent = false;
-      for (Map.Entry<Long, Waiting> each : waiting.entrySet()) {
-        Waiting asked = each.getValue();
-        if (asked.deadline.hasPassed()) {
+      for (Map.Entry<Long, PendingRequest> each : waiting.entrySet()) {
+        PendingRequest pending = each.getValue();
+        if (pending.deadline.hasPassed()) {
           long now = System.nanoTime();
-          silent |= Math.min(now - asked.sent, now - heard) > silentMax.toNanos();
+          silent |= Math.min(now - pending.sent, now - lastReplyNanos) > idleTimeout.toNanos();
           fail(each.getKey(), "request to " + address + " timed out");
         }
       }
-      if (silent || (isEntered && waiting.isEmpty() && !isGood(context.channel()))) {
+      if (silent || (isSetupComplete && waiting.isEmpty() && !isUsable(context.channel()))) {
         context.close();
       }
     }
@@ -436,9 +442,9 @@ final class RpcConnection {
     }
 
     private void fail(Long id, String why) {
-      Waiting asked = waiting.remove(id);
-      if (asked != null) {
-        asked.reply.completeExceptionally(new RefusedException(Refusal.TIMED_OUT, why));
+      PendingRequest pending = waiting.remove(id);
+      if (pending != null) {
+        pending.reply.completeExceptionally(new StatusException(ErrorCode.TIMED_OUT, why));
       }
     }
   }

@@ -10,7 +10,7 @@ public interface RpcHandler {
    * Executes a request. Called on an I/O thread, so it must not block. Thread-safe.
    *
    * @param deadline when the caller times out; work that has not started by then can be skipped
-   * @return the reply, or a future failed with an error code (see {@link RefusalReply}); any other
+   * @return the reply, or a future failed with an error code (see {@link RpcErrors}); any other
    *     failure is reported as an internal error
    */
   CompletableFuture<? extends MessageLite> handle(

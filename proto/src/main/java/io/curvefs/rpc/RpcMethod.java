@@ -56,11 +56,11 @@ public enum RpcMethod {
     return number;
   }
 
-  Parser<? extends MessageLite> requests() {
+  Parser<? extends MessageLite> requestParser() {
     return requests;
   }
 
-  Parser<? extends MessageLite> replies() {
+  Parser<? extends MessageLite> replyParser() {
     return replies;
   }
 

@@ -1,7 +1,7 @@
 package io.curvefs.rpc;
 
 import com.google.protobuf.MessageLite;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelHandlerContext;
@@ -21,7 +21,7 @@ import javax.net.ssl.SSLException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Listens for requests and dispatches them through its {@link Door}. Thread-safe. */
+/** Listens for requests and dispatches them through its {@link ConnectionAcceptor}. Thread-safe. */
 public final class RpcServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(RpcServer.class);
   private static final int BACKLOG = 1024;
@@ -41,7 +41,8 @@ public final class RpcServer implements AutoCloseable {
    *
    * @throws IOException if the address cannot be bound; the message names it
    */
-  public static RpcServer start(HostPort address, int threads, Door door) throws IOException {
+  public static RpcServer start(
+      HostPort address, int threads, ConnectionAcceptor connectionAcceptor) throws IOException {
     NioEventLoopGroup acceptor =
         new NioEventLoopGroup(1, new DefaultThreadFactory("rpc-accept", true));
     NioEventLoopGroup workers =
@@ -58,17 +59,20 @@ public final class RpcServer implements AutoCloseable {
                   @Override
                   protected void initChannel(Channel channel) {
                     InetAddress from = ((InetSocketAddress) channel.remoteAddress()).getAddress();
-                    Requests requests = new Requests(door.visit(from, false));
+                    RequestDispatcher requests =
+                        new RequestDispatcher(connectionAcceptor.accept(from, false));
                     channel
                         .pipeline()
                         .addLast(
-                            new FirstByte(
-                                door::tls, hasTls -> requests.visit = door.visit(from, hasTls)));
-                    FrameCodec.install(channel, method -> requests.visit.require(method));
+                            new OptionalTlsHandler(
+                                connectionAcceptor::tls,
+                                hasTls ->
+                                    requests.handler = connectionAcceptor.accept(from, hasTls)));
+                    FrameCodec.install(channel, method -> requests.handler.authorize(method));
                     channel.pipeline().addLast(requests);
                   }
                 });
-    KeepAlive.TIMES.forEach(bootstrap::childOption);
+    TcpKeepAliveOptions.OPTIONS.forEach(bootstrap::childOption);
     try {
       Channel listening = bootstrap.bind(address.resolve()).sync().channel();
       return new RpcServer(acceptor, workers, listening);
@@ -96,47 +100,47 @@ public final class RpcServer implements AutoCloseable {
   }
 
   /** Dispatches the requests of one connection. */
-  private static final class Requests extends SimpleChannelInboundHandler<Frame> {
-    private Door.Visit visit;
+  private static final class RequestDispatcher extends SimpleChannelInboundHandler<RpcFrame> {
+    private ConnectionAcceptor.ConnectionHandler handler;
 
-    Requests(Door.Visit visit) {
-      this.visit = visit;
+    RequestDispatcher(ConnectionAcceptor.ConnectionHandler handler) {
+      this.handler = handler;
     }
 
     @Override
-    protected void channelRead0(ChannelHandlerContext context, Frame request) {
-      if (request.kind() == Frame.Kind.REFUSAL) { // rejected by authorization during decoding
+    protected void channelRead0(ChannelHandlerContext context, RpcFrame request) {
+      if (request.kind() == RpcFrame.Kind.REFUSAL) { // rejected by authorization during decoding
         context.writeAndFlush(request);
         return;
       }
       Deadline deadline = Deadline.in(Duration.ofMillis(request.timeoutMillis()));
       CompletableFuture<? extends MessageLite> handled;
       try {
-        handled = visit.handle(request.method(), request.body(), deadline);
+        handled = handler.handle(request.method(), request.body(), deadline);
       } catch (RuntimeException e) { // keep the connection open: it carries other requests too
         handled = CompletableFuture.failedFuture(e);
       }
-      handled.whenComplete((reply, failure) -> answer(context, request, reply, failure));
+      handled.whenComplete((reply, failure) -> sendReply(context, request, reply, failure));
     }
 
-    private static void answer(
-        ChannelHandlerContext context, Frame request, MessageLite reply, Throwable failure) {
+    private static void sendReply(
+        ChannelHandlerContext context, RpcFrame request, MessageLite reply, Throwable failure) {
       if (failure == null) {
         context.writeAndFlush(
-            new Frame(request.id(), Frame.Kind.REPLY, request.method(), 0, reply));
+            new RpcFrame(request.id(), RpcFrame.Kind.REPLY, request.method(), 0, reply));
         return;
       }
-      Throwable cause = RefusalReply.unwrap(failure);
-      if (!(cause instanceof RefusedException) && !(cause instanceof NotLeaderException)) {
+      Throwable cause = RpcErrors.unwrap(failure);
+      if (!(cause instanceof StatusException) && !(cause instanceof NotLeaderException)) {
         log.error("{} failed", request.method(), cause);
       }
       context.writeAndFlush(
-          new Frame(
+          new RpcFrame(
               request.id(),
-              Frame.Kind.REFUSAL,
+              RpcFrame.Kind.REFUSAL,
               request.method(),
               0,
-              RefusalReply.toMessage(cause)));
+              RpcErrors.toMessage(cause)));
     }
 
     @Override

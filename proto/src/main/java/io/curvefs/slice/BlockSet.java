@@ -12,17 +12,17 @@ import java.util.TreeMap;
  */
 public final class BlockSet {
   /** Blocks of a slice that is as long as a chunk. */
-  private static final int BLOCKS_MAX = Layout.CHUNK_BYTES / Layout.BLOCK_BYTES;
+  private static final int BLOCKS_MAX = ChunkLayout.CHUNK_BYTES / ChunkLayout.BLOCK_BYTES;
 
   /** Sorted by slice id, so that equal sets always serialize identically. */
-  private final TreeMap<Long, Blocks> slices = new TreeMap<>();
+  private final TreeMap<Long, SliceBlockMask> slices = new TreeMap<>();
 
   /**
    * A subset of one slice's blocks.
    *
    * @param length the slice's length in bytes, which determines the key of its last block
    */
-  private record Blocks(int length, int mask) {}
+  private record SliceBlockMask(int length, int mask) {}
 
   public static BlockSet of(Iterable<Extent> extents) {
     BlockSet set = new BlockSet();
@@ -33,8 +33,8 @@ public final class BlockSet {
   /** Adds the blocks that the extent references. A hole references none. */
   public void add(Extent extent) {
     if (extent.getSlice() != 0) {
-      int first = extent.getSliceOffset() / Layout.BLOCK_BYTES;
-      int last = (extent.getSliceOffset() + extent.getLength() - 1) / Layout.BLOCK_BYTES;
+      int first = extent.getSliceOffset() / ChunkLayout.BLOCK_BYTES;
+      int last = (extent.getSliceOffset() + extent.getLength() - 1) / ChunkLayout.BLOCK_BYTES;
       add(extent.getSlice(), extent.getSliceLength(), (2 << last) - (1 << first));
     }
   }
@@ -47,8 +47,8 @@ public final class BlockSet {
   private void add(long slice, int length, int mask) {
     slices.merge(
         slice,
-        new Blocks(length, mask),
-        (a, b) -> new Blocks(Math.max(a.length, b.length), a.mask | b.mask));
+        new SliceBlockMask(length, mask),
+        (a, b) -> new SliceBlockMask(Math.max(a.length, b.length), a.mask | b.mask));
   }
 
   public void addAll(BlockSet more) {
@@ -62,7 +62,7 @@ public final class BlockSet {
                 slice,
                 (id, mine) -> {
                   int left = mine.mask & ~blocks.mask;
-                  return left == 0 ? null : new Blocks(mine.length, left);
+                  return left == 0 ? null : new SliceBlockMask(mine.length, left);
                 }));
   }
 
@@ -99,7 +99,7 @@ public final class BlockSet {
         (slice, blocks) -> {
           for (int block = 0; block < BLOCKS_MAX; block++) {
             if ((blocks.mask & 1 << block) != 0) {
-              consumer.accept(slice, block, Layout.blockLength(blocks.length, block));
+              consumer.accept(slice, block, ChunkLayout.blockLength(blocks.length, block));
             }
           }
         });

@@ -63,16 +63,16 @@ class FaultPointTest {
   @Test
   void a_process_can_be_told_by_a_file_and_says_where_it_has_died(@TempDir Path directory)
       throws IOException, InterruptedException {
-    DeathWish wish = new DeathWish(directory.resolve("wish"));
+    CrashPointFile wish = new CrashPointFile(directory.resolve("wish"));
     assertThat(exitOfPassing(wish.file().toString(), 1)).isZero();
 
-    wish.begin(List.of(FaultPoint.DEVICES_FLUSHED));
+    wish.arm(List.of(FaultPoint.DEVICES_FLUSHED));
     assertThat(exitOfPassing(wish.file().toString(), 1)).isZero();
-    assertThat(wish.end()).isEmpty();
+    assertThat(wish.disarm()).isEmpty();
 
-    wish.begin(List.of(FaultPoint.DEVICES_FLUSHED, FaultPoint.BLOCKS_RESERVED));
+    wish.arm(List.of(FaultPoint.DEVICES_FLUSHED, FaultPoint.BLOCKS_RESERVED));
     assertThat(exitOfPassing(wish.file().toString(), 1)).isEqualTo(FaultPoint.EXIT_STATUS);
-    assertThat(wish.end()).contains(FaultPoint.BLOCKS_RESERVED);
+    assertThat(wish.disarm()).contains(FaultPoint.BLOCKS_RESERVED);
     assertThat(exitOfPassing(wish.file().toString(), 1)).isZero();
     assertThat(directory).isEmptyDirectory();
   }

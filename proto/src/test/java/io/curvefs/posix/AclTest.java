@@ -9,17 +9,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import java.util.Arrays;
 import java.util.HexFormat;
 import org.junit.jupiter.api.Test;
 
 class AclTest {
-  private static void assertRefused(ByteString bytes, Refusal expected) {
+  private static void assertRefused(ByteString bytes, ErrorCode expected) {
     assertThatThrownBy(() -> Acl.checked(bytes))
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(expected));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(expected));
   }
 
   @Test
@@ -30,7 +30,7 @@ class AclTest {
     Acl acl = Acl.checked(ByteString.copyFrom(HexFormat.of().parseHex(hex.replace(" ", ""))));
 
     assertThat(acl.permissions()).isEqualTo(0650);
-    assertThat(acl.isPlain()).isFalse();
+    assertThat(acl.isMinimal()).isFalse();
   }
 
   @Test
@@ -45,25 +45,25 @@ class AclTest {
 
   @Test
   void a_mask_alone_is_more_than_a_mode_can_say() {
-    assertThat(Acls.plain(0640).isPlain()).isTrue();
-    assertThat(Acls.of(OWNER, 6, GROUP, 4, MASK, 4, OTHERS, 0).isPlain()).isFalse();
+    assertThat(Acls.plain(0640).isMinimal()).isTrue();
+    assertThat(Acls.of(OWNER, 6, GROUP, 4, MASK, 4, OTHERS, 0).isMinimal()).isFalse();
   }
 
   @Test
   void what_is_cut_short_lacks_an_entry_or_has_another_version_is_refused() {
     ByteString whole = Acls.withUser(0640, 4).bytes();
     for (int length = 0; length < whole.size(); length++) {
-      assertRefused(whole.substring(0, length), Refusal.EINVAL);
+      assertRefused(whole.substring(0, length), ErrorCode.EINVAL);
     }
-    assertRefused(Acls.of(GROUP, 4, MASK, 4, OTHERS, 0).bytes(), Refusal.EINVAL);
-    assertRefused(Acls.of(OWNER, 4, MASK, 4, OTHERS, 0).bytes(), Refusal.EINVAL);
-    assertRefused(ByteString.copyFrom(new byte[] {1}).concat(whole.substring(1)), Refusal.EINVAL);
+    assertRefused(Acls.of(GROUP, 4, MASK, 4, OTHERS, 0).bytes(), ErrorCode.EINVAL);
+    assertRefused(Acls.of(OWNER, 4, MASK, 4, OTHERS, 0).bytes(), ErrorCode.EINVAL);
+    assertRefused(ByteString.copyFrom(new byte[] {1}).concat(whole.substring(1)), ErrorCode.EINVAL);
   }
 
   @Test
   void a_list_is_at_most_as_long_as_on_ext4() throws Exception {
     assertThat(Acl.checked(withEntries(Acl.ENTRIES_MAX)).permissions()).isEqualTo(0640);
-    assertRefused(withEntries(Acl.ENTRIES_MAX + 1), Refusal.ENOSPC);
+    assertRefused(withEntries(Acl.ENTRIES_MAX + 1), ErrorCode.ENOSPC);
   }
 
   private static ByteString withEntries(int count) {

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.ReadReply;
@@ -43,8 +43,8 @@ class RpcTest {
         RpcServer.start(
             new HostPort("127.0.0.1", 0),
             1,
-            Door.openTo((m, r, d) -> handler.get().handle(m, r, d)));
-    client = new RpcClient(1, Passport.none());
+            ConnectionAcceptor.unauthenticated((m, r, d) -> handler.get().handle(m, r, d)));
+    client = new RpcClient(1, ClientCredentials.none());
     address = new HostPort("127.0.0.1", server.port());
   }
 
@@ -67,12 +67,12 @@ class RpcTest {
     return (method, request, deadline) -> CompletableFuture.failedFuture(failure);
   }
 
-  private static Refusal refusalOf(CompletableFuture<?> call) {
+  private static ErrorCode refusalOf(CompletableFuture<?> call) {
     try {
       call.join();
       throw new AssertionError("was answered");
     } catch (CompletionException e) {
-      return ((RefusedException) e.getCause()).refusal();
+      return ((StatusException) e.getCause()).errorCode();
     }
   }
 
@@ -109,11 +109,11 @@ class RpcTest {
     try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
       address = new HostPort("127.0.0.1", silent.getLocalPort());
       client.close();
-      client = new RpcClient(1, Passport.none(), Duration.ofMillis(100));
+      client = new RpcClient(1, ClientCredentials.none(), Duration.ofMillis(100));
       for (int connections = 0; connections < 2; connections++) {
         CompletableFuture<HelloReply> call = hello(Duration.ofMillis(300));
         try (Socket accepted = silent.accept()) {
-          assertThat(refusalOf(call)).isEqualTo(Refusal.TIMED_OUT);
+          assertThat(refusalOf(call)).isEqualTo(ErrorCode.TIMED_OUT);
           accepted.setSoTimeout(60_000);
           assertThat(accepted.getInputStream().readAllBytes()).as("ends").isNotEmpty();
         }
@@ -123,10 +123,10 @@ class RpcTest {
 
   @Test
   void a_refusal_arrives_with_its_reason_and_detail() {
-    handler.set(failing(new RefusedException(Refusal.ENOTEMPTY, "not empty: x")));
+    handler.set(failing(new StatusException(ErrorCode.ENOTEMPTY, "not empty: x")));
 
     assertThatThrownBy(() -> hello(LONG).join())
-        .hasCauseInstanceOf(RefusedException.class)
+        .hasCauseInstanceOf(StatusException.class)
         .hasMessageContaining("not empty: x");
   }
 
@@ -146,26 +146,26 @@ class RpcTest {
     handler.set(failing(new IllegalStateException("secret")));
 
     assertThatThrownBy(() -> hello(LONG).join()).hasMessageNotContaining("secret");
-    assertThat(refusalOf(hello(LONG))).isEqualTo(Refusal.INTERNAL);
+    assertThat(refusalOf(hello(LONG))).isEqualTo(ErrorCode.INTERNAL);
     handler.set(
         (method, request, deadline) -> {
           throw new IllegalStateException("secret");
         });
-    assertThat(refusalOf(hello(LONG))).as("the connection goes on").isEqualTo(Refusal.INTERNAL);
+    assertThat(refusalOf(hello(LONG))).as("the connection goes on").isEqualTo(ErrorCode.INTERNAL);
   }
 
   @Test
   void a_server_that_does_not_answer_is_waited_for_no_longer_than_asked() {
     handler.set((method, request, deadline) -> new CompletableFuture<>());
 
-    assertThat(refusalOf(hello(Duration.ofMillis(200)))).isEqualTo(Refusal.TIMED_OUT);
+    assertThat(refusalOf(hello(Duration.ofMillis(200)))).isEqualTo(ErrorCode.TIMED_OUT);
   }
 
   @Test
   void nobody_listening_is_told_at_once() throws IOException {
     address = new HostPort("127.0.0.1", FreePorts.one());
 
-    assertThat(refusalOf(hello(LONG))).isEqualTo(Refusal.UNREACHABLE);
+    assertThat(refusalOf(hello(LONG))).isEqualTo(ErrorCode.UNREACHABLE);
   }
 
   @Test
@@ -181,10 +181,14 @@ class RpcTest {
     arrived.join();
 
     server.close();
-    assertThat(refusalOf(inFlight)).isEqualTo(Refusal.TIMED_OUT);
+    assertThat(refusalOf(inFlight)).isEqualTo(ErrorCode.TIMED_OUT);
 
     handler.set(answering(HelloReply.getDefaultInstance()));
-    server = RpcServer.start(address, 1, Door.openTo((m, r, d) -> handler.get().handle(m, r, d)));
+    server =
+        RpcServer.start(
+            address,
+            1,
+            ConnectionAcceptor.unauthenticated((m, r, d) -> handler.get().handle(m, r, d)));
     assertThat(hello(LONG).join()).isNotNull();
   }
 

@@ -27,13 +27,13 @@ public record JournalClaim(String fsUuid, String journal, int session, int bytes
   /**
    * Creates the claim for a session.
    *
-   * @param place the journal's host and directory
+   * @param location the journal's host and directory
    */
-  static JournalClaim of(String fsUuid, byte[] place, int session) {
+  static JournalClaim of(String fsUuid, byte[] location, int session) {
     try {
-      byte[] hash = MessageDigest.getInstance("SHA-256").digest(place);
+      byte[] hash = MessageDigest.getInstance("SHA-256").digest(location);
       return new JournalClaim(
-          fsUuid, HexFormat.of().formatHex(hash, 0, ID_BYTES), session, place.length);
+          fsUuid, HexFormat.of().formatHex(hash, 0, ID_BYTES), session, location.length);
     } catch (NoSuchAlgorithmException e) {
       throw new IllegalStateException("every Java has SHA-256", e);
     }
@@ -46,8 +46,8 @@ public record JournalClaim(String fsUuid, String journal, int session, int bytes
     List<JournalClaim> claims = new ArrayList<>();
     String after = null;
     do {
-      ListPage page = store.list(prefix, after, PAGE);
-      for (ListPage.Item item : page.objects()) {
+      ObjectListPage page = store.list(prefix, after, PAGE);
+      for (ObjectListPage.ListedObject item : page.objects()) {
         Matcher name = NAME.matcher(item.key().substring(prefix.length()));
         if (name.matches() && Long.parseLong(name.group(2)) <= Integer.MAX_VALUE) {
           claims.add(
@@ -71,7 +71,7 @@ public record JournalClaim(String fsUuid, String journal, int session, int bytes
    * Reads the journal's host and directory from the claim; empty if the claim does not contain
    * them.
    */
-  public String place(ObjectStore store) throws ObjectStoreException {
+  public String readLocation(ObjectStore store) throws ObjectStoreException {
     if (bytes < 1 || bytes > BYTES_MAX) {
       return "";
     }

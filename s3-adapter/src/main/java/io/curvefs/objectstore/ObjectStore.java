@@ -50,10 +50,10 @@ public interface ObjectStore extends AutoCloseable {
       Thread.currentThread().interrupt();
       throw ObjectStoreException.interrupted("writing '" + key + "'", e);
     } catch (ExecutionException e) {
-      if (e.getCause() instanceof ObjectStoreException refusal) {
+      if (e.getCause() instanceof ObjectStoreException failure) {
         // A new exception, to capture this thread's stack trace.
         throw new ObjectStoreException(
-            refusal.kind(), String.valueOf(refusal.getMessage()), refusal);
+            failure.kind(), String.valueOf(failure.getMessage()), failure);
       }
       throw new IllegalStateException("writing '" + key + "' failed unexpectedly", e.getCause());
     }
@@ -90,7 +90,8 @@ public interface ObjectStore extends AutoCloseable {
    * @param startAfter the last key of the previous page, or null for the first page
    * @param limit the maximum number of objects, 1 to 1000
    */
-  ListPage list(String prefix, @Nullable String startAfter, int limit) throws ObjectStoreException;
+  ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+      throws ObjectStoreException;
 
   /** Returns this store's request counters. */
   ObjectStoreMetrics metrics();

@@ -27,9 +27,9 @@ public final class ObjectStoreMetrics {
    * The numbers of started and finished attempts of one verb, and the total duration of the
    * finished ones.
    */
-  private record Attempts(LongAdder begun, LongAdder ended, LongAdder nanos) {}
+  private record AttemptCounters(LongAdder begun, LongAdder ended, LongAdder nanos) {}
 
-  private final Map<Verb, Attempts> attempts = new EnumMap<>(Verb.class);
+  private final Map<Verb, AttemptCounters> attempts = new EnumMap<>(Verb.class);
   private final LongAdder retries = new LongAdder();
   private final LongAdder reissuedGets = new LongAdder();
   private final LongAdder errors = new LongAdder();
@@ -38,11 +38,11 @@ public final class ObjectStoreMetrics {
   private final LongAdder outages = new LongAdder();
 
   /** The {@link System#nanoTime} at which the current outage began; null if there is none. */
-  private volatile @Nullable Long awaySince;
+  private volatile @Nullable Long outageStartNanos;
 
   public ObjectStoreMetrics() {
     for (Verb verb : Verb.values()) {
-      attempts.put(verb, new Attempts(new LongAdder(), new LongAdder(), new LongAdder()));
+      attempts.put(verb, new AttemptCounters(new LongAdder(), new LongAdder(), new LongAdder()));
     }
   }
 
@@ -60,7 +60,7 @@ public final class ObjectStoreMetrics {
     of(verb).nanos.add(nanos);
   }
 
-  private Attempts of(Verb verb) {
+  private AttemptCounters of(Verb verb) {
     return Objects.requireNonNull(attempts.get(verb));
   }
 
@@ -83,7 +83,7 @@ public final class ObjectStoreMetrics {
    * Counts a GET that is reissued because it took far longer than comparable GETs. This is not a
    * retry.
    */
-  public void getReissued() {
+  public void countReissuedGet() {
     reissuedGets.increment();
   }
 
@@ -102,13 +102,13 @@ public final class ObjectStoreMetrics {
    * @param sinceNanos the start of the outage, from {@link System#nanoTime}
    */
   public void outageBegan(long sinceNanos) {
-    awaySince = sinceNanos;
+    outageStartNanos = sinceNanos;
     outages.increment();
   }
 
   /** Records that the store is responding again. */
   public void outageEnded() {
-    awaySince = null;
+    outageStartNanos = null;
   }
 
   /** Returns the number of outages so far. */
@@ -118,7 +118,7 @@ public final class ObjectStoreMetrics {
 
   /** Returns the duration of the current outage; 0 if there is none. */
   public double outageSeconds() {
-    Long since = awaySince;
+    Long since = outageStartNanos;
     return since == null ? 0 : (System.nanoTime() - since) / 1e9;
   }
 

@@ -39,7 +39,7 @@ public record S3Location(
     if (!endpoint.isEmpty()) {
       requireServiceUrl(endpoint);
     }
-    String obstacle = virtualHost ? hostObstacle(bucket, endpoint) : "";
+    String obstacle = virtualHost ? virtualHostProblem(bucket, endpoint) : "";
     if (!obstacle.isEmpty()) {
       throw new IllegalArgumentException(
           "virtual-hosted addressing is not possible: "
@@ -59,11 +59,11 @@ public record S3Location(
   }
 
   /** Returns the reason why virtual-hosted addressing is impossible; empty if it is possible. */
-  public String hostObstacle() {
-    return hostObstacle(bucket, endpoint);
+  public String virtualHostProblem() {
+    return virtualHostProblem(bucket, endpoint);
   }
 
-  private static String hostObstacle(String bucket, String endpoint) {
+  private static String virtualHostProblem(String bucket, String endpoint) {
     if (!HOST_LABEL.matcher(bucket).matches()) {
       return "'" + bucket + "' has characters other than lower-case letters, digits and dashes";
     }

@@ -91,7 +91,7 @@ class S3LocationTest {
   void what_cannot_stand_in_a_host_name_is_named(String bucket, String endpoint, String named) {
     S3Location location =
         new S3Location(bucket, endpoint, "us-east-1", S3Credentials.defaultChain());
-    assertThat(location.hostObstacle()).contains(named);
+    assertThat(location.virtualHostProblem()).contains(named);
     assertThatThrownBy(() -> location.withVirtualHost(true))
         .hasMessageContainingAll(named, "--addressing-style path");
   }

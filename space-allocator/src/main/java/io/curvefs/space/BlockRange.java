@@ -99,7 +99,7 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
    * @param blocks a power of two: {@link VolumeLayout#GROUP_BLOCKS}, or the number of blocks in a
    *     stored bitmap segment
    */
-  public List<BlockRange> cutAtEvery(int blocks) {
+  public List<BlockRange> splitAtMultiplesOf(int blocks) {
     if (Integer.bitCount(blocks) != 1 || blocks < 0) {
       throw new IllegalArgumentException("not a power of two: " + blocks);
     }
@@ -116,8 +116,8 @@ public record BlockRange(long address, int count) implements Comparable<BlockRan
   /** Orders by volume, then by block number. */
   @Override
   public int compareTo(BlockRange other) {
-    int byPlace = Long.compare(address, other.address);
-    return byPlace != 0 ? byPlace : Integer.compare(count, other.count);
+    int byAddress = Long.compare(address, other.address);
+    return byAddress != 0 ? byAddress : Integer.compare(count, other.count);
   }
 
   @Override

@@ -12,7 +12,7 @@ public final class VolumeUri {
   private VolumeUri() {}
 
   /** Returns the URI without its password, safe to display. */
-  public static String shown(String uri) {
+  public static String redacted(String uri) {
     Pattern password = uri.startsWith("iscsi:") ? ISCSI_PASSWORD : PASSWORD;
     return password.matcher(uri).replaceFirst("$1@");
   }

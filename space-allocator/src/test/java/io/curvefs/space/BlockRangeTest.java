@@ -47,16 +47,17 @@ class BlockRangeTest {
   void a_range_is_cut_at_the_borders_of_groups() {
     BlockRange range = BlockRange.of(VOLUME, 32766, 2 + 32768 + 3);
 
-    assertThat(range.cutAtEvery(VolumeLayout.GROUP_BLOCKS))
+    assertThat(range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS))
         .containsExactly(
             BlockRange.of(VOLUME, 32766, 2),
             BlockRange.of(VOLUME, 32768, 32768),
             BlockRange.of(VOLUME, 65536, 3));
-    assertThat(range.part(2, 32768).cutAtEvery(VolumeLayout.GROUP_BLOCKS))
+    assertThat(range.part(2, 32768).splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS))
         .containsExactly(range.part(2, 32768));
-    assertThat(range.cutAtEvery(4096)).hasSize(10);
-    assertThatIllegalArgumentException().isThrownBy(() -> range.cutAtEvery(3));
-    assertThatIllegalArgumentException().isThrownBy(() -> range.cutAtEvery(Integer.MIN_VALUE));
+    assertThat(range.splitAtMultiplesOf(4096)).hasSize(10);
+    assertThatIllegalArgumentException().isThrownBy(() -> range.splitAtMultiplesOf(3));
+    assertThatIllegalArgumentException()
+        .isThrownBy(() -> range.splitAtMultiplesOf(Integer.MIN_VALUE));
   }
 
   @Test

@@ -7,10 +7,10 @@ import org.junit.jupiter.api.Test;
 class VolumeUriTest {
   @Test
   void no_part_of_a_password_is_shown() {
-    assertThat(VolumeUri.shown("iscsi://user%a/b@c@host/target/0"))
+    assertThat(VolumeUri.redacted("iscsi://user%a/b@c@host/target/0"))
         .isEqualTo("iscsi://user@host/target/0");
-    assertThat(VolumeUri.shown("iscsi://host/iqn.2024-01.org:a%b/0"))
+    assertThat(VolumeUri.redacted("iscsi://host/iqn.2024-01.org:a%b/0"))
         .isEqualTo("iscsi://host/iqn.2024-01.org:a%b/0");
-    assertThat(VolumeUri.shown("nbd://host/a@b")).isEqualTo("nbd://host/a@b");
+    assertThat(VolumeUri.redacted("nbd://host/a@b")).isEqualTo("nbd://host/a@b");
   }
 }

@@ -1,8 +1,8 @@
 package io.curvefs.client.epochs;
 
-import io.curvefs.client.installation.Commands;
-import io.curvefs.client.installation.Installation;
-import io.curvefs.client.installation.Ports;
+import io.curvefs.client.installation.LocalClusterCommands;
+import io.curvefs.client.installation.LocalInstallation;
+import io.curvefs.client.installation.LoopbackPorts;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import java.io.IOException;
@@ -34,16 +34,17 @@ final class EpochsCluster {
   private static final int MEMCACHED_PORT_PREFERRED = 21_211;
 
   /** Factor by which memcached's memory limit exceeds the stored data, to allow for overhead. */
-  private static final double MEMCACHED_SPARE = 1.5;
+  private static final double MEMCACHED_OVERHEAD_FACTOR = 1.5;
 
   private static final int MEMCACHED_MIB_MIN = 128;
 
-  private final Installation installation;
-  private final int s3Port = Ports.free(S3_PORT_PREFERRED, 1);
-  private final int metaPort = Ports.free(META_PORT_PREFERRED, Commands.METASERVER_PORTS);
+  private final LocalInstallation installation;
+  private final int s3Port = LoopbackPorts.findFree(S3_PORT_PREFERRED, 1);
+  private final int metaPort =
+      LoopbackPorts.findFree(META_PORT_PREFERRED, LocalClusterCommands.METASERVER_PORTS);
   private final List<Integer> memcachedPorts = new ArrayList<>();
 
-  EpochsCluster(Installation installation) throws IOException {
+  EpochsCluster(LocalInstallation installation) throws IOException {
     this.installation = installation;
   }
 
@@ -53,41 +54,48 @@ final class EpochsCluster {
    * @param bytes amount of data that memcached must hold
    */
   void start(EpochsOptions options, long bytes) throws IOException {
-    List<String> s3 = Commands.s3(installation.path("s3"), BUCKET, s3Port);
+    List<String> s3 = LocalClusterCommands.s3(installation.path("s3"), BUCKET, s3Port);
     List<String> slow =
-        Commands.line(
+        LocalClusterCommands.line(
             "--latency-millis", options.latencyMillis(), "--bandwidth", options.s3BytesPerSecond());
-    installation.children().serve("s3", s3Port, installation.curvefs(s3, slow));
-    List<String> metaserver = Commands.metaserver(1, metaPort, installation.path("metaserver"));
-    installation.children().serve("metaserver", metaPort, installation.curvefs(metaserver));
+    installation.children().startServer("s3", s3Port, installation.curvefs(s3, slow));
+    List<String> metaserver =
+        LocalClusterCommands.metaserver(1, metaPort, installation.path("metaserver"));
+    installation.children().startServer("metaserver", metaPort, installation.curvefs(metaserver));
     administer(
-        "fs", "create", FILE_SYSTEM, Commands.bucket(BUCKET, s3Port), Commands.keys(KEY, KEY));
+        "fs",
+        "create",
+        FILE_SYSTEM,
+        LocalClusterCommands.bucket(BUCKET, s3Port),
+        LocalClusterCommands.keys(KEY, KEY));
     startMemcached(bytes);
-    administer("cachecluster", "add", CLUSTER, Commands.addresses(memcachedPorts));
+    administer("cachecluster", "add", CLUSTER, LocalClusterCommands.addresses(memcachedPorts));
     administer("cachecluster", "bind", CLUSTER, "--fs", FILE_SYSTEM);
   }
 
   private void startMemcached(long bytes) throws IOException {
     long mib =
-        Math.max(MEMCACHED_MIB_MIN, (long) (bytes * MEMCACHED_SPARE / MEMCACHED_SERVERS) >> 20);
+        Math.max(
+            MEMCACHED_MIB_MIN,
+            (long) (bytes * MEMCACHED_OVERHEAD_FACTOR / MEMCACHED_SERVERS) >> 20);
     for (int i = 0; i < MEMCACHED_SERVERS; i++) {
-      int port = Ports.free(MEMCACHED_PORT_PREFERRED + i, 1);
+      int port = LoopbackPorts.findFree(MEMCACHED_PORT_PREFERRED + i, 1);
       List<String> command =
-          Commands.line(
+          LocalClusterCommands.line(
               "memcached", "-u", "nobody", "-l", "127.0.0.1", "-U", 0, "-p", port, "-m", mib);
-      installation.children().serve("memcached-" + i, port, command);
+      installation.children().startServer("memcached-" + i, port, command);
       memcachedPorts.add(port);
     }
   }
 
   private void administer(Object... words) throws IOException {
-    installation.run(installation.curvefs(words), "--meta", Commands.address(metaPort));
+    installation.run(installation.curvefs(words), "--meta", LocalClusterCommands.address(metaPort));
   }
 
   /** Returns the bucket's location for an S3 client. */
   S3Location bucket() {
     return new S3Location(
-        BUCKET, Commands.endpoint(s3Port), "us-east-1", S3Credentials.of(KEY, KEY));
+        BUCKET, LocalClusterCommands.endpoint(s3Port), "us-east-1", S3Credentials.of(KEY, KEY));
   }
 
   /** Returns the directory in which the store keeps the bucket's objects, as files named by key. */
@@ -100,13 +108,14 @@ final class EpochsCluster {
    *
    * @param more additional comma-separated mount options; may be empty
    */
-  Host mount(String name, String more) throws IOException {
+  SimulatedHost mount(String name, String more) throws IOException {
     Path root = installation.mountPoint(name);
     Path cache = Files.createDirectories(installation.path("cache-" + name));
     String options = "cache_dir=" + cache + (more.isEmpty() ? "" : "," + more);
     installation.run(
-        installation.mounting(Commands.address(metaPort) + "/" + FILE_SYSTEM, root, options));
-    return new Host(installation, root, cache);
+        installation.mountCommand(
+            LocalClusterCommands.address(metaPort) + "/" + FILE_SYSTEM, root, options));
+    return new SimulatedHost(installation, root, cache);
   }
 
   /** Removes all items from the memcached servers. */

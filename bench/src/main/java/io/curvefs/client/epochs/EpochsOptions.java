@@ -1,7 +1,7 @@
 package io.curvefs.client.epochs;
 
 import io.curvefs.client.bench.OptionRange;
-import io.curvefs.client.quickstart.TrainingSet;
+import io.curvefs.client.quickstart.TrainingDataset;
 
 /**
  * Parameters of the epochs benchmark.
@@ -16,7 +16,7 @@ import io.curvefs.client.quickstart.TrainingSet;
  * @param seed random seed for file contents and read orders
  */
 public record EpochsOptions(
-    TrainingSet.Shape shape,
+    TrainingDataset.DatasetShape shape,
     int readers,
     int warmupThreads,
     int rounds,
@@ -32,19 +32,19 @@ public record EpochsOptions(
    * The JIT warmup dataset, read before measuring, has the number of small files divided by this
    * value.
    */
-  private static final int PRACTICE_PART = 4;
+  private static final int JIT_WARMUP_DIVISOR = 4;
 
-  private static final int PRACTICE_SAMPLES_MAX = 2_000;
-  private static final int PRACTICE_SHARD_BYTES = 16 << 20;
+  private static final int JIT_WARMUP_SAMPLES_MAX = 2_000;
+  private static final int JIT_WARMUP_SHARD_BYTES = 16 << 20;
 
   /**
    * Maximum number of JIT warmup rounds. Results are unreliable while the JIT compilers use a tenth
    * of the CPU.
    */
-  private static final int PRACTICE_ROUNDS_MAX = 6;
+  private static final int JIT_WARMUP_ROUNDS_MAX = 6;
 
   /** Scales the JIT warmup with the dataset: a tiny dataset tests only correctness, not speed. */
-  private static final int SAMPLES_PER_PRACTICE_ROUND = 500;
+  private static final int SAMPLES_PER_JIT_WARMUP_ROUND = 500;
 
   public EpochsOptions {
     OptionRange.require("--readers", readers, 1, THREADS_MAX);
@@ -54,17 +54,19 @@ public record EpochsOptions(
   }
 
   /** Returns the shape of the smaller dataset used for JIT warmup. */
-  TrainingSet.Shape practice() {
-    int samples = Math.max(1, Math.min(PRACTICE_SAMPLES_MAX, shape.samples() / PRACTICE_PART));
-    return new TrainingSet.Shape(
+  TrainingDataset.DatasetShape jitWarmupShape() {
+    int samples =
+        Math.max(1, Math.min(JIT_WARMUP_SAMPLES_MAX, shape.samples() / JIT_WARMUP_DIVISOR));
+    return new TrainingDataset.DatasetShape(
         samples,
         1,
         Math.min(1, shape.shards()),
-        Math.min(PRACTICE_SHARD_BYTES, shape.shardBytes()));
+        Math.min(JIT_WARMUP_SHARD_BYTES, shape.shardBytes()));
   }
 
   /** Returns how many times each host reads the JIT warmup dataset. */
-  int practiceRounds() {
-    return Math.max(1, Math.min(PRACTICE_ROUNDS_MAX, shape.samples() / SAMPLES_PER_PRACTICE_ROUND));
+  int jitWarmupRounds() {
+    return Math.max(
+        1, Math.min(JIT_WARMUP_ROUNDS_MAX, shape.samples() / SAMPLES_PER_JIT_WARMUP_ROUND));
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.client.epochs;
 
 import io.curvefs.client.bench.Quantiles;
-import io.curvefs.client.quickstart.TrainingSet;
+import io.curvefs.client.quickstart.TrainingDataset;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import java.util.ArrayList;
@@ -16,17 +16,18 @@ import java.util.OptionalDouble;
 public final class EpochsReport {
   private final EpochsOptions options;
   private final long bytes;
-  private final Map<Workload, Map<Source, List<Pass>>> passes = new EnumMap<>(Workload.class);
+  private final Map<EpochWorkload, Map<ReadScenario, List<EpochResult>>> passes =
+      new EnumMap<>(EpochWorkload.class);
   private double seconds;
 
-  EpochsReport(EpochsOptions options, TrainingSet set) {
+  EpochsReport(EpochsOptions options, TrainingDataset set) {
     this.options = options;
     this.bytes = set.bytes();
   }
 
-  void add(Workload workload, Source source, Pass pass) {
+  void add(EpochWorkload workload, ReadScenario source, EpochResult pass) {
     passes
-        .computeIfAbsent(workload, w -> new EnumMap<>(Source.class))
+        .computeIfAbsent(workload, w -> new EnumMap<>(ReadScenario.class))
         .computeIfAbsent(source, s -> new ArrayList<>())
         .add(pass);
   }
@@ -40,7 +41,7 @@ public final class EpochsReport {
     seconds = newSeconds;
   }
 
-  private List<Pass> passes(Workload workload, Source source) {
+  private List<EpochResult> passes(EpochWorkload workload, ReadScenario source) {
     return passes.getOrDefault(workload, Map.of()).getOrDefault(source, List.of());
   }
 
@@ -49,13 +50,13 @@ public final class EpochsReport {
     return passes.values().stream()
         .flatMap(sources -> sources.values().stream())
         .flatMap(List::stream)
-        .mapToLong(Pass::wrongBytes)
+        .mapToLong(EpochResult::wrongBytes)
         .sum();
   }
 
   /** Returns the median of the per-round throughput ratios. */
-  private OptionalDouble ratio(Workload workload, Source source) {
-    Source other = source.comparedWith();
+  private OptionalDouble ratio(EpochWorkload workload, ReadScenario source) {
+    ReadScenario other = source.baseline();
     if (other == null) {
       return OptionalDouble.empty();
     }
@@ -63,20 +64,20 @@ public final class EpochsReport {
         byteRates(passes(workload, source)), byteRates(passes(workload, other)));
   }
 
-  private static List<Double> byteRates(List<Pass> rounds) {
-    return rounds.stream().map(Pass::bytesPerSecond).toList();
+  private static List<Double> byteRates(List<EpochResult> rounds) {
+    return rounds.stream().map(EpochResult::bytesPerSecond).toList();
   }
 
-  private static double bytesPerSecond(List<Pass> rounds) {
+  private static double bytesPerSecond(List<EpochResult> rounds) {
     return Quantiles.median(byteRates(rounds));
   }
 
-  private static double readsPerSecond(List<Pass> rounds) {
-    return Quantiles.median(rounds.stream().map(Pass::readsPerSecond).toList());
+  private static double readsPerSecond(List<EpochResult> rounds) {
+    return Quantiles.median(rounds.stream().map(EpochResult::readsPerSecond).toList());
   }
 
-  private static long s3Gets(List<Pass> rounds) {
-    return rounds.stream().mapToLong(Pass::s3Gets).sum();
+  private static long s3Gets(List<EpochResult> rounds) {
+    return rounds.stream().mapToLong(EpochResult::s3Gets).sum();
   }
 
   /** Returns the human-readable report, with one table per workload. */
@@ -99,18 +100,18 @@ public final class EpochsReport {
     text.append(
         "Shuffled epochs, each in an order of its own; medians of %d rounds where warm; %d wrong bytes; %.0f s.%n"
             .formatted(options.rounds(), wrongBytes(), seconds));
-    for (Workload workload : passes.keySet()) {
+    for (EpochWorkload workload : passes.keySet()) {
       text.append('\n').append(table(workload));
     }
     return text.toString();
   }
 
-  private TextTable table(Workload workload) {
+  private TextTable table(EpochWorkload workload) {
     String what = workload.title().toUpperCase(Locale.ROOT);
     TextTable table = new TextTable(what, "READS/S", "MIB/S", "S3 GETS", "RATIO", "TO");
-    for (Source source : Source.values()) {
-      List<Pass> rounds = passes(workload, source);
-      Source other = source.comparedWith();
+    for (ReadScenario source : ReadScenario.values()) {
+      List<EpochResult> rounds = passes(workload, source);
+      ReadScenario other = source.baseline();
       OptionalDouble ratio = ratio(workload, source);
       table.row(
           source.title(),
@@ -138,9 +139,9 @@ public final class EpochsReport {
     values.put("seed", options.seed());
     values.put("seconds", seconds);
     values.put("wrong_bytes", wrongBytes());
-    for (Workload workload : passes.keySet()) {
-      for (Source source : Source.values()) {
-        List<Pass> rounds = passes(workload, source);
+    for (EpochWorkload workload : passes.keySet()) {
+      for (ReadScenario source : ReadScenario.values()) {
+        List<EpochResult> rounds = passes(workload, source);
         String key = workload.keyPrefix() + source.key();
         values.put(key + "_reads_per_second", readsPerSecond(rounds));
         values.put(key + "_bytes_per_second", bytesPerSecond(rounds));
@@ -150,8 +151,8 @@ public final class EpochsReport {
       }
       values.put(
           workload.keyPrefix() + "warm_epoch_s3_gets",
-          s3Gets(passes(workload, Source.WARM_DISK))
-              + s3Gets(passes(workload, Source.WARM_PAGE_CACHE)));
+          s3Gets(passes(workload, ReadScenario.WARM_DISK))
+              + s3Gets(passes(workload, ReadScenario.WARM_PAGE_CACHE)));
     }
     return values;
   }

@@ -1,7 +1,7 @@
 package io.curvefs.cache.disk;
 
 import io.curvefs.cache.BlockId;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.WholeFileId;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
@@ -32,7 +32,7 @@ import java.util.zip.CRC32C;
  */
 final class BlockFormat {
   /** Content bytes covered by one checksum. Divides the page size. */
-  static final int PIECE_BYTES = 16 << 10;
+  static final int CHECKSUM_UNIT_BYTES = 16 << 10;
 
   /**
    * Name of the attribute in the user namespace, see xattr(7). A short name leaves more inode space
@@ -47,7 +47,7 @@ final class BlockFormat {
   private BlockFormat() {}
 
   static int tailBytes(BlockId id) {
-    int pieces = (id.length() + PIECE_BYTES - 1) / PIECE_BYTES;
+    int pieces = (id.length() + CHECKSUM_UNIT_BYTES - 1) / CHECKSUM_UNIT_BYTES;
     return pieces * Integer.BYTES + FOOTER_BYTES;
   }
 
@@ -61,11 +61,11 @@ final class BlockFormat {
    * xattrs.
    */
   static boolean isShort(BlockId id) {
-    return id.length() < WholeFile.BYTES_MIN;
+    return id.length() < WholeFileId.BYTES_MIN;
   }
 
   /** Returns whether a complete file of this block can have the given length. */
-  static boolean canBe(BlockId id, long fileBytes) {
+  static boolean isValidFileLength(BlockId id, long fileBytes) {
     return fileBytes == fileBytes(id) || (isShort(id) && fileBytes == id.length());
   }
 
@@ -101,7 +101,7 @@ final class BlockFormat {
   static ByteBuffer tail(UUID namespace, BlockId id, List<ByteBuffer> content) {
     ByteBuffer tail = ByteBuffer.allocate(tailBytes(id));
     for (ByteBuffer part : content) {
-      for (int at = part.position(); at < part.limit(); at += PIECE_BYTES) {
+      for (int at = part.position(); at < part.limit(); at += CHECKSUM_UNIT_BYTES) {
         tail.putInt(checksum(part, at));
       }
     }
@@ -130,14 +130,14 @@ final class BlockFormat {
    * Verifies content against an already checked tail.
    *
    * @param offset offset of the content in the block; it and the start of each buffer must be
-   *     aligned to {@link #PIECE_BYTES}
+   *     aligned to {@link #CHECKSUM_UNIT_BYTES}
    * @throws CorruptBlockException on a checksum mismatch
    */
   static void checkContent(BlockId id, ByteBuffer tail, int offset, List<ByteBuffer> content)
       throws CorruptBlockException {
-    int piece = offset / PIECE_BYTES;
+    int piece = offset / CHECKSUM_UNIT_BYTES;
     for (ByteBuffer part : content) {
-      for (int at = part.position(); at < part.limit(); at += PIECE_BYTES) {
+      for (int at = part.position(); at < part.limit(); at += CHECKSUM_UNIT_BYTES) {
         if (tail.getInt(piece * Integer.BYTES) != checksum(part, at)) {
           throw new CorruptBlockException("damaged content of block " + id);
         }
@@ -155,10 +155,10 @@ final class BlockFormat {
     tail.putInt((int) checksum.getValue());
   }
 
-  /** Returns the checksum of the {@link #PIECE_BYTES} range that starts at {@code from}. */
+  /** Returns the checksum of the {@link #CHECKSUM_UNIT_BYTES} range that starts at {@code from}. */
   private static int checksum(ByteBuffer part, int from) {
     CRC32C checksum = new CRC32C();
-    checksum.update(part.slice(from, Math.min(PIECE_BYTES, part.limit() - from)));
+    checksum.update(part.slice(from, Math.min(CHECKSUM_UNIT_BYTES, part.limit() - from)));
     return (int) checksum.getValue();
   }
 }

@@ -25,7 +25,7 @@ final class BlockReader {
    * Fills the buffers with verified content.
    *
    * @param from start offset in the block; it and the start of each buffer must be aligned to
-   *     {@link BlockFormat#PIECE_BYTES}
+   *     {@link BlockFormat#CHECKSUM_UNIT_BYTES}
    * @throws CorruptBlockException if the file is truncated, damaged or not this block's
    */
   static void read(BlockFile file, UUID namespace, BlockId id, int from, List<ByteBuffer> into)

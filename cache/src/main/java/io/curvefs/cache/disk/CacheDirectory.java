@@ -10,7 +10,7 @@ import static java.nio.file.StandardOpenOption.WRITE;
 import com.sun.nio.file.ExtendedOpenOption;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.WholeFileId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -43,8 +43,8 @@ import org.jspecify.annotations.Nullable;
  *   <li>{@code blocks/<xx>/<slice>_<index>_<length>}: a block; {@code xx} is the low byte of slice
  *       + index in hex. A file gets this name only when it is complete (barring a host crash) and
  *       the name is free. It is owner-writable unless it is pinned.
- *   <li>{@code mounts/<uuid>}: a process that uses the directory, see {@link Presence}.
- *   <li>{@code files/}: whole-file copies, see {@link FileCopies}.
+ *   <li>{@code mounts/<uuid>}: a process that uses the directory, see {@link MountHeartbeatFile}.
+ *   <li>{@code files/}: whole-file copies, see {@link WholeFileCopyRegistry}.
  * </ul>
  *
  * Other processes may add and remove files at any time. Thread-safe.
@@ -52,14 +52,14 @@ import org.jspecify.annotations.Nullable;
 final class CacheDirectory {
   static final String TEMPORARY_SUFFIX = ".tmp";
 
-  /** Pseudo shard number for the directory of {@link FileCopies}. */
-  static final int COPIES = DirectoryScan.SHARDS;
+  /** Pseudo shard number for the directory of {@link WholeFileCopyRegistry}. */
+  static final int COPIES_SHARD = CacheDirectoryScanner.SHARDS;
 
   /**
    * Attempts to restore a file; more than the times other processes can plausibly recreate and
    * delete the block meanwhile.
    */
-  private static final int GIVE_BACK_ATTEMPTS_MAX = 16;
+  private static final int RESTORE_ATTEMPTS_MAX = 16;
 
   private static final FileAttribute<?> OWNER_ONLY_FILE = permissions("rw-------");
   static final FileAttribute<?> OWNER_ONLY_DIRECTORY = permissions("rwx------");
@@ -73,17 +73,17 @@ final class CacheDirectory {
   private final Path blocks;
 
   /** The sub-directories of {@link #blocks}. */
-  private final Path[] shards = new Path[DirectoryScan.SHARDS];
+  private final Path[] shards = new Path[CacheDirectoryScanner.SHARDS];
 
-  private final Presence presence;
-  private final FileCopies copies;
+  private final MountHeartbeatFile heartbeatFile;
+  private final WholeFileCopyRegistry copies;
 
   /** Distinguishes this process's temporary files from those of other processes. */
-  private final String writer = UUID.randomUUID().toString();
+  private final String writerId = UUID.randomUUID().toString();
 
   private final AtomicLong temporaries = new AtomicLong();
 
-  private final NewFile newFile = new NewFile(OWNER_ONLY_FILE);
+  private final DirectFileWriter newFile = new DirectFileWriter(OWNER_ONLY_FILE);
 
   /** Not every file system supports O_DIRECT. */
   private volatile boolean readsDirectly = true;
@@ -93,8 +93,9 @@ final class CacheDirectory {
     this.namespace = namespace;
     this.blocks = root.resolve("blocks");
     Arrays.setAll(shards, shard -> blocks.resolve("%02x".formatted(shard)));
-    this.presence = new Presence(root.resolve("mounts"), writer);
-    this.copies = new FileCopies(root.resolve("files"), namespace, newFile, this::newTemporary);
+    this.heartbeatFile = new MountHeartbeatFile(root.resolve("mounts"), writerId);
+    this.copies =
+        new WholeFileCopyRegistry(root.resolve("files"), namespace, newFile, this::newTemporary);
   }
 
   /**
@@ -109,9 +110,9 @@ final class CacheDirectory {
       if (!Files.exists(directory, NOFOLLOW_LINKS)) {
         Files.createDirectories(directory, OWNER_ONLY_DIRECTORY);
       }
-      requireOwn(directory);
+      requirePrivate(directory);
       makeDirectory(root);
-      requireOwn(root);
+      requirePrivate(root);
       makeDirectory(root.resolve("blocks"));
       makeDirectory(root.resolve("mounts"));
       makeDirectory(root.resolve("files"));
@@ -123,22 +124,22 @@ final class CacheDirectory {
     return new CacheDirectory(root, namespace);
   }
 
-  private static void requireOwn(Path directory) throws IOException {
-    PosixFileAttributes is =
+  private static void requirePrivate(Path directory) throws IOException {
+    PosixFileAttributes attributes =
         Files.readAttributes(directory, PosixFileAttributes.class, NOFOLLOW_LINKS);
     String remedy = null;
-    if (is.isSymbolicLink()) {
+    if (attributes.isSymbolicLink()) {
       remedy = "is a symbolic link: specify the directory that it points to";
-    } else if (!is.isDirectory()) {
+    } else if (!attributes.isDirectory()) {
       remedy = "is not a directory: choose another";
     } else {
       UserPrincipal self = ownerOfNewFile(directory);
-      if (!is.owner().equals(self)) {
+      if (!attributes.owner().equals(self)) {
         remedy =
             "belongs to user %s, not to %s: choose another"
-                .formatted(is.owner().getName(), self.getName());
-      } else if (is.permissions().contains(PosixFilePermission.GROUP_WRITE)
-          || is.permissions().contains(PosixFilePermission.OTHERS_WRITE)) {
+                .formatted(attributes.owner().getName(), self.getName());
+      } else if (attributes.permissions().contains(PosixFilePermission.GROUP_WRITE)
+          || attributes.permissions().contains(PosixFilePermission.OTHERS_WRITE)) {
         remedy = "is writable by other users: chmod 700 it, or choose another";
       }
     }
@@ -166,21 +167,21 @@ final class CacheDirectory {
   }
 
   /** Returns the heartbeat file that tracks the other processes using the directory. */
-  Presence presence() {
-    return presence;
+  MountHeartbeatFile heartbeatFile() {
+    return heartbeatFile;
   }
 
   /**
    * Returns the whole-file copies. Most other methods here handle only blocks stored in their own
    * files.
    */
-  FileCopies copies() {
+  WholeFileCopyRegistry copies() {
     return copies;
   }
 
   /** Returns the shard: 0 to 255 for a block, 256 for a whole-file copy. */
   static int shardOf(CacheUnit unit) {
-    return unit instanceof BlockId id ? (int) (id.slice() + id.index()) & 0xff : COPIES;
+    return unit instanceof BlockId id ? (int) (id.slice() + id.index()) & 0xff : COPIES_SHARD;
   }
 
   Path pathOf(BlockId id) {
@@ -193,7 +194,7 @@ final class CacheDirectory {
   }
 
   /** Parses a block id from a file name; returns null if it is not a block's name. */
-  static @Nullable BlockId blockNamed(String fileName) {
+  static @Nullable BlockId parseBlockName(String fileName) {
     int first = fileName.indexOf('_');
     int second = fileName.indexOf('_', first + 1);
     if (first < 0 || second < 0) {
@@ -213,7 +214,7 @@ final class CacheDirectory {
 
   /** Returns whether the block's file exists and has a valid length. */
   boolean has(BlockId id) {
-    return BlockFormat.canBe(id, pathOf(id).toFile().length());
+    return BlockFormat.isValidFileLength(id, pathOf(id).toFile().length());
   }
 
   /**
@@ -226,7 +227,7 @@ final class CacheDirectory {
     FileChannel content = FileChannel.open(path, Set.of(READ, NOFOLLOW_LINKS));
     try {
       boolean plain = BlockFormat.isShort(id) && content.size() == id.length();
-      ByteBuffer tail = plain ? TailAttribute.read(path, namespace, id) : null;
+      ByteBuffer tail = plain ? ChecksumXattr.read(path, namespace, id) : null;
       return new BlockFile(content, 0, tail, plain, false);
     } catch (Throwable e) {
       content.close();
@@ -269,13 +270,13 @@ final class CacheDirectory {
    * @param pinned whether the block's current file is pinned
    * @param plain whether this call created the file and it contains only the content
    */
-  record Written(boolean pinned, boolean plain) {}
+  record BlockWriteResult(boolean pinned, boolean plain) {}
 
   /**
    * Writes the block's file. An existing complete file is kept, with its pin, because blocks are
    * immutable. A failure leaves no files behind.
    */
-  Written write(BlockId id, List<ByteBuffer> content, ByteBuffer tail, boolean pinned)
+  BlockWriteResult write(BlockId id, List<ByteBuffer> content, ByteBuffer tail, boolean pinned)
       throws IOException {
     Path shard = pathOf(shardOf(id));
     Path temporary = newTemporary(shard);
@@ -292,11 +293,11 @@ final class CacheDirectory {
       }
       while (true) {
         try {
-          putInPlace(temporary, pathOf(id));
-          return new Written(pinned, plain);
+          publish(temporary, pathOf(id));
+          return new BlockWriteResult(pinned, plain);
         } catch (FileAlreadyExistsException e) { // another process wrote it first
-          if (keepWhole(id) && (!pinned || pin(id))) {
-            return new Written(isPinned(id), false);
+          if (keepIfComplete(id) && (!pinned || pin(id))) {
+            return new BlockWriteResult(isPinned(id), false);
           }
         }
       }
@@ -313,7 +314,7 @@ final class CacheDirectory {
       return false;
     }
     newFile.write(file, content, ByteBuffer.allocate(0));
-    boolean plain = TailAttribute.write(file, id, tail);
+    boolean plain = ChecksumXattr.write(file, id, tail);
     if (!plain) {
       newFile.writeInto(file, id.length(), List.of(tail));
     }
@@ -321,12 +322,14 @@ final class CacheDirectory {
   }
 
   /** Returns whether the block's file exists and is complete; deletes a torn file. */
-  private boolean keepWhole(BlockId id) throws IOException {
-    return has(id) || deleteUnless(id, is -> BlockFormat.canBe(id, is.size())) == Deletion.KEPT;
+  private boolean keepIfComplete(BlockId id) throws IOException {
+    return has(id)
+        || deleteUnless(id, attributes -> BlockFormat.isValidFileLength(id, attributes.size()))
+            == DeleteOutcome.KEPT;
   }
 
   private Path newTemporary(Path in) {
-    return in.resolve("." + writer + "-" + temporaries.incrementAndGet() + TEMPORARY_SUFFIX);
+    return in.resolve("." + writerId + "-" + temporaries.incrementAndGet() + TEMPORARY_SUFFIX);
   }
 
   /**
@@ -335,7 +338,7 @@ final class CacheDirectory {
    *
    * @throws FileAlreadyExistsException if the name is taken
    */
-  private static void putInPlace(Path temporary, Path path) throws IOException {
+  private static void publish(Path temporary, Path path) throws IOException {
     try {
       Files.createLink(path, temporary);
     } catch (FileAlreadyExistsException | NoSuchFileException e) {
@@ -410,7 +413,7 @@ final class CacheDirectory {
   }
 
   /** The outcome of a conditional delete. */
-  enum Deletion {
+  enum DeleteOutcome {
     DELETED,
     KEPT,
     ABSENT
@@ -420,51 +423,51 @@ final class CacheDirectory {
    * Deletes a unit unless any process has pinned it. For a block, this is also safe against a
    * concurrent pin.
    */
-  Deletion deleteUnpinned(CacheUnit unit) throws IOException {
+  DeleteOutcome deleteUnpinned(CacheUnit unit) throws IOException {
     if (unit instanceof BlockId id) {
-      return isPinned(id) ? Deletion.KEPT : deleteUnless(id, CacheDirectory::isPinned);
+      return isPinned(id) ? DeleteOutcome.KEPT : deleteUnless(id, CacheDirectory::isPinned);
     }
-    WholeFile file = (WholeFile) unit;
-    FileCopy copy = copies.find(file);
+    WholeFileId file = (WholeFileId) unit;
+    WholeFileCopy copy = copies.find(file);
     if (copy != null && copy.isPinned()) {
-      return Deletion.KEPT;
+      return DeleteOutcome.KEPT;
     }
-    return copies.delete(file) ? Deletion.DELETED : Deletion.ABSENT;
+    return copies.delete(file) ? DeleteOutcome.DELETED : DeleteOutcome.ABSENT;
   }
 
   /**
    * Renames the file to a private name, where it can no longer be pinned, then restores it if
    * {@code keep} matches and deletes it otherwise.
    */
-  private Deletion deleteUnless(BlockId id, Predicate<PosixFileAttributes> keep)
+  private DeleteOutcome deleteUnless(BlockId id, Predicate<PosixFileAttributes> keep)
       throws IOException {
     Path path = pathOf(id);
     Path aside = newTemporary(pathOf(shardOf(id)));
     try {
       Files.move(path, aside, ATOMIC_MOVE);
     } catch (NoSuchFileException e) {
-      return Deletion.ABSENT;
+      return DeleteOutcome.ABSENT;
     }
     boolean pinned = false;
     boolean deleted = false;
     try {
-      PosixFileAttributes is =
+      PosixFileAttributes attributes =
           Files.readAttributes(aside, PosixFileAttributes.class, NOFOLLOW_LINKS);
-      pinned = isPinned(is);
-      deleted = !keep.test(is) && Files.deleteIfExists(aside);
+      pinned = isPinned(attributes);
+      deleted = !keep.test(attributes) && Files.deleteIfExists(aside);
     } finally {
       if (!deleted) {
-        giveBack(id, aside, pinned);
+        restore(id, aside, pinned);
       }
     }
-    return deleted ? Deletion.DELETED : Deletion.KEPT;
+    return deleted ? DeleteOutcome.DELETED : DeleteOutcome.KEPT;
   }
 
-  private void giveBack(BlockId id, Path aside, boolean pinned) throws IOException {
+  private void restore(BlockId id, Path aside, boolean pinned) throws IOException {
     try {
-      for (int attempt = 0; attempt < GIVE_BACK_ATTEMPTS_MAX; attempt++) {
+      for (int attempt = 0; attempt < RESTORE_ATTEMPTS_MAX; attempt++) {
         try {
-          putInPlace(aside, pathOf(id));
+          publish(aside, pathOf(id));
           return;
         } catch (FileAlreadyExistsException e) { // rewritten in the meantime
           if (!pinned || pin(id)) {
@@ -484,7 +487,7 @@ final class CacheDirectory {
 
   /** Tests the disk by writing, syncing, reading and deleting a file. */
   void probe() throws IOException {
-    Path file = blocks.resolveSibling("." + writer + "-probe" + TEMPORARY_SUFFIX);
+    Path file = blocks.resolveSibling("." + writerId + "-probe" + TEMPORARY_SUFFIX);
     try (FileChannel channel =
         FileChannel.open(file, Set.of(CREATE, READ, WRITE, DELETE_ON_CLOSE), OWNER_ONLY_FILE)) {
       channel.write(ByteBuffer.allocate(1), 0);

@@ -3,8 +3,8 @@ package io.curvefs.cache.disk;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.Hold;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.WholeFileId;
 import java.io.InterruptedIOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -16,26 +16,27 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * In-memory index of the blocks in one cache directory, with their eviction order. Whole-file
- * copies ({@link FileCopy}) count as blocks here. The index may be stale, because other processes
- * add and remove files, so only eviction and accounting rely on it. Thread-safe. Operations take
- * constant time (amortized for holds), except for {@link #release}, {@link #letGo} and the methods
- * that {@link DirectoryScan} calls.
+ * copies ({@link WholeFileCopy}) count as blocks here. The index may be stale, because other
+ * processes add and remove files, so only eviction and accounting rely on it. Thread-safe.
+ * Operations take constant time (amortized for holds), except for {@link #release}, {@link
+ * #releaseHold} and the methods that {@link CacheDirectoryScanner} calls.
  *
  * <p>Evictable blocks are in an LRU queue; held and pinned blocks are not. The least recently used
- * block is evicted for a new one only if it is overdue or accessed less often ({@link BlockUses});
- * otherwise the new block is not admitted.
+ * block is evicted for a new one only if it is overdue or accessed less often ({@link
+ * FrequencySketch}); otherwise the new block is not admitted.
  *
  * <p>Only one thread at a time writes or deletes a block's file: from {@link #claim} to {@link
- * #written} or {@link #unclaim}, and from {@link #takeVictim} or {@link #takeOut} to {@link
- * #deletionEnded}. Meanwhile other writers and deleters of that block wait, and the block cannot be
- * held. A thread waits only while it is not modifying any block, so deadlock is impossible.
+ * #recordWritten} or {@link #unclaim}, and from {@link #takeVictim} or {@link #beginDeletion} to
+ * {@link #deletionEnded}. Meanwhile other writers and deleters of that block wait, and the block
+ * cannot be held. A thread waits only while it is not modifying any block, so deadlock is
+ * impossible.
  */
 final class DiskIndex {
   private static final int DISK_BLOCK_BYTES = 4096;
 
   /** The outcome of a request for space to write a block. */
-  enum Claim {
-    /** The space is reserved; the caller must call {@link #written} or {@link #unclaim}. */
+  enum SpaceClaimResult {
+    /** The space is reserved; the caller must call {@link #recordWritten} or {@link #unclaim}. */
     GRANTED,
     /** The block is already cached. */
     KNOWN,
@@ -50,7 +51,7 @@ final class DiskIndex {
    * briefly.
    */
   @GuardedBy("this")
-  private final List<Map<CacheUnit, IndexEntry>> shards = new ArrayList<>();
+  private final List<Map<CacheUnit, DiskIndexEntry>> shards = new ArrayList<>();
 
   /** Number of entries in all subdirectories. */
   @GuardedBy("this")
@@ -65,24 +66,24 @@ final class DiskIndex {
    * newer} link the oldest.
    */
   @GuardedBy("this")
-  private final IndexEntry ends = new IndexEntry(null);
+  private final DiskIndexEntry sentinel = new DiskIndexEntry(null);
 
   @GuardedBy("this")
-  private final Map<Integer, JobHolds> heldByJob = new HashMap<>();
+  private final Map<Integer, WarmupJobHolds> heldByJob = new HashMap<>();
 
   /** Blocks whose files are being written or deleted. */
   @GuardedBy("this")
-  private final Set<CacheUnit> changing = new HashSet<>();
+  private final Set<CacheUnit> inFlight = new HashSet<>();
 
   @GuardedBy("this")
-  private final BlockUses uses;
+  private final FrequencySketch sketch;
 
   /** The most recently requested block; consecutive reads of one block count as one access. */
   @GuardedBy("this")
   private @Nullable CacheUnit latest;
 
   @GuardedBy("this")
-  private int looks;
+  private int scanNumber;
 
   @GuardedBy("this")
   private long bytes;
@@ -105,24 +106,24 @@ final class DiskIndex {
    * @param filesMax approximate maximum number of blocks
    */
   DiskIndex(int filesMax) {
-    this.uses = new BlockUses(filesMax);
-    for (int shard = 0; shard <= CacheDirectory.COPIES; shard++) {
+    this.sketch = new FrequencySketch(filesMax);
+    for (int shard = 0; shard <= CacheDirectory.COPIES_SHARD; shard++) {
       shards.add(new HashMap<>());
     }
   }
 
   /** Returns how many files the unit counts as against the directory's file limit. */
   static int weight(CacheUnit id) {
-    return id instanceof WholeFile file ? (int) WholeFile.blocksOf(file.length()) : 1;
+    return id instanceof WholeFileId file ? (int) WholeFileId.blocksOf(file.length()) : 1;
   }
 
   @GuardedBy("this")
-  private Map<CacheUnit, IndexEntry> shardOf(CacheUnit id) {
+  private Map<CacheUnit, DiskIndexEntry> shardOf(CacheUnit id) {
     return shards.get(CacheDirectory.shardOf(id));
   }
 
   @GuardedBy("this")
-  private @Nullable IndexEntry find(CacheUnit id) {
+  private @Nullable DiskIndexEntry find(CacheUnit id) {
     return shardOf(id).get(id);
   }
 
@@ -131,30 +132,30 @@ final class DiskIndex {
     long bytes =
         id instanceof BlockId block
             ? BlockFormat.fileBytes(block)
-            : FileCopy.diskBytes((WholeFile) id);
+            : WholeFileCopy.diskBytes((WholeFileId) id);
     return (bytes + DISK_BLOCK_BYTES - 1) / DISK_BLOCK_BYTES * DISK_BLOCK_BYTES;
   }
 
   // ---- accesses ----
 
   /** Records a hit on the block. */
-  synchronized void used(CacheUnit id) {
-    IndexEntry known = find(id);
+  synchronized void recordHit(CacheUnit id) {
+    DiskIndexEntry known = find(id);
     if (known == null) {
       countUse(id);
       add(id);
     } else if (countUse(id)) {
-      uses.returned(uses.now() - known.lastUse, blocks);
-      known.lastUse = uses.now();
+      sketch.recordReuse(sketch.now() - known.lastUse, blocks);
+      known.lastUse = sketch.now();
       if (known.isInQueue()) {
         known.unlink();
-        known.linkBehind(ends);
+        known.linkOlderThan(sentinel);
       }
     }
   }
 
   /** Records a miss. The block may nevertheless be in the index. */
-  synchronized void missed(CacheUnit id) {
+  synchronized void recordMiss(CacheUnit id) {
     countUse(id);
   }
 
@@ -165,7 +166,7 @@ final class DiskIndex {
       return false;
     }
     latest = id;
-    uses.count(id, blocks);
+    sketch.recordAccess(id, blocks);
     return true;
   }
 
@@ -175,16 +176,16 @@ final class DiskIndex {
    * Marks the block's file as plain (content only) and as written or verified by this process, so
    * that it is safe to read without checksum verification.
    */
-  synchronized void plain(BlockId id) {
-    IndexEntry known = find(id);
+  synchronized void markPlain(BlockId id) {
+    DiskIndexEntry known = find(id);
     if (known != null) {
       known.plain = true;
     }
   }
 
-  /** Returns whether the block is still indexed and was marked by {@link #plain}. */
+  /** Returns whether the block is still indexed and was marked by {@link #markPlain}. */
   synchronized boolean isPlain(BlockId id) {
-    IndexEntry known = find(id);
+    DiskIndexEntry known = find(id);
     return known != null && known.plain;
   }
 
@@ -192,11 +193,11 @@ final class DiskIndex {
 
   /** Adds an entry as the most recently used. */
   @GuardedBy("this")
-  private IndexEntry add(CacheUnit id) {
-    IndexEntry entry = new IndexEntry(id);
-    entry.lastUse = uses.now();
-    entry.seen = looks;
-    entry.linkBehind(ends);
+  private DiskIndexEntry add(CacheUnit id) {
+    DiskIndexEntry entry = new DiskIndexEntry(id);
+    entry.lastUse = sketch.now();
+    entry.lastSeenScan = scanNumber;
+    entry.linkOlderThan(sentinel);
     shardOf(id).put(id, entry);
     blocks++;
     files += weight(id);
@@ -208,16 +209,16 @@ final class DiskIndex {
    * Requests space for a block that is about to be written. Waits while another thread writes or
    * deletes the block.
    *
-   * @param must whether to bypass the admission policy and evict anything that is not held; if
+   * @param force whether to bypass the admission policy and evict anything that is not held; if
    *     nothing is evictable yet, also waits for in-flight writes and deletes
    */
-  synchronized Claim claim(CacheUnit id, long bytesMax, int filesMax, boolean must)
+  synchronized SpaceClaimResult claim(CacheUnit id, long bytesMax, int filesMax, boolean force)
       throws InterruptedIOException {
     try {
-      Claim claim = claimNow(id, bytesMax, filesMax, must);
+      SpaceClaimResult claim = claimNow(id, bytesMax, filesMax, force);
       while (claim == null) {
         wait();
-        claim = claimNow(id, bytesMax, filesMax, must);
+        claim = claimNow(id, bytesMax, filesMax, force);
       }
       return claim;
     } catch (InterruptedException e) {
@@ -232,37 +233,38 @@ final class DiskIndex {
 
   /** Returns null if the caller must wait for an in-flight write or delete and retry. */
   @GuardedBy("this")
-  private @Nullable Claim claimNow(CacheUnit id, long bytesMax, int filesMax, boolean must) {
+  private @Nullable SpaceClaimResult claimNow(
+      CacheUnit id, long bytesMax, int filesMax, boolean force) {
     long charge = chargedBytes(id);
-    IndexEntry oldest = ends.newer;
-    if (changing.contains(id)) {
+    DiskIndexEntry oldest = sentinel.newer;
+    if (inFlight.contains(id)) {
       return null;
     }
     if (find(id) != null) {
-      return Claim.KNOWN;
+      return SpaceClaimResult.KNOWN;
     }
-    if (!uses.isKnown(id)) { // newly written, so no access has been recorded yet
+    if (!sketch.wasAccessed(id)) { // newly written, so no access has been recorded yet
       countUse(id);
     }
     if (bytes + claimedBytes + charge <= bytesMax
         && files + claimedFiles + weight(id) <= filesMax) {
       claimedBytes += charge;
       claimedFiles += weight(id);
-      changing.add(id);
-      return Claim.GRANTED;
-    } else if (!canHaveRoom(id, bytesMax, filesMax)) {
-      return Claim.REFUSED;
-    } else if (oldest == ends) {
-      return must && !changing.isEmpty() ? null : Claim.REFUSED;
-    } else if (must || uses.isOverdue(oldest.lastUse) || uses.isUsedMore(id, oldest.id())) {
-      return Claim.EVICT_FIRST;
+      inFlight.add(id);
+      return SpaceClaimResult.GRANTED;
+    } else if (!canFit(id, bytesMax, filesMax)) {
+      return SpaceClaimResult.REFUSED;
+    } else if (oldest == sentinel) {
+      return force && !inFlight.isEmpty() ? null : SpaceClaimResult.REFUSED;
+    } else if (force || sketch.isOverdue(oldest.lastUse) || sketch.isUsedMore(id, oldest.id())) {
+      return SpaceClaimResult.EVICT_FIRST;
     } else {
-      return Claim.REFUSED;
+      return SpaceClaimResult.REFUSED;
     }
   }
 
   /** Returns whether the unit would fit if everything that is not held were evicted. */
-  synchronized boolean canHaveRoom(CacheUnit id, long bytesMax, int filesMax) {
+  synchronized boolean canFit(CacheUnit id, long bytesMax, int filesMax) {
     return heldBytes + chargedBytes(id) <= bytesMax && heldFiles + weight(id) <= filesMax;
   }
 
@@ -270,17 +272,17 @@ final class DiskIndex {
   synchronized void unclaim(CacheUnit id) {
     claimedBytes -= chargedBytes(id);
     claimedFiles -= weight(id);
-    changed(id);
+    endModification(id);
   }
 
   @GuardedBy("this")
-  private void changed(CacheUnit id) {
-    changing.remove(id);
+  private void endModification(CacheUnit id) {
+    inFlight.remove(id);
     notifyAll();
   }
 
   /** Records that the claimed block has been written. */
-  synchronized void written(CacheUnit id, @Nullable Hold hold) {
+  synchronized void recordWritten(CacheUnit id, @Nullable WarmupHold hold) {
     unclaim(id);
     if (find(id) == null) {
       add(id);
@@ -289,17 +291,17 @@ final class DiskIndex {
       hold(id, hold.job());
     }
     if (hold != null && hold.pinned()) {
-      pinned(id);
+      markPinned(id);
     }
   }
 
   /** Returns the next victim, which the caller must delete, or null if all blocks are held. */
   synchronized @Nullable CacheUnit takeVictim() {
-    IndexEntry oldest = ends.newer;
-    if (oldest == ends) {
+    DiskIndexEntry oldest = sentinel.newer;
+    if (oldest == sentinel) {
       return null;
     }
-    leave(oldest);
+    markDeleting(oldest);
     return oldest.id();
   }
 
@@ -307,56 +309,56 @@ final class DiskIndex {
    * Grants the caller the exclusive right to delete the block, even if it is unindexed or held.
    * Waits while another thread writes or deletes it.
    */
-  synchronized void takeOut(CacheUnit id) throws InterruptedIOException {
+  synchronized void beginDeletion(CacheUnit id) throws InterruptedIOException {
     try {
-      while (changing.contains(id)) {
+      while (inFlight.contains(id)) {
         wait();
       }
     } catch (InterruptedException e) {
       throw interrupted(id);
     }
-    IndexEntry known = find(id);
+    DiskIndexEntry known = find(id);
     if (known == null) {
-      changing.add(id);
+      inFlight.add(id);
     } else {
-      leave(known);
+      markDeleting(known);
     }
   }
 
   @GuardedBy("this")
-  private void leave(IndexEntry entry) {
-    entry.leaving = true;
+  private void markDeleting(DiskIndexEntry entry) {
+    entry.deleting = true;
     entry.unlink();
-    changing.add(entry.id());
+    inFlight.add(entry.id());
   }
 
   /**
    * Records the outcome of a delete. A block that remains is requeued as the most recently used.
    */
   synchronized void deletionEnded(CacheUnit id, boolean stays) {
-    IndexEntry known = find(id);
+    DiskIndexEntry known = find(id);
     if (known != null) {
-      known.leaving = false;
+      known.deleting = false;
       if (!stays) {
-        gone(id);
+        remove(id);
       } else if (!known.isHeld() && !known.isInQueue()) {
-        known.linkBehind(ends);
+        known.linkOlderThan(sentinel);
       }
     }
-    changed(id);
+    endModification(id);
   }
 
   /**
    * Removes a block that was found missing. Ignored during a delete, whose thread records the
    * outcome.
    */
-  synchronized void gone(CacheUnit id) {
-    IndexEntry was = find(id);
-    if (was != null && !was.leaving) {
+  synchronized void remove(CacheUnit id) {
+    DiskIndexEntry was = find(id);
+    if (was != null && !was.deleting) {
       shardOf(id).remove(id);
       blocks--;
       files -= weight(id);
-      was.gone = true;
+      was.removed = true;
       was.unlink();
       bytes -= chargedBytes(id);
       if (was.isHeld()) {
@@ -372,14 +374,14 @@ final class DiskIndex {
   }
 
   synchronized void clear() {
-    for (Map<CacheUnit, IndexEntry> shard : shards) {
-      shard.values().forEach(entry -> entry.gone = true);
+    for (Map<CacheUnit, DiskIndexEntry> shard : shards) {
+      shard.values().forEach(entry -> entry.removed = true);
       shard.clear();
     }
     blocks = 0;
     files = 0;
     heldByJob.clear();
-    ends.unlink();
+    sentinel.unlink();
     bytes = 0;
     heldBytes = 0;
     heldFiles = 0;
@@ -393,20 +395,20 @@ final class DiskIndex {
    * @return false, with nothing recorded, if another thread is writing or deleting the block
    */
   synchronized boolean hold(CacheUnit id, int job) {
-    if (changing.contains(id)) {
+    if (inFlight.contains(id)) {
       return false;
     }
-    IndexEntry known = find(id);
-    IndexEntry entry = known == null ? add(id) : known;
+    DiskIndexEntry known = find(id);
+    DiskIndexEntry entry = known == null ? add(id) : known;
     takeFromQueue(entry);
     entry.holds++;
-    heldByJob.computeIfAbsent(job, key -> new JobHolds()).add(entry);
+    heldByJob.computeIfAbsent(job, key -> new WarmupJobHolds()).add(entry);
     return true;
   }
 
   /** Marks the block as pinned. */
-  synchronized void pinned(CacheUnit id) {
-    IndexEntry known = find(id);
+  synchronized void markPinned(CacheUnit id) {
+    DiskIndexEntry known = find(id);
     if (known != null) {
       takeFromQueue(known);
       known.pinned = true;
@@ -418,24 +420,24 @@ final class DiskIndex {
    *
    * @return whether it was marked as pinned
    */
-  synchronized boolean unpinned(CacheUnit id) {
-    IndexEntry known = find(id);
+  synchronized boolean markUnpinned(CacheUnit id) {
+    DiskIndexEntry known = find(id);
     if (known == null || !known.pinned) {
       return false;
     }
     known.pinned = false;
     if (!known.isHeld()) {
       addHeld(id, -1);
-      if (!known.leaving) {
-        known.lastUse = Math.min(known.lastUse, ends.newer.lastUse);
-        known.linkBehind(ends.newer);
+      if (!known.deleting) {
+        known.lastUse = Math.min(known.lastUse, sentinel.newer.lastUse);
+        known.linkOlderThan(sentinel.newer);
       }
     }
     return true;
   }
 
   @GuardedBy("this")
-  private void takeFromQueue(IndexEntry entry) {
+  private void takeFromQueue(DiskIndexEntry entry) {
     if (!entry.isHeld()) {
       entry.unlink();
       addHeld(entry.id(), 1);
@@ -447,7 +449,7 @@ final class DiskIndex {
    * holds.
    */
   synchronized void release(int job) {
-    JobHolds held = heldByJob.remove(job);
+    WarmupJobHolds held = heldByJob.remove(job);
     if (held != null) {
       held.entries.forEach(this::endHold);
     }
@@ -457,9 +459,9 @@ final class DiskIndex {
    * Releases one of the job's holds on a block, if any. Linear in the number of blocks that the job
    * holds.
    */
-  synchronized void letGo(CacheUnit id, int job) {
-    JobHolds held = heldByJob.get(job);
-    IndexEntry entry = find(id);
+  synchronized void releaseHold(CacheUnit id, int job) {
+    WarmupJobHolds held = heldByJob.get(job);
+    DiskIndexEntry entry = find(id);
     if (held != null && entry != null && held.entries.remove(entry)) {
       endHold(entry);
       if (held.entries.isEmpty()) {
@@ -471,26 +473,26 @@ final class DiskIndex {
   /**
    * Releases all of the job's holds on a block. Linear in the number of blocks that the job holds.
    */
-  synchronized void letGoWholly(CacheUnit id, int job) {
+  synchronized void releaseAllHolds(CacheUnit id, int job) {
     while (holds(id, job)) {
-      letGo(id, job);
+      releaseHold(id, job);
     }
   }
 
   @GuardedBy("this")
   private boolean holds(CacheUnit id, int job) {
-    JobHolds held = heldByJob.get(job);
-    IndexEntry entry = find(id);
+    WarmupJobHolds held = heldByJob.get(job);
+    DiskIndexEntry entry = find(id);
     return held != null && entry != null && entry.holds > 0 && held.entries.contains(entry);
   }
 
   @GuardedBy("this")
-  private void endHold(IndexEntry entry) {
+  private void endHold(DiskIndexEntry entry) {
     entry.holds--;
-    if (!entry.isHeld() && !entry.gone) {
+    if (!entry.isHeld() && !entry.removed) {
       addHeld(entry.id(), -1);
-      if (!entry.leaving) {
-        entry.linkBehind(ends);
+      if (!entry.deleting) {
+        entry.linkOlderThan(sentinel);
       }
     }
   }
@@ -498,21 +500,21 @@ final class DiskIndex {
   // ---- directory scans ----
 
   /** A file that a scan found. */
-  record Found(CacheUnit id, boolean pinned, long modifiedMillis) {}
+  record ScannedFile(CacheUnit id, boolean markPinned, long modifiedMillis) {}
 
   /**
-   * Starts a scan. Entries that are neither added nor passed to {@link #isSeen} from now on count
+   * Starts a scan. Entries that are neither added nor passed to {@link #markSeen} from now on count
    * as unseen.
    */
-  synchronized void beginLook() {
-    looks++;
+  synchronized void beginScan() {
+    scanNumber++;
   }
 
   /** Marks a block whose file exists as seen by the current scan; returns whether it is indexed. */
-  synchronized boolean isSeen(CacheUnit id) {
-    IndexEntry known = find(id);
+  synchronized boolean markSeen(CacheUnit id) {
+    DiskIndexEntry known = find(id);
     if (known != null) {
-      known.seen = looks;
+      known.lastSeenScan = scanNumber;
     }
     return known != null;
   }
@@ -522,39 +524,39 @@ final class DiskIndex {
    *
    * @param newestFirst the files sorted by mtime, which approximates the unknown access time
    */
-  synchronized void addLeftBehind(List<Found> newestFirst) {
+  synchronized void addPreexisting(List<ScannedFile> newestFirst) {
     long age = 0;
-    for (Found found : newestFirst) {
+    for (ScannedFile found : newestFirst) {
       if (find(found.id()) == null) {
-        IndexEntry entry = add(found.id());
+        DiskIndexEntry entry = add(found.id());
         entry.lastUse = -age++;
         entry.unlink();
-        entry.linkBehind(ends.newer);
-        if (found.pinned()) {
-          pinned(found.id());
+        entry.linkOlderThan(sentinel.newer);
+        if (found.markPinned()) {
+          markPinned(found.id());
         }
       }
     }
-    uses.returned(age, blocks); // assume that the dataset is read repeatedly
+    sketch.recordReuse(age, blocks); // assume that the dataset is read repeatedly
   }
 
   /** Adds files that other processes have written since the last scan. */
-  synchronized void addWrittenByOthers(List<Found> found) {
-    for (Found file : found) {
+  synchronized void addWrittenByOthers(List<ScannedFile> found) {
+    for (ScannedFile file : found) {
       if (find(file.id()) == null) {
         add(file.id());
       }
-      if (file.pinned()) {
-        pinned(file.id());
+      if (file.markPinned()) {
+        markPinned(file.id());
       }
     }
   }
 
   /** Removes the entries of a scanned subdirectory that the latest scan did not see. */
-  synchronized void forgetUnseen(int shard) {
-    for (IndexEntry entry : List.copyOf(shards.get(shard).values())) {
-      if (entry.seen != looks) {
-        gone(entry.id());
+  synchronized void removeUnseen(int shard) {
+    for (DiskIndexEntry entry : List.copyOf(shards.get(shard).values())) {
+      if (entry.lastSeenScan != scanNumber) {
+        remove(entry.id());
       }
     }
   }
@@ -567,7 +569,7 @@ final class DiskIndex {
 
   /** Returns whether the block is indexed and either held or pinned. */
   synchronized boolean isHeld(CacheUnit id) {
-    IndexEntry known = find(id);
+    DiskIndexEntry known = find(id);
     return known != null && known.isHeld();
   }
 
@@ -590,7 +592,7 @@ final class DiskIndex {
   }
 
   /** Returns the number of recorded holds, including those on removed blocks. For tests. */
-  synchronized int holdsRemembered() {
+  synchronized int recordedHolds() {
     return heldByJob.values().stream().mapToInt(held -> held.entries.size()).sum();
   }
 

@@ -4,11 +4,11 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.TierCounters;
-import io.curvefs.cache.TierRoom;
+import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.TierStatistics;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -40,29 +40,29 @@ import org.jspecify.annotations.Nullable;
  * share its blocks and enforce its limits jointly.
  */
 public final class DiskTier implements AutoCloseable {
-  /** How long after startup {@link #room} waits for the initial scan. */
-  static final Duration COMPLETE_MAX = Duration.ofSeconds(30);
+  /** How long after startup {@link #capacity} waits for the initial scan. */
+  static final Duration INITIAL_SCAN_TIMEOUT = Duration.ofSeconds(30);
 
   /** Long enough for a directory that failed to open at startup to have been retried. */
-  private static final Duration MISSING_MAX = Duration.ofSeconds(45);
+  private static final Duration REOPEN_GRACE_PERIOD = Duration.ofSeconds(45);
 
-  private final DiskStores stores;
+  private final CacheDirectorySet stores;
   private final InstantSource clock;
-  private final Instant opened;
+  private final Instant openedAt;
 
   private final TierCounters counters;
 
   /** Provides the free space of the disk that holds a directory. */
   @FunctionalInterface
-  interface FreeSpaces {
-    SpareRoom of(Path directory) throws IOException;
+  interface FreeSpaceProvider {
+    DiskHeadroom of(Path directory) throws IOException;
   }
 
-  private DiskTier(DiskStores stores, TierCounters counters, InstantSource clock) {
+  private DiskTier(CacheDirectorySet stores, TierCounters counters, InstantSource clock) {
     this.stores = stores;
     this.counters = counters;
     this.clock = clock;
-    this.opened = clock.instant();
+    this.openedAt = clock.instant();
   }
 
   /**
@@ -82,7 +82,7 @@ public final class DiskTier implements AutoCloseable {
         clock,
         System::nanoTime,
         directory ->
-            SpareRoom.of(
+            DiskHeadroom.of(
                 Files.getFileStore(directory), options.freeRatioMin(), options.freeBytesMin()));
   }
 
@@ -96,19 +96,20 @@ public final class DiskTier implements AutoCloseable {
       PagePool pool,
       InstantSource clock,
       LongSupplier nanoTime,
-      FreeSpaces freeSpaces)
+      FreeSpaceProvider freeSpaces)
       throws IOException {
     TierCounters counters = new TierCounters();
-    DiskStores stores =
-        DiskStores.open(
+    CacheDirectorySet stores =
+        CacheDirectorySet.open(
             options.directories(),
             options.retryAfter(),
             nanoTime,
             counters.errors::increment,
             path -> {
               CacheDirectory directory = CacheDirectory.open(path, options.namespace());
-              SpareRoom freeSpace = freeSpaces.of(directory.root());
-              return new DiskStore(options, directory, pool, clock, nanoTime, freeSpace, counters);
+              DiskHeadroom freeSpace = freeSpaces.of(directory.root());
+              return new CacheDirectoryStore(
+                  options, directory, pool, clock, nanoTime, freeSpace, counters);
             });
     return new DiskTier(stores, counters, clock);
   }
@@ -116,8 +117,8 @@ public final class DiskTier implements AutoCloseable {
   /**
    * Returns the directories that are currently unusable and being retried, each with the reason.
    */
-  public Map<Path, String> leftOut() {
-    return stores.leftOut();
+  public Map<Path, String> unavailableDirectories() {
+    return stores.unavailableDirectories();
   }
 
   /**
@@ -130,11 +131,11 @@ public final class DiskTier implements AutoCloseable {
 
   /**
    * Returns the directories in order of preference for the block: first the one with a whole-file
-   * copy that expects it, then {@link Rendezvous} order.
+   * copy that expects it, then {@link RendezvousHash} order.
    */
-  private List<DiskStore> ranked(BlockId id) {
-    List<DiskStore> ranked = stores.ranked(id);
-    for (DiskStore store : stores.all()) {
+  private List<CacheDirectoryStore> ranked(BlockId id) {
+    List<CacheDirectoryStore> ranked = stores.ranked(id);
+    for (CacheDirectoryStore store : stores.all()) {
       if (ranked.size() > 1 && store.expects(id)) {
         ranked = new ArrayList<>(ranked);
         ranked.remove(store);
@@ -149,19 +150,20 @@ public final class DiskTier implements AutoCloseable {
    * added as they arrive. Idempotent; may be called again with more of the file's blocks.
    *
    * @param blocks consecutive blocks of the file, starting at {@code offset}
-   * @param must whether to bypass the admission policy and evict anything that is not held
+   * @param force whether to bypass the admission policy and evict anything that is not held
    * @return whether the file is cached whole
    */
   @CanIgnoreReturnValue
-  public boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks, boolean must) {
-    if (file.length() < WholeFile.BYTES_MIN || blocks.isEmpty()) {
+  public boolean cacheWholeFile(
+      WholeFileId file, long offset, List<BlockId> blocks, boolean force) {
+    if (file.length() < WholeFileId.BYTES_MIN || blocks.isEmpty()) {
       return false;
     }
-    List<DiskStore> ranked =
-        new ArrayList<>(stores.all().stream().filter(s -> s.keeps(file)).toList());
+    List<CacheDirectoryStore> ranked =
+        new ArrayList<>(stores.all().stream().filter(s -> s.hasCopyOf(file)).toList());
     ranked.addAll(stores.ranked(new BlockId(file.id(), 0, 1)));
-    for (DiskStore store : ranked) {
-      if (store.keepWhole(file, offset, blocks, must)) {
+    for (CacheDirectoryStore store : ranked) {
+      if (store.cacheWholeFile(file, offset, blocks, force)) {
         return true;
       }
     }
@@ -174,9 +176,9 @@ public final class DiskTier implements AutoCloseable {
    *
    * @throws IOException on failure; the remaining blocks stay where they are
    */
-  public void moveIn(List<BlockId> blocks) throws IOException {
+  public void moveIntoCopies(List<BlockId> blocks) throws IOException {
     for (BlockId id : blocks) {
-      DiskStore keeper = missing(id);
+      CacheDirectoryStore keeper = storeLacking(id);
       if (keeper != null) {
         moveInto(keeper, id, content -> keeper.write(id, content));
       }
@@ -184,9 +186,9 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /** Returns the directory whose whole-file copy lacks the block, or null. */
-  private @Nullable DiskStore missing(BlockId id) {
-    for (DiskStore store : stores.all()) {
-      if (store.misses(id)) {
+  private @Nullable CacheDirectoryStore storeLacking(BlockId id) {
+    for (CacheDirectoryStore store : stores.all()) {
+      if (store.copyLacks(id)) {
         return store;
       }
     }
@@ -194,12 +196,13 @@ public final class DiskTier implements AutoCloseable {
   }
 
   @FunctionalInterface
-  private interface Storing {
+  private interface BlockStoreAction {
     void store(PagedBytes content) throws IOException;
   }
 
   /** Moves the block into a whole-file copy; returns false if it was not cached. */
-  private boolean moveInto(DiskStore keeper, BlockId id, Storing storing) throws IOException {
+  private boolean moveInto(CacheDirectoryStore keeper, BlockId id, BlockStoreAction storing)
+      throws IOException {
     PagedBytes content = contains(id) ? load(id, 0, id.length()) : null;
     if (content == null) {
       return false;
@@ -210,7 +213,7 @@ public final class DiskTier implements AutoCloseable {
       content.release();
     }
     if (keeper.has(id)) { // otherwise the write was dropped
-      for (DiskStore store : stores.all()) {
+      for (CacheDirectoryStore store : stores.all()) {
         if (store != keeper && (!store.isPinned(id) || keeper.writer().pin(id))) {
           store.evict(id);
         }
@@ -224,9 +227,9 @@ public final class DiskTier implements AutoCloseable {
    * written or read; null if there is none. The file may be deleted at any time; open descriptors
    * remain readable.
    */
-  public @Nullable Path plain(CacheUnit unit) {
-    for (DiskStore store : stores.all()) {
-      Path plain = store.plain(unit);
+  public @Nullable Path plainFile(CacheUnit unit) {
+    for (CacheDirectoryStore store : stores.all()) {
+      Path plain = store.plainFile(unit);
       if (plain != null) {
         return plain;
       }
@@ -241,7 +244,7 @@ public final class DiskTier implements AutoCloseable {
    */
   public @Nullable PagedBytes read(BlockId id) throws IOException {
     PagedBytes content = load(id, 0, id.length());
-    counters.read(content != null, id.length());
+    counters.recordRead(content != null, id.length());
     return content;
   }
 
@@ -254,11 +257,13 @@ public final class DiskTier implements AutoCloseable {
   public boolean readRange(BlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    int from = offset / BlockFormat.PIECE_BYTES * BlockFormat.PIECE_BYTES;
-    int pieces = (offset + length - from + BlockFormat.PIECE_BYTES - 1) / BlockFormat.PIECE_BYTES;
-    int to = Math.min(id.length(), from + pieces * BlockFormat.PIECE_BYTES);
+    int from = offset / BlockFormat.CHECKSUM_UNIT_BYTES * BlockFormat.CHECKSUM_UNIT_BYTES;
+    int pieces =
+        (offset + length - from + BlockFormat.CHECKSUM_UNIT_BYTES - 1)
+            / BlockFormat.CHECKSUM_UNIT_BYTES;
+    int to = Math.min(id.length(), from + pieces * BlockFormat.CHECKSUM_UNIT_BYTES);
     PagedBytes content = load(id, from, to - from);
-    counters.read(content != null, length);
+    counters.recordRead(content != null, length);
     if (content == null) {
       return false;
     }
@@ -273,8 +278,8 @@ public final class DiskTier implements AutoCloseable {
    */
   private @Nullable PagedBytes load(BlockId id, int from, int length) throws IOException {
     boolean first = true;
-    List<DiskStore> ranked = ranked(id);
-    for (DiskStore store : ranked) {
+    List<CacheDirectoryStore> ranked = ranked(id);
+    for (CacheDirectoryStore store : ranked) {
       if (store.isReadable() && (first || store.mayHave(id))) {
         first = false;
         PagedBytes content = store.load(id, from, length);
@@ -284,7 +289,7 @@ public final class DiskTier implements AutoCloseable {
       }
     }
     if (!ranked.isEmpty()) {
-      ranked.get(0).missed(id);
+      ranked.get(0).recordMiss(id);
     }
     return null;
   }
@@ -294,9 +299,9 @@ public final class DiskTier implements AutoCloseable {
    * policy rejects it. Never blocks.
    */
   public void offer(BlockId id, PagedBytes content) {
-    List<DiskStore> ranked = ranked(id);
+    List<CacheDirectoryStore> ranked = ranked(id);
     ranked.stream()
-        .filter(DiskStore::isWritable)
+        .filter(CacheDirectoryStore::isWritable)
         .findFirst()
         .or(() -> ranked.stream().findFirst()) // so that the drop is counted
         .ifPresent(store -> store.offer(id, content));
@@ -305,7 +310,7 @@ public final class DiskTier implements AutoCloseable {
   /** Like {@link #offer}, but on the calling thread. Returns whether the block is on disk now. */
   public boolean write(BlockId id, PagedBytes content) {
     ranked(id).stream()
-        .filter(DiskStore::isWritable)
+        .filter(CacheDirectoryStore::isWritable)
         .findFirst()
         .ifPresent(store -> store.write(id, content));
     return contains(id);
@@ -318,26 +323,26 @@ public final class DiskTier implements AutoCloseable {
    * @throws CacheFullException if only held blocks remain to be evicted
    * @throws IOException if no directory accepts the block
    */
-  public void store(BlockId id, PagedBytes content, Hold hold) throws IOException {
-    atFirstThatTakes(id, store -> store.store(id, content, hold));
+  public void store(BlockId id, PagedBytes content, WarmupHold hold) throws IOException {
+    tryStoresInOrder(id, store -> store.store(id, content, hold));
   }
 
   /** Fails early if {@link #store} would reject the block, to avoid loading it needlessly. */
-  public void requireRoom(BlockId id) throws IOException {
-    atFirstThatTakes(id, store -> store.requireRoom(id));
+  public void requireSpace(BlockId id) throws IOException {
+    tryStoresInOrder(id, store -> store.requireSpace(id));
   }
 
   @FunctionalInterface
-  private interface Attempt {
-    void at(DiskStore store) throws IOException;
+  private interface DirectoryOperation {
+    void applyTo(CacheDirectoryStore store) throws IOException;
   }
 
   /** Applies the operation to every directory, continuing after failures. */
-  private void atEach(Attempt attempt) throws IOException {
+  private void forEachStore(DirectoryOperation attempt) throws IOException {
     IOException failure = null;
-    for (DiskStore store : stores.all()) {
+    for (CacheDirectoryStore store : stores.all()) {
       try {
-        attempt.at(store);
+        attempt.applyTo(store);
       } catch (IOException e) {
         failure = e;
       }
@@ -347,11 +352,11 @@ public final class DiskTier implements AutoCloseable {
     }
   }
 
-  private void atFirstThatTakes(BlockId id, Attempt attempt) throws IOException {
+  private void tryStoresInOrder(BlockId id, DirectoryOperation attempt) throws IOException {
     IOException failure = null;
-    for (DiskStore store : ranked(id)) {
+    for (CacheDirectoryStore store : ranked(id)) {
       try {
-        attempt.at(store);
+        attempt.applyTo(store);
         return;
       } catch (CacheFullException e) {
         failure = e; // preferred, because its message names the fix
@@ -367,8 +372,8 @@ public final class DiskTier implements AutoCloseable {
    *
    * @return whether the block is cached and now held
    */
-  public boolean hold(BlockId id, Hold hold) {
-    DiskStore keeper = missing(id);
+  public boolean hold(BlockId id, WarmupHold hold) {
+    CacheDirectoryStore keeper = storeLacking(id);
     if (keeper != null) {
       try {
         return moveInto(keeper, id, content -> keeper.store(id, content, hold));
@@ -379,7 +384,7 @@ public final class DiskTier implements AutoCloseable {
     return ranked(id).stream().anyMatch(store -> store.hold(id, hold));
   }
 
-  /** Returns whether the block is held or pinned in a directory included in {@link #room}. */
+  /** Returns whether the block is held or pinned in a directory included in {@link #capacity}. */
   public boolean isHeld(BlockId id) {
     return stores.all().stream().anyMatch(store -> store.isHeld(id));
   }
@@ -389,10 +394,10 @@ public final class DiskTier implements AutoCloseable {
    *
    * @return whether the block is still held or pinned
    */
-  public boolean keepsWithout(BlockId id, int job) throws IOException {
+  public boolean releaseAndCheckHeld(BlockId id, int job) throws IOException {
     boolean kept = false;
-    for (DiskStore store : stores.all()) {
-      kept |= store.keepsWithout(id, job);
+    for (CacheDirectoryStore store : stores.all()) {
+      kept |= store.releaseAndCheckHeld(id, job);
     }
     return kept;
   }
@@ -410,22 +415,22 @@ public final class DiskTier implements AutoCloseable {
    */
   public boolean evict(BlockId id) throws IOException {
     List<Boolean> were = new ArrayList<>();
-    atEach(store -> were.add(store.evict(id)));
+    forEachStore(store -> were.add(store.evict(id)));
     return were.contains(true);
   }
 
   /**
    * Returns the total capacity and usage of the directories in service. Waits for their initial
-   * scans, but only until {@link #COMPLETE_MAX} after startup, however often it is called.
+   * scans, but only until {@link #INITIAL_SCAN_TIMEOUT} after startup, however often it is called.
    */
-  public TierRoom room() {
-    TierRoom sum = TierRoom.NONE;
+  public TierSpace capacity() {
+    TierSpace sum = TierSpace.NONE;
     try {
-      for (DiskStore store : stores.all()) {
-        store.watch().awaitComplete(completeWait());
-        TierRoom room = store.room();
+      for (CacheDirectoryStore store : stores.all()) {
+        store.monitor().awaitComplete(remainingScanWait());
+        TierSpace room = store.capacity();
         sum =
-            new TierRoom(
+            new TierSpace(
                 sum.bytesMax() + room.bytesMax(),
                 sum.bytesUsed() + room.bytesUsed(),
                 sum.bytesHeld() + room.bytesHeld());
@@ -438,35 +443,36 @@ public final class DiskTier implements AutoCloseable {
 
   /** Returns the maximum number of blocks in the directories in service. */
   public long blocksMax() {
-    return sum(DiskStore::filesMax);
+    return sum(CacheDirectoryStore::filesMax);
   }
 
   /**
    * Returns whether the space of a whole-file copy, including its missing blocks, is held or
    * pinned.
    */
-  public boolean holdsWhole(WholeFile file) {
+  public boolean holdsWhole(WholeFileId file) {
     return stores.all().stream().anyMatch(store -> store.holdsWhole(file));
   }
 
   /** Returns the number of blocks that are held or pinned. */
   public long blocksHeld() {
-    return sum(DiskStore::heldFiles);
+    return sum(CacheDirectoryStore::heldFiles);
   }
 
   /**
    * Returns whether all directories have completed their initial scan. A directory that failed to
    * open counts as incomplete until it has been retried.
    */
-  public boolean isKnown() {
-    boolean mayBeMissing = Duration.between(opened, clock.instant()).compareTo(MISSING_MAX) < 0;
+  public boolean isIndexed() {
+    boolean mayBeMissing =
+        Duration.between(openedAt, clock.instant()).compareTo(REOPEN_GRACE_PERIOD) < 0;
     return (stores.areAllOpen() || !mayBeMissing)
-        && stores.all().stream().allMatch(store -> store.watch().isComplete());
+        && stores.all().stream().allMatch(store -> store.monitor().isComplete());
   }
 
-  private Duration completeWait() {
-    Duration left = COMPLETE_MAX.minus(Duration.between(opened, clock.instant()));
-    boolean clockWentBack = left.compareTo(COMPLETE_MAX) > 0;
+  private Duration remainingScanWait() {
+    Duration left = INITIAL_SCAN_TIMEOUT.minus(Duration.between(openedAt, clock.instant()));
+    boolean clockWentBack = left.compareTo(INITIAL_SCAN_TIMEOUT) > 0;
     return left.isNegative() || clockWentBack ? Duration.ZERO : left;
   }
 
@@ -482,7 +488,7 @@ public final class DiskTier implements AutoCloseable {
    */
   public boolean awaitWrites(Duration waitMax) throws InterruptedException {
     boolean done = true;
-    for (DiskStore store : stores.all()) {
+    for (CacheDirectoryStore store : stores.all()) {
       done &= store.awaitWrites(waitMax);
     }
     return done;
@@ -494,7 +500,7 @@ public final class DiskTier implements AutoCloseable {
    * @throws IOException if some blocks could not be deleted
    */
   public void dropAll() throws IOException {
-    atEach(DiskStore::deleteAll);
+    forEachStore(CacheDirectoryStore::deleteAll);
   }
 
   /**
@@ -506,16 +512,16 @@ public final class DiskTier implements AutoCloseable {
    */
   public long unpinAll() throws IOException {
     LongAdder bytes = new LongAdder();
-    atEach(store -> bytes.add(store.unpinAll()));
+    forEachStore(store -> bytes.add(store.unpinAll()));
     return bytes.sum();
   }
 
   /** Returns a snapshot of the statistics; block and byte counts are from this process's index. */
   public TierStatistics statistics() {
-    return counters.snapshot(sum(DiskStore::files), sum(DiskStore::bytes));
+    return counters.snapshot(sum(CacheDirectoryStore::files), sum(CacheDirectoryStore::bytes));
   }
 
-  private long sum(ToLongFunction<DiskStore> figure) {
+  private long sum(ToLongFunction<CacheDirectoryStore> figure) {
     return stores.all().stream().mapToLong(figure).sum();
   }
 
@@ -526,7 +532,7 @@ public final class DiskTier implements AutoCloseable {
   }
 
   /** Returns the directories. For tests. */
-  DiskStores stores() {
+  CacheDirectorySet stores() {
     return stores;
   }
 }

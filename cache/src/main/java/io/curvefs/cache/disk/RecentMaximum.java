@@ -17,7 +17,7 @@ final class RecentMaximum {
    *
    * @param now time in milliseconds, no earlier than in the previous call
    */
-  long with(long seen, long now) {
+  long update(long seen, long now) {
     if (seen >= value || now - seenAt > millis) {
       value = seen;
       seenAt = now;

@@ -11,25 +11,25 @@ final class BlockPresence {
   private BlockPresence() {}
 
   /** Those of the blocks of which the server has every part. */
-  static List<BlockId> on(ServerNode node, PartFormat format, List<BlockId> ids)
+  static List<BlockId> on(MemcachedNode node, MemcachedPartFormat format, List<BlockId> ids)
       throws IOException {
     List<BlockId> indexed = touch(node, format, ids);
     // When extstore evicts a page, the keys of its values stay in memory and can still be touched.
     boolean mayBeStale =
         !indexed.isEmpty()
             && node.capacity().hasSsd()
-            && node.use(connection -> connection.counter("extstore_page_evictions")) > 0;
+            && node.withConnection(connection -> connection.counter("extstore_page_evictions")) > 0;
     return mayBeStale ? readable(node, format, indexed) : indexed;
   }
 
-  private static List<BlockId> touch(ServerNode node, PartFormat format, List<BlockId> ids)
-      throws IOException {
+  private static List<BlockId> touch(
+      MemcachedNode node, MemcachedPartFormat format, List<BlockId> ids) throws IOException {
     List<String> keys = ids.stream().flatMap(id -> format.keys(id).stream()).toList();
-    List<Boolean> answers = node.use(connection -> connection.touch(keys));
+    List<Boolean> answers = node.withConnection(connection -> connection.touch(keys));
     List<BlockId> present = new ArrayList<>();
     int from = 0;
     for (BlockId id : ids) {
-      int to = from + PartLayout.count(id);
+      int to = from + MemcachedPartLayout.count(id);
       if (!answers.subList(from, to).contains(false)) {
         present.add(id);
       }
@@ -42,21 +42,21 @@ final class BlockPresence {
    * Reads and discards the first and the last part of each block. Parts are flushed in order, so
    * these two lie on the pages that hold the block.
    */
-  private static List<BlockId> readable(ServerNode node, PartFormat format, List<BlockId> ids)
-      throws IOException {
+  private static List<BlockId> readable(
+      MemcachedNode node, MemcachedPartFormat format, List<BlockId> ids) throws IOException {
     List<BlockId> readable = new ArrayList<>();
     for (BlockId id : ids) {
-      List<IncomingPart> ends =
-          IntStream.of(0, PartLayout.count(id) - 1)
+      List<BlockPartReceiver> ends =
+          IntStream.of(0, MemcachedPartLayout.count(id) - 1)
               .distinct()
-              .mapToObj(part -> new IncomingPart(format, id, part, List.of()))
+              .mapToObj(part -> new BlockPartReceiver(format, id, part, List.of()))
               .toList();
       boolean found =
-          node.useToRead(
-              Math.min(id.length(), ends.size() * PartLayout.BYTES),
+          node.withReadPermits(
+              Math.min(id.length(), ends.size() * MemcachedPartLayout.BYTES),
               () -> {
                 node.get(ends);
-                return ends.stream().allMatch(IncomingPart::isPresent);
+                return ends.stream().allMatch(BlockPartReceiver::isPresent);
               });
       if (found) {
         readable.add(id);

@@ -2,7 +2,7 @@ package io.curvefs.cache.memcached;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.LeaseStatistics;
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -73,12 +73,13 @@ public final class DownloadLeases implements AutoCloseable {
   }
 
   private final MemcachedTier tier;
-  private final Function<BlockId, @Nullable ServerNode> serverOf;
+  private final Function<BlockId, @Nullable MemcachedNode> serverOf;
   private final Function<BlockId, String> keyOf;
   private final Timeouts timeouts;
   private final Set<Lease> held = ConcurrentHashMap.newKeySet();
   private final ScheduledThreadPoolExecutor renewer =
-      new ScheduledThreadPoolExecutor(1, work -> OwnThread.daemon("curvefs-download-leases", work));
+      new ScheduledThreadPoolExecutor(
+          1, work -> DaemonThreads.daemon("curvefs-download-leases", work));
   private final AtomicBoolean renewing = new AtomicBoolean();
   private volatile long pausedUntil = System.nanoTime();
 
@@ -89,7 +90,7 @@ public final class DownloadLeases implements AutoCloseable {
 
   DownloadLeases(
       MemcachedTier tier,
-      Function<BlockId, @Nullable ServerNode> serverOf,
+      Function<BlockId, @Nullable MemcachedNode> serverOf,
       Function<BlockId, String> keyOf,
       Timeouts timeouts) {
     this.tier = tier;
@@ -101,11 +102,11 @@ public final class DownloadLeases implements AutoCloseable {
 
   /** A lease that this host holds. Must be released. */
   public final class Lease implements Claim {
-    private final ServerNode server;
+    private final MemcachedNode server;
     private final String key;
     private final long acquiredNanos = System.nanoTime();
 
-    private Lease(ServerNode server, String key) {
+    private Lease(MemcachedNode server, String key) {
       this.server = server;
       this.key = key;
     }
@@ -132,13 +133,13 @@ public final class DownloadLeases implements AutoCloseable {
     }
   }
 
-  private @Nullable ServerNode leaseServer(BlockId id) {
+  private @Nullable MemcachedNode leaseServer(BlockId id) {
     return id.length() > SMALL_BYTES || id.index() > 0 ? serverOf.apply(id) : null;
   }
 
   /** Tries to take the lease for a block that the caller is about to download and store. */
   public Claim claim(BlockId id) {
-    ServerNode server = leaseServer(id);
+    MemcachedNode server = leaseServer(id);
     if (server == null) {
       return NoLease.UNAVAILABLE;
     }
@@ -170,7 +171,7 @@ public final class DownloadLeases implements AutoCloseable {
   }
 
   private boolean isHeld(BlockId id) {
-    ServerNode server = leaseServer(id);
+    MemcachedNode server = leaseServer(id);
     if (server == null) {
       return false;
     }
@@ -219,16 +220,18 @@ public final class DownloadLeases implements AutoCloseable {
     long now = System.nanoTime();
     long expired = timeouts.holdMax().plusSeconds(TTL_SECONDS).toNanos();
     held.removeIf(lease -> now - lease.acquiredNanos > expired); // it may be another host's by now
-    Map<ServerNode, List<String>> due = new HashMap<>();
+    Map<MemcachedNode, List<String>> due = new HashMap<>();
     for (Lease lease : held) {
       long age = now - lease.acquiredNanos;
       if (age > RENEW_INTERVAL.toNanos() && age < timeouts.holdMax().toNanos()) {
         due.computeIfAbsent(lease.server, server -> new ArrayList<>()).add(lease.key);
       }
     }
-    for (Map.Entry<ServerNode, List<String>> batch : due.entrySet()) {
+    for (Map.Entry<MemcachedNode, List<String>> batch : due.entrySet()) {
       try {
-        batch.getKey().use(connection -> connection.expireIn(batch.getValue(), TTL_SECONDS));
+        batch
+            .getKey()
+            .withConnection(connection -> connection.expireIn(batch.getValue(), TTL_SECONDS));
       } catch (IOException e) {
         // These leases expire, and other hosts download the blocks too.
       }
@@ -236,9 +239,9 @@ public final class DownloadLeases implements AutoCloseable {
   }
 
   /** The server's response; empty if there was none. */
-  private static String ask(ServerNode server, String key, String request) {
+  private static String ask(MemcachedNode server, String key, String request) {
     try {
-      return server.use(connection -> connection.request(key, request));
+      return server.withConnection(connection -> connection.request(key, request));
     } catch (IOException e) {
       return "";
     }

@@ -25,7 +25,7 @@ final class GetPartsCommand extends Command {
   private final Runnable onBytes;
 
   @GuardedBy("this")
-  private final Map<String, IncomingPart> parts = new HashMap<>();
+  private final Map<String, BlockPartReceiver> parts = new HashMap<>();
 
   /** Bytes of the current value and its CRLF that have not been received yet. */
   @GuardedBy("this")
@@ -33,18 +33,18 @@ final class GetPartsCommand extends Command {
 
   /** The part that receives the current value; null if the value is skipped. */
   @GuardedBy("this")
-  private @Nullable IncomingPart taker;
+  private @Nullable BlockPartReceiver currentPart;
 
   /**
    * Creates the request.
    *
    * @param onBytes called whenever data is received
    */
-  GetPartsCommand(List<IncomingPart> wanted, Runnable onBytes) {
+  GetPartsCommand(List<BlockPartReceiver> wanted, Runnable onBytes) {
     super(wanted.get(0).key(), CommandType.GET_MANY, new CountDownLatch(1));
     this.onBytes = onBytes;
     StringBuilder line = new StringBuilder("get");
-    for (IncomingPart part : wanted) {
+    for (BlockPartReceiver part : wanted) {
       parts.put(part.key(), part);
       line.append(' ').append(part.key());
     }
@@ -60,14 +60,14 @@ final class GetPartsCommand extends Command {
   /** Stops writing to the parts; any remaining response data is skipped. */
   synchronized void abandon() {
     parts.clear();
-    taker = null;
+    currentPart = null;
   }
 
   @Override
   public synchronized boolean decode(MemcachedTCPSession session, ByteBuffer buffer) {
     onBytes.run();
     while (skipOrTakeValue(buffer)) {
-      String line = AnswerLine.next(buffer);
+      String line = ResponseLineParser.next(buffer);
       if (line == null) {
         return false;
       }
@@ -88,8 +88,8 @@ final class GetPartsCommand extends Command {
   private boolean skipOrTakeValue(ByteBuffer buffer) {
     int count = (int) Math.min(valueBytesLeft, buffer.remaining());
     int contentCount = (int) Math.min(Math.max(0, valueBytesLeft - CRLF_BYTES), count);
-    if (taker != null) {
-      taker.take(buffer.slice(buffer.position(), contentCount));
+    if (currentPart != null) {
+      currentPart.receive(buffer.slice(buffer.position(), contentCount));
     }
     buffer.position(buffer.position() + count);
     valueBytesLeft -= count;
@@ -106,8 +106,8 @@ final class GetPartsCommand extends Command {
     } catch (NumberFormatException e) {
       throw new MemcachedDecodeException("invalid memcached response: " + line, e);
     }
-    IncomingPart part = parts.get(words[1]);
-    taker = part != null && part.begin(bytes) ? part : null;
+    BlockPartReceiver part = parts.get(words[1]);
+    currentPart = part != null && part.begin(bytes) ? part : null;
     valueBytesLeft = bytes + CRLF_BYTES;
   }
 }

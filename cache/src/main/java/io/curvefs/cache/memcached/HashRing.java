@@ -22,11 +22,11 @@ final class HashRing<S> {
   /** Points of a server of the default weight. With so many, shares differ by about a tenth. */
   static final int POINTS = 160;
 
-  private record Point<S>(long place, String name, S server) {}
+  private record RingPoint<S>(long position, String name, S server) {}
 
-  private final List<Point<S>> points;
+  private final List<RingPoint<S>> points;
 
-  private HashRing(List<Point<S>> points) {
+  private HashRing(List<RingPoint<S>> points) {
     this.points = points;
   }
 
@@ -41,25 +41,26 @@ final class HashRing<S> {
    * server never moves a block between two others.
    */
   static <S> HashRing<S> of(Iterable<S> servers, ToIntFunction<S> weight) {
-    List<Point<S>> points = new ArrayList<>();
+    List<RingPoint<S>> points = new ArrayList<>();
     for (S server : servers) {
       String name = server.toString();
       int pairs =
           Math.max(1, POINTS / 2 * weight.applyAsInt(server) / MemcachedServer.WEIGHT_DEFAULT);
       for (int i = 0; i < pairs; i++) {
         ByteBuffer digest = md5(name + "-" + i);
-        points.add(new Point<>(digest.getLong(), name, server));
-        points.add(new Point<>(digest.getLong(), name, server));
+        points.add(new RingPoint<>(digest.getLong(), name, server));
+        points.add(new RingPoint<>(digest.getLong(), name, server));
       }
     }
     // Break ties by name, so that all hosts agree.
-    points.sort(Comparator.<Point<S>>comparingLong(Point::place).thenComparing(Point::name));
+    points.sort(
+        Comparator.<RingPoint<S>>comparingLong(RingPoint::position).thenComparing(RingPoint::name));
     return new HashRing<>(List.copyOf(points));
   }
 
   /** Returns the first usable server at or after {@code hash}; null if none is usable. */
   @Nullable S find(long hash, Predicate<S> usable) {
-    int start = firstAtOrBehind(hash);
+    int start = firstAtOrAfter(hash);
     S unusable = null;
     for (int i = 0; i < points.size(); i++) {
       S server = points.get((start + i) % points.size()).server();
@@ -71,12 +72,12 @@ final class HashRing<S> {
     return null;
   }
 
-  private int firstAtOrBehind(long hash) {
+  private int firstAtOrAfter(long hash) {
     int low = 0;
     int high = points.size();
     while (low < high) {
       int middle = (low + high) >>> 1;
-      if (points.get(middle).place() < hash) {
+      if (points.get(middle).position() < hash) {
         low = middle + 1;
       } else {
         high = middle;

@@ -8,10 +8,10 @@ import java.util.UUID;
  * Configuration of the memcached tier.
  *
  * @param namespace the file system that the blocks belong to; several may share the servers
- * @param silenceMax how long a server may send no data during a request before it is taken out of
+ * @param idleTimeout how long a server may send no data during a request before it is taken out of
  *     service
- * @param requestMax total timeout of a request, with the same consequence
- * @param connectMax connect timeout
+ * @param requestTimeout total timeout of a request, with the same consequence
+ * @param connectTimeout connect timeout
  * @param retryAfter initial delay before a failed server is retried in the background
  * @param connections number of connections per server, 1 or more
  * @param readBytesMax maximum bytes in flight from one server, 4 MiB or more; further reads wait
@@ -24,9 +24,9 @@ import java.util.UUID;
  */
 public record MemcachedOptions(
     UUID namespace,
-    Duration silenceMax,
-    Duration requestMax,
-    Duration connectMax,
+    Duration idleTimeout,
+    Duration requestTimeout,
+    Duration connectTimeout,
     Duration retryAfter,
     int connections,
     int readBytesMax,
@@ -34,13 +34,13 @@ public record MemcachedOptions(
     int fillBytesMax,
     Duration storeWaitMax,
     Duration readWaitMax) {
-  private static final int QUICK_SHARE = 4;
+  private static final int SLOW_THRESHOLD_DIVISOR = 4;
   private static final int SSD_TIMEOUT_FACTOR = 3;
 
   public MemcachedOptions {
-    requirePositive("answers", silenceMax);
-    requirePositive("whole answers", requestMax);
-    requirePositive("connections", connectMax);
+    requirePositive("answers", idleTimeout);
+    requirePositive("whole answers", requestTimeout);
+    requirePositive("connections", connectTimeout);
     requirePositive("the next try", retryAfter);
     requirePositive("storing", storeWaitMax);
     requirePositive("a read", readWaitMax);
@@ -82,9 +82,9 @@ public record MemcachedOptions(
     int factor = server.hasSsd() ? SSD_TIMEOUT_FACTOR : 1;
     return new MemcachedOptions(
         namespace,
-        silenceMax.multipliedBy(factor),
-        requestMax.multipliedBy(factor),
-        connectMax,
+        idleTimeout.multipliedBy(factor),
+        requestTimeout.multipliedBy(factor),
+        connectTimeout,
         retryAfter,
         connections,
         readBytesMax,
@@ -95,15 +95,15 @@ public record MemcachedOptions(
   }
 
   /** Returns the latency, excluding transfer time, above which a response counts as slow. */
-  Duration quickMax() {
-    return silenceMax.dividedBy(QUICK_SHARE);
+  Duration slowResponseThreshold() {
+    return idleTimeout.dividedBy(SLOW_THRESHOLD_DIVISOR);
   }
 
   /**
    * Returns the net time that slow responses may cost before the server is taken out of service.
    */
-  Duration slowMax() {
-    return silenceMax.multipliedBy(2);
+  Duration slowResponseBudget() {
+    return idleTimeout.multipliedBy(2);
   }
 
   private static void requirePositive(String what, Duration wait) {

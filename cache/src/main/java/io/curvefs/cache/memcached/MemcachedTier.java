@@ -4,12 +4,12 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.TierCounters;
-import io.curvefs.cache.TierRoom;
+import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagesExhaustedException;
-import io.curvefs.cache.queue.WorkQueue;
+import io.curvefs.cache.queue.TierWriteQueue;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
@@ -30,9 +30,9 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Caches blocks on memcached servers shared by all hosts of a file system. Thread-safe. A block is
- * stored in {@linkplain PartLayout parts}, all on one server. Each part carries its identity and a
- * checksum, so a wrong, damaged or missing part is a miss; {@linkplain #signWith with a key}, so is
- * a forged one.
+ * stored in {@linkplain MemcachedPartLayout parts}, all on one server. Each part carries its
+ * identity and a checksum, so a wrong, damaged or missing part is a miss; {@linkplain #signWith
+ * with a key}, so is a forged one.
  *
  * <p>Without servers the tier is disabled and returns immediately. An unresponsive server costs
  * each waiting caller one timeout; its blocks are then read from and written to the next server on
@@ -44,7 +44,7 @@ public final class MemcachedTier implements AutoCloseable {
    * The smallest usable item size limit ({@code -I}) of a server, which also covers a part's key
    * and headers.
    */
-  public static final int ITEM_BYTES_MIN = PartLayout.BYTES + (1 << 10);
+  public static final int ITEM_BYTES_MIN = MemcachedPartLayout.BYTES + (1 << 10);
 
   /** Two threads, so that one block is sent while another awaits its responses. */
   private static final int FILL_THREADS = 2;
@@ -57,19 +57,19 @@ public final class MemcachedTier implements AutoCloseable {
   private final MemcachedOptions options;
   private final UUID namespace;
   private final PagePool pool;
-  private final Servers servers;
-  private final WorkQueue fill;
+  private final MemcachedServerPool servers;
+  private final TierWriteQueue storeQueue;
   private final DownloadLeases leases;
 
-  /** Blocks queued in {@link #fill}, to avoid queuing one twice. */
+  /** Blocks queued in {@link #storeQueue}, to avoid queuing one twice. */
   private final Set<BlockId> offered = ConcurrentHashMap.newKeySet();
 
   /** Limits the bytes copied to the heap for in-flight stores. */
   private final Semaphore storeBytes;
 
-  private volatile PartFormat format;
+  private volatile MemcachedPartFormat format;
 
-  private final WarmedBytes warmed = new WarmedBytes();
+  private final MemcachedWarmupUsage warmupUsage = new MemcachedWarmupUsage();
   private final TierCounters counters = new TierCounters();
   private final WriteThrough writeThrough;
 
@@ -86,19 +86,19 @@ public final class MemcachedTier implements AutoCloseable {
       MemcachedOptions options, PagePool pool, DownloadLeases.Timeouts leaseTimeouts) {
     this.options = options;
     this.namespace = options.namespace();
-    this.format = PartFormat.unsigned(namespace);
+    this.format = MemcachedPartFormat.unsigned(namespace);
     this.pool = pool;
     this.storeBytes = new Semaphore(options.storeBytesMax(), true);
     long burstBytes =
         Math.min(FILL_BURST_BYTES_MAX, (long) pool.capacity() * PagePool.PAGE_BYTES / 8);
-    this.fill =
-        new WorkQueue(
+    this.storeQueue =
+        new TierWriteQueue(
             "memcached",
             "curvefs-memcached-fill",
             FILL_THREADS,
             Math.max(options.fillBytesMax(), burstBytes));
     this.writeThrough = new WriteThrough(options.storeWaitMax(), counters);
-    this.servers = new Servers(options);
+    this.servers = new MemcachedServerPool(options);
     this.leases = new DownloadLeases(this, this::nodeOf, id -> format.leaseKey(id), leaseTimeouts);
   }
 
@@ -108,8 +108,8 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @param wanted the servers; empty disables the tier
    */
-  public void use(Collection<MemcachedServer> wanted) {
-    servers.use(Set.copyOf(wanted));
+  public void setServers(Collection<MemcachedServer> wanted) {
+    servers.setServers(Set.copyOf(wanted));
   }
 
   /**
@@ -119,8 +119,9 @@ public final class MemcachedTier implements AutoCloseable {
    * @param key a 32-byte secret shared by all hosts of the file system
    */
   public void signWith(byte[] key, GcmTag tag) {
-    PartFormat signed = PartFormat.signed(namespace, new KeyedSeal(key, tag));
-    if (!signed.namesAs(format)) {
+    MemcachedPartFormat signed =
+        MemcachedPartFormat.signed(namespace, new MacIntegrityTag(key, tag));
+    if (!signed.hasSameKeys(format)) {
       format = signed;
     }
   }
@@ -130,26 +131,26 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /** Returns whether any servers are configured, in service or not. */
-  public boolean isOn() {
+  public boolean isEnabled() {
     return !servers.all().isEmpty();
   }
 
   /** Whether the block belongs to a server in service that runs on this host. */
   public boolean isLocal(BlockId id) {
-    return servers.isLocal(PartLayout.hash(namespace, id));
+    return servers.isLocal(MemcachedPartLayout.hash(namespace, id));
   }
 
   /** Returns the number of servers currently believed to be responsive. */
   public int serversInService() {
-    return (int) servers.all().stream().filter(ServerNode::isInService).count();
+    return (int) servers.all().stream().filter(MemcachedNode::isInService).count();
   }
 
-  private @Nullable ServerNode nodeOf(BlockId id) {
-    return servers.find(PartLayout.hash(namespace, id));
+  private @Nullable MemcachedNode nodeOf(BlockId id) {
+    return servers.find(MemcachedPartLayout.hash(namespace, id));
   }
 
-  private ServerNode serverOf(BlockId id) throws IOException {
-    return servers.require(PartLayout.hash(namespace, id));
+  private MemcachedNode serverOf(BlockId id) throws IOException {
+    return servers.require(MemcachedPartLayout.hash(namespace, id));
   }
 
   /**
@@ -158,7 +159,7 @@ public final class MemcachedTier implements AutoCloseable {
    * @throws IOException only when interrupted
    */
   public @Nullable PagedBytes read(BlockId id) throws IOException {
-    PagedBytes content = load(id, 0, PartLayout.count(id) - 1);
+    PagedBytes content = load(id, 0, MemcachedPartLayout.count(id) - 1);
     count(content != null, id.length());
     return content;
   }
@@ -176,21 +177,21 @@ public final class MemcachedTier implements AutoCloseable {
     if (length == 0) {
       return 0;
     }
-    int first = PartLayout.partAt(offset);
-    PagedBytes content = load(id, first, PartLayout.partAt(offset + length - 1));
+    int first = MemcachedPartLayout.partAt(offset);
+    PagedBytes content = load(id, first, MemcachedPartLayout.partAt(offset + length - 1));
     count(content != null, length);
     if (content == null) {
       return 0;
     }
-    content.copyTo(offset - first * PartLayout.BYTES, dst, length);
-    int travelled = content.length();
+    content.copyTo(offset - first * MemcachedPartLayout.BYTES, dst, length);
+    int transferred = content.length();
     content.release();
-    return travelled;
+    return transferred;
   }
 
   private void count(boolean hit, int bytes) {
-    if (hit || isOn()) {
-      counters.read(hit, bytes);
+    if (hit || isEnabled()) {
+      counters.recordRead(hit, bytes);
     }
   }
 
@@ -198,13 +199,15 @@ public final class MemcachedTier implements AutoCloseable {
    * Returns the verified content of parts {@code first} to {@code last}; null if it is unavailable.
    */
   private @Nullable PagedBytes load(BlockId id, int first, int last) throws IOException {
-    ServerNode node = nodeOf(id);
+    MemcachedNode node = nodeOf(id);
     if (node == null) {
       return null;
     }
-    int bytes = Math.min(id.length(), (last + 1) * PartLayout.BYTES) - first * PartLayout.BYTES;
+    int bytes =
+        Math.min(id.length(), (last + 1) * MemcachedPartLayout.BYTES)
+            - first * MemcachedPartLayout.BYTES;
     try {
-      return node.useToRead(
+      return node.withReadPermits(
           bytes,
           () ->
               PagedBytes.fill(
@@ -222,18 +225,20 @@ public final class MemcachedTier implements AutoCloseable {
     }
   }
 
-  private void fetch(ServerNode node, BlockId id, int first, int last, List<ByteBuffer> pages)
+  private void fetch(MemcachedNode node, BlockId id, int first, int last, List<ByteBuffer> pages)
       throws IOException {
-    PartFormat expected = format;
-    List<IncomingPart> parts = new ArrayList<>();
+    MemcachedPartFormat expected = format;
+    List<BlockPartReceiver> parts = new ArrayList<>();
     for (int part = first; part <= last; part++) {
-      parts.add(new IncomingPart(expected, id, part, PartLayout.pagesOf(pages, part - first)));
+      parts.add(
+          new BlockPartReceiver(
+              expected, id, part, MemcachedPartLayout.pagesOf(pages, part - first)));
     }
     node.get(parts);
     List<String> damaged = new ArrayList<>();
     boolean whole = true;
-    for (IncomingPart part : parts) {
-      boolean good = part.isGood();
+    for (BlockPartReceiver part : parts) {
+      boolean good = part.isValid();
       whole &= good;
       if (part.isPresent() && !good) {
         damaged.add(part.key());
@@ -241,7 +246,7 @@ public final class MemcachedTier implements AutoCloseable {
     }
     if (!damaged.isEmpty()) {
       counters.errors.add(damaged.size());
-      node.use(connection -> connection.delete(damaged));
+      node.withConnection(connection -> connection.delete(damaged));
     }
     if (!whole) {
       throw new PartsMissingException("incomplete data for block " + id);
@@ -255,10 +260,10 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public void offer(BlockId id, PagedBytes content) {
     if (nodeOf(id) == null) {
-      if (isOn()) {
+      if (isEnabled()) {
         counters.drops.increment();
       }
-    } else if (offered.add(id) && !fill.offer(content, () -> storeOffered(id, content))) {
+    } else if (offered.add(id) && !storeQueue.offer(content, () -> storeOffered(id, content))) {
       offered.remove(id);
       counters.drops.increment();
     }
@@ -272,7 +277,7 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public CompletableFuture<@Nullable Void> writeThrough(BlockId id, List<ByteBuffer> content) {
     if (nodeOf(id) == null) {
-      if (isOn()) {
+      if (isEnabled()) {
         counters.drops.increment();
       }
       return CompletableFuture.completedFuture(null);
@@ -282,7 +287,7 @@ public final class MemcachedTier implements AutoCloseable {
         () -> {
           try {
             store(serverOf(id), id, views);
-          } catch (ServerLostException e) {
+          } catch (MemcachedUnavailableException e) {
             store(serverOf(id), id, views); // readers now look for it on the next server
           }
         });
@@ -294,7 +299,7 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public void offer(BlockId id, PagedBytes content, DownloadLeases.Lease lease) {
     Runnable store = () -> lease.finish(storeOffered(id, content));
-    if (fill.offer(content, store)) {
+    if (storeQueue.offer(content, store)) {
       return;
     }
     if (lease.isAwaited()) {
@@ -319,8 +324,8 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   @FunctionalInterface
-  private interface Asking<T> {
-    T of(ServerNode node) throws IOException;
+  private interface ServerRequest<T> {
+    T sendTo(MemcachedNode node) throws IOException;
   }
 
   /**
@@ -328,12 +333,12 @@ public final class MemcachedTier implements AutoCloseable {
    * same one after it recovers. A brief stall then only delays the warmup, and no block is loaded
    * twice.
    */
-  private <T> T patiently(BlockId id, Asking<T> asking) throws IOException {
-    long hash = PartLayout.hash(namespace, id);
+  private <T> T withFailover(BlockId id, ServerRequest<T> request) throws IOException {
+    long hash = MemcachedPartLayout.hash(namespace, id);
     try {
-      return asking.of(servers.await(hash));
-    } catch (ServerLostException e) {
-      return asking.of(servers.await(hash));
+      return request.sendTo(servers.await(hash));
+    } catch (MemcachedUnavailableException e) {
+      return request.sendTo(servers.await(hash));
     }
   }
 
@@ -345,8 +350,9 @@ public final class MemcachedTier implements AutoCloseable {
    * @throws CacheFullException if the job would evict blocks that it stored earlier
    * @throws IOException if no server responds
    */
-  public void requireRoom(BlockId id, int job) throws IOException {
-    warmed.requireRoom(job, servers.await(PartLayout.hash(namespace, id)), id.length());
+  public void requireSpace(BlockId id, int job) throws IOException {
+    warmupUsage.requireSpace(
+        job, servers.await(MemcachedPartLayout.hash(namespace, id)), id.length());
   }
 
   /**
@@ -359,25 +365,25 @@ public final class MemcachedTier implements AutoCloseable {
    *     server and its response
    */
   public void store(BlockId id, PagedBytes content, int job) throws IOException {
-    patiently(
+    withFailover(
         id,
         node -> {
-          warmed.add(job, node, id.length());
+          warmupUsage.add(job, node, id.length());
           try {
             store(node, id, content);
             return id;
           } catch (Throwable e) {
-            warmed.subtract(job, node, id.length());
+            warmupUsage.subtract(job, node, id.length());
             throw e;
           }
         });
   }
 
   /** Charges an already cached block to a warmup job's usage of its server. */
-  public void found(BlockId id, int job) {
-    ServerNode node = nodeOf(id);
+  public void recordPresent(BlockId id, int job) {
+    MemcachedNode node = nodeOf(id);
     if (node != null) {
-      warmed.found(job, node, id.length());
+      warmupUsage.recordPresent(job, node, id.length());
     }
   }
 
@@ -386,21 +392,22 @@ public final class MemcachedTier implements AutoCloseable {
    * server list or the key changes.
    */
   public long generation() {
-    List<ServerNode> all = servers.all();
-    return 31L * Objects.hash(all, format) + all.stream().mapToLong(ServerNode::changes).sum();
+    List<MemcachedNode> all = servers.all();
+    return 31L * Objects.hash(all, format)
+        + all.stream().mapToLong(MemcachedNode::stateChanges).sum();
   }
 
   /** Discards the usage accounting of a warmup job. */
   public void release(int job) {
-    warmed.release(job);
+    warmupUsage.release(job);
   }
 
-  private void store(ServerNode node, BlockId id, PagedBytes content) throws IOException {
+  private void store(MemcachedNode node, BlockId id, PagedBytes content) throws IOException {
     store(node, id, content.buffers());
   }
 
-  private void store(ServerNode node, BlockId id, List<ByteBuffer> content) throws IOException {
-    await(id.length());
+  private void store(MemcachedNode node, BlockId id, List<ByteBuffer> content) throws IOException {
+    acquireStoreBytes(id.length());
     try {
       node.store(format, id, content);
       counters.bytesStored.add(id.length());
@@ -409,7 +416,7 @@ public final class MemcachedTier implements AutoCloseable {
     }
   }
 
-  private void await(int bytes) throws IOException {
+  private void acquireStoreBytes(int bytes) throws IOException {
     try {
       if (!storeBytes.tryAcquire(bytes, options.storeWaitMax().toMillis(), TimeUnit.MILLISECONDS)) {
         throw new IOException(
@@ -426,7 +433,8 @@ public final class MemcachedTier implements AutoCloseable {
    * Returns whether a server has every part of the block, for a warmup. No content is transferred.
    */
   public boolean contains(BlockId id) throws IOException {
-    return isOn() && !patiently(id, node -> BlockPresence.on(node, format, List.of(id))).isEmpty();
+    return isEnabled()
+        && !withFailover(id, node -> BlockPresence.on(node, format, List.of(id))).isEmpty();
   }
 
   /**
@@ -436,15 +444,15 @@ public final class MemcachedTier implements AutoCloseable {
    * @throws IOException if a server does not respond
    */
   public Set<BlockId> present(Collection<BlockId> ids) throws IOException {
-    if (!isOn()) {
+    if (!isEnabled()) {
       return Set.of();
     }
-    Map<ServerNode, List<BlockId>> byNode = new LinkedHashMap<>();
+    Map<MemcachedNode, List<BlockId>> byNode = new LinkedHashMap<>();
     for (BlockId id : ids) {
       byNode.computeIfAbsent(serverOf(id), node -> new ArrayList<>()).add(id);
     }
     Set<BlockId> present = new HashSet<>();
-    for (Map.Entry<ServerNode, List<BlockId>> asked : byNode.entrySet()) {
+    for (Map.Entry<MemcachedNode, List<BlockId>> asked : byNode.entrySet()) {
       present.addAll(BlockPresence.on(asked.getKey(), format, asked.getValue()));
     }
     return present;
@@ -456,14 +464,16 @@ public final class MemcachedTier implements AutoCloseable {
    * @return whether any part of it was cached
    */
   public boolean evict(BlockId id) throws IOException {
-    return serverOf(id).use(connection -> connection.delete(format.keys(id))).contains(true);
+    return serverOf(id)
+        .withConnection(connection -> connection.delete(format.keys(id)))
+        .contains(true);
   }
 
   /** The capacity of each server in service. Sends no request. */
   public List<ServerCapacity> capacities() {
     return servers.all().stream()
-        .filter(ServerNode::isInService)
-        .map(ServerNode::capacity)
+        .filter(MemcachedNode::isInService)
+        .map(MemcachedNode::capacity)
         .toList();
   }
 
@@ -471,23 +481,23 @@ public final class MemcachedTier implements AutoCloseable {
    * Returns the capacity that a job can fill on the responsive servers, regardless of other users.
    * Memcached has no holds.
    */
-  public TierRoom room() {
+  public TierSpace capacity() {
     long bytesMax = 0;
     long bytesUsed = 0;
-    for (ServerNode node : servers.all()) {
+    for (MemcachedNode node : servers.all()) {
       try {
-        bytesUsed += node.use(connection -> connection.counter("bytes"));
-        bytesMax += WarmedBytes.usable(node);
+        bytesUsed += node.withConnection(connection -> connection.counter("bytes"));
+        bytesMax += MemcachedWarmupUsage.usable(node);
       } catch (IOException e) {
         // An unresponsive server contributes no capacity.
       }
     }
-    return new TierRoom(bytesMax, bytesUsed, 0);
+    return new TierSpace(bytesMax, bytesUsed, 0);
   }
 
   /** Returns whether all offered blocks have been processed. */
   public boolean isIdle() {
-    return fill.isIdle();
+    return storeQueue.isIdle();
   }
 
   /**
@@ -499,15 +509,15 @@ public final class MemcachedTier implements AutoCloseable {
   }
 
   /** Returns the number of round trips to the servers in service. For tests. */
-  public long exchanges() {
-    return servers.all().stream().mapToLong(ServerNode::exchanges).sum();
+  public long roundTrips() {
+    return servers.all().stream().mapToLong(MemcachedNode::roundTrips).sum();
   }
 
   /** Waits briefly for queued stores, then disconnects from the servers. */
   @Override
   public void close() {
     writeThrough.close();
-    fill.close();
+    storeQueue.close();
     leases.close();
     servers.close();
   }

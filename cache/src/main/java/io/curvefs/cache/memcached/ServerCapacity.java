@@ -39,7 +39,8 @@ public record ServerCapacity(
     long filled = ssd / Math.max(1, pages) * Math.max(0, pages - PAGES_RESERVED);
     // A value never spans two write buffers, so the end of each stays empty.
     long buffer = Math.max(1, number(settings, "ext_wbuf_size"));
-    long content = filled / buffer * (buffer / MemcachedTier.ITEM_BYTES_MIN) * PartLayout.BYTES;
+    long content =
+        filled / buffer * (buffer / MemcachedTier.ITEM_BYTES_MIN) * MemcachedPartLayout.BYTES;
     long usableSsd = content / 100 * SSD_USABLE_PERCENT;
     boolean atOnce = number(settings, "ext_item_age") == 0;
     return new ServerCapacity(memory, ssd, atOnce ? usableSsd : usableSsd + usableMemory, atOnce);

@@ -44,7 +44,9 @@ final class ServerStatsCommand extends Command {
   @Override
   public boolean decode(MemcachedTCPSession session, ByteBuffer buffer) {
     onBytes.run();
-    for (String line = AnswerLine.next(buffer); line != null; line = AnswerLine.next(buffer)) {
+    for (String line = ResponseLineParser.next(buffer);
+        line != null;
+        line = ResponseLineParser.next(buffer)) {
       if (!line.startsWith("STAT ")) { // END, or an error, which leaves the values empty
         countDownLatch();
         return true;

@@ -74,7 +74,7 @@ record SlabUsage(List<SlabClass> classes, long poolPages, long flushed) {
   private long freeRoom(ServerCapacity capacity, int itemBytes) {
     long reserved = Math.max(2, capacity.memoryBytes() / PAGE_BYTES / 100);
     long pool = Math.max(0, poolPages - reserved) * PAGE_BYTES;
-    long chunkBytes = Math.min(itemBytes, PartLayout.BYTES); // larger items are chained
+    long chunkBytes = Math.min(itemBytes, MemcachedPartLayout.BYTES); // larger items are chained
     for (SlabClass slab : classes) {
       boolean fits = slab.chunkBytes >= chunkBytes && slab.chunkBytes <= chunkBytes * GROWTH;
       if (fits && slab.used > 0 && slab.chunkBytes >= FLUSHED_BYTES_MIN) {

@@ -1,7 +1,7 @@
 package io.curvefs.cache.memcached;
 
 import io.curvefs.cache.TierCounters;
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -24,7 +24,7 @@ final class WriteThrough implements AutoCloseable {
   }
 
   private final ThreadPoolExecutor threads =
-      OwnThread.pool("curvefs-memcached-write", THREADS, new LinkedBlockingQueue<>());
+      DaemonThreads.pool("curvefs-memcached-write", THREADS, new LinkedBlockingQueue<>());
   private final Duration queuedMax;
   private final TierCounters counters;
 

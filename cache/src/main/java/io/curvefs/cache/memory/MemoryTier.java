@@ -31,11 +31,12 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MemoryTier implements AutoCloseable {
   private final PagePool pool;
-  private final ReadAheadBuffer ahead;
-  private final RecentBlocks recent;
-  private final Cache<BlockId, PagedBytes> lasting;
-  private final Policy.Eviction<BlockId, PagedBytes> lastingOrder;
-  private final PagePool.Reclaimer reclaimer = pages -> shed((long) pages * PagePool.PAGE_BYTES);
+  private final ReadAheadBuffer readAhead;
+  private final LruBlockSegment recent;
+  private final Cache<BlockId, PagedBytes> frequent;
+  private final Policy.Eviction<BlockId, PagedBytes> frequentEviction;
+  private final PagePool.PageReclaimer reclaimer =
+      pages -> reclaim((long) pages * PagePool.PAGE_BYTES);
   private volatile boolean closed;
 
   private final TierCounters counters = new TierCounters();
@@ -59,7 +60,7 @@ public final class MemoryTier implements AutoCloseable {
       throw new IllegalArgumentException("invalid memory cache size: " + bytesMax + " bytes");
     }
     this.pool = pool;
-    this.lasting =
+    this.frequent =
         Caffeine.newBuilder()
             .maximumWeight(bytesMax - bytesMax / 2)
             .weigher((BlockId id, PagedBytes content) -> content.heldBytes())
@@ -67,10 +68,10 @@ public final class MemoryTier implements AutoCloseable {
             .executor(Runnable::run)
             .removalListener(this::onRemoval)
             .build();
-    this.lastingOrder = lasting.policy().eviction().orElseThrow();
-    this.recent = new RecentBlocks(bytesMax / 2, this::keepLasting);
-    this.ahead = new ReadAheadBuffer(aheadBytesMax, nanoTime, this::keepRecent);
-    pool.onShortage(reclaimer);
+    this.frequentEviction = frequent.policy().eviction().orElseThrow();
+    this.recent = new LruBlockSegment(bytesMax / 2, this::addToFrequent);
+    this.readAhead = new ReadAheadBuffer(aheadBytesMax, nanoTime, this::addToRecent);
+    pool.addReclaimer(reclaimer);
   }
 
   /**
@@ -80,29 +81,29 @@ public final class MemoryTier implements AutoCloseable {
    */
   public @Nullable PagedBytes read(BlockId id, int bytesWanted) {
     PagedBytes content = find(id);
-    counters.read(content != null, bytesWanted);
+    counters.recordRead(content != null, bytesWanted);
     if (content != null) {
-      ahead.consumed(id, bytesWanted);
+      readAhead.recordConsumed(id, bytesWanted);
     }
     return content;
   }
 
   /** Like {@link #read}, but not counted; for rechecking after a miss. */
   public @Nullable PagedBytes find(BlockId id) {
-    PagedBytes content = ahead.find(id);
+    PagedBytes content = readAhead.find(id);
     if (content == null) {
       content = recent.read(id);
     }
     if (content != null) {
       return content;
     }
-    content = lasting.getIfPresent(id);
+    content = frequent.getIfPresent(id);
     return content != null && content.tryRetain() ? content : null;
   }
 
   /** Whether the tier has the block. Does not count as a read. */
   public boolean contains(BlockId id) {
-    return ahead.contains(id) || recent.contains(id) || lasting.asMap().containsKey(id);
+    return readAhead.contains(id) || recent.contains(id) || frequent.asMap().containsKey(id);
   }
 
   /**
@@ -112,64 +113,64 @@ public final class MemoryTier implements AutoCloseable {
    * @return false if other streams occupy the read-ahead buffer
    */
   public boolean reserveAhead(BlockId id) {
-    return ahead.reserve(id);
+    return readAhead.reserve(id);
   }
 
   public boolean isReserved(BlockId id) {
-    return ahead.isReserved(id);
+    return readAhead.isReserved(id);
   }
 
   /** Size of the read-ahead buffer. */
-  public long aheadBytesMax() {
-    return ahead.bytesMax();
+  public long readAheadCapacity() {
+    return readAhead.bytesMax();
   }
 
   /** Keeps the reservations of a slow but active stream from expiring. */
   public void renewAhead(Collection<BlockId> ids) {
-    ahead.renew(ids);
+    readAhead.renew(ids);
   }
 
   /** Releases a reservation, if there is one, and moves its block to the cache. */
   public void releaseAhead(BlockId id) {
-    ahead.release(id);
+    readAhead.release(id);
   }
 
   /** Releases reservations that have been idle for too long. */
   public void expireAhead() {
-    while (ahead.releaseOldest(ReadAheadBuffer.EXPIRED)) {}
+    while (readAhead.releaseOldest(ReadAheadBuffer.EXPIRED)) {}
   }
 
   /** Counts bytes of a block as read by a caller that did not get it from {@link #read}. */
-  public void consumed(BlockId id, int bytes) {
-    ahead.consumed(id, bytes);
+  public void recordConsumed(BlockId id, int bytes) {
+    readAhead.recordConsumed(id, bytes);
   }
 
   /** Caches a block. The tier takes its own reference. */
   public void put(BlockId id, PagedBytes content) {
     heldBytes.add(content.heldBytes());
-    if (!ahead.fill(id, content)) {
-      keepRecent(id, content.retain());
+    if (!readAhead.fill(id, content)) {
+      addToRecent(id, content.retain());
     }
     if (closed) {
       clear();
     }
     int lacking = pool.shortage();
     if (lacking > 0) {
-      shed((long) lacking * PagePool.PAGE_BYTES);
+      reclaim((long) lacking * PagePool.PAGE_BYTES);
     }
   }
 
-  private void keepRecent(BlockId id, PagedBytes content) {
-    if (lasting.asMap().containsKey(id) || !recent.add(id, content)) {
-      letGo(content);
+  private void addToRecent(BlockId id, PagedBytes content) {
+    if (frequent.asMap().containsKey(id) || !recent.add(id, content)) {
+      releaseContent(content);
     }
   }
 
-  private void keepLasting(BlockId id, PagedBytes content) {
+  private void addToFrequent(BlockId id, PagedBytes content) {
     // Not put(): replacing a value with itself would not notify the listener, which would leak a
     // reference.
-    if (lasting.asMap().putIfAbsent(id, content) != null) {
-      letGo(content);
+    if (frequent.asMap().putIfAbsent(id, content) != null) {
+      releaseContent(content);
     }
   }
 
@@ -178,15 +179,15 @@ public final class MemoryTier implements AutoCloseable {
    * empty. Blocks still referenced by readers are evicted too but do not count, because their pages
    * are freed later.
    */
-  public void shed(long bytes) {
-    long freed = shedCached(bytes);
-    while (freed < bytes && ahead.releaseOldest(Duration.ZERO)) {
-      freed += shedCached(bytes - freed);
+  public void reclaim(long bytes) {
+    long freed = reclaimCached(bytes);
+    while (freed < bytes && readAhead.releaseOldest(Duration.ZERO)) {
+      freed += reclaimCached(bytes - freed);
     }
   }
 
   /** Evicts from the cache and returns the bytes freed. */
-  private long shedCached(long bytes) {
+  private long reclaimCached(long bytes) {
     long freed = 0;
     while (freed < bytes) {
       List<Map.Entry<BlockId, PagedBytes>> coldest = coldest(bytes - freed);
@@ -201,17 +202,17 @@ public final class MemoryTier implements AutoCloseable {
     boolean more = true;
     while (more && freedRecent[0] < bytes) {
       more =
-          recent.passOnOldest(
+          recent.evictOldest(
               (id, content) -> {
                 counters.evictions.increment();
-                freedRecent[0] += letGo(content) ? content.heldBytes() : 0;
+                freedRecent[0] += releaseContent(content) ? content.heldBytes() : 0;
               });
     }
     return freedRecent[0];
   }
 
   private List<Map.Entry<BlockId, PagedBytes>> coldest(long bytes) {
-    return lastingOrder.coldest(
+    return frequentEviction.coldest(
         entries -> {
           List<Map.Entry<BlockId, PagedBytes>> enough = new ArrayList<>();
           long[] found = {0};
@@ -232,45 +233,45 @@ public final class MemoryTier implements AutoCloseable {
     if (!content.tryRetain()) {
       return 0;
     }
-    if (lasting.asMap().remove(id, content)) {
+    if (frequent.asMap().remove(id, content)) {
       counters.evictions.increment();
     }
     return content.release() ? content.heldBytes() : 0;
   }
 
   /** Removes one block. */
-  public void forget(BlockId id) {
-    ahead.release(id);
+  public void invalidate(BlockId id) {
+    readAhead.release(id);
     PagedBytes content = recent.remove(id);
     if (content != null) {
-      letGo(content);
+      releaseContent(content);
     }
-    lasting.invalidate(id);
+    frequent.invalidate(id);
   }
 
   /** Removes all blocks. */
   public void clear() {
-    while (ahead.releaseOldest(Duration.ZERO)) {}
-    lasting.invalidateAll();
+    while (readAhead.releaseOldest(Duration.ZERO)) {}
+    frequent.invalidateAll();
     boolean more = true;
     while (more) {
-      more = recent.passOnOldest((id, content) -> letGo(content));
+      more = recent.evictOldest((id, content) -> releaseContent(content));
     }
-    lasting.invalidateAll(); // blocks that moved from the recent to the frequent half meanwhile
+    frequent.invalidateAll(); // blocks that moved from the recent to the frequent half meanwhile
   }
 
   /** Returns a snapshot of the statistics, which is not taken atomically. */
   public TierStatistics statistics() {
-    lasting.cleanUp();
+    frequent.cleanUp();
     return counters.snapshot(
-        (long) ahead.size() + recent.size() + lasting.estimatedSize(), heldBytes.sum());
+        (long) readAhead.size() + recent.size() + frequent.estimatedSize(), heldBytes.sum());
   }
 
   /** Releases all pages and stops caching. */
   @Override
   public void close() {
     closed = true;
-    pool.forget(reclaimer);
+    pool.removeReclaimer(reclaimer);
     clear();
   }
 
@@ -279,11 +280,11 @@ public final class MemoryTier implements AutoCloseable {
       if (cause.wasEvicted()) {
         counters.evictions.increment();
       }
-      letGo(content);
+      releaseContent(content);
     }
   }
 
-  private boolean letGo(PagedBytes content) {
+  private boolean releaseContent(PagedBytes content) {
     heldBytes.add(-content.heldBytes());
     return content.release();
   }

@@ -25,13 +25,13 @@ final class ReadAheadBuffer {
   /** A block that has been idle for this long is released even if space is available. */
   static final Duration EXPIRED = Duration.ofMinutes(1);
 
-  private static final class Entry {
+  private static final class BufferReservation {
     final int heldBytes;
     @Nullable PagedBytes content;
     int bytesRead;
     long usedNanos;
 
-    Entry(int heldBytes) {
+    BufferReservation(int heldBytes) {
       this.heldBytes = heldBytes;
     }
   }
@@ -40,11 +40,12 @@ final class ReadAheadBuffer {
   private final LongSupplier nanoTime;
 
   /** Receives a released block and ownership of its reference. Called under this lock. */
-  private final BiConsumer<BlockId, PagedBytes> successor;
+  private final BiConsumer<BlockId, PagedBytes> onRelease;
 
   /** Least recently used first. */
   @GuardedBy("this")
-  private final LinkedHashMap<BlockId, Entry> blocks = new LinkedHashMap<>(16, 0.75f, true);
+  private final LinkedHashMap<BlockId, BufferReservation> blocks =
+      new LinkedHashMap<>(16, 0.75f, true);
 
   @GuardedBy("this")
   private long reservedBytes;
@@ -52,10 +53,10 @@ final class ReadAheadBuffer {
   @GuardedBy("this")
   private int filled;
 
-  ReadAheadBuffer(long bytesMax, LongSupplier nanoTime, BiConsumer<BlockId, PagedBytes> successor) {
+  ReadAheadBuffer(long bytesMax, LongSupplier nanoTime, BiConsumer<BlockId, PagedBytes> onRelease) {
     this.bytesMax = bytesMax;
     this.nanoTime = nanoTime;
-    this.successor = successor;
+    this.onRelease = onRelease;
   }
 
   long bytesMax() {
@@ -67,7 +68,8 @@ final class ReadAheadBuffer {
     if (use(id) != null) {
       return true;
     }
-    Entry entry = new Entry(PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES);
+    BufferReservation entry =
+        new BufferReservation(PagePool.pagesFor(id.length()) * PagePool.PAGE_BYTES);
     while (reservedBytes + entry.heldBytes > bytesMax) {
       if (!releaseOldest(ABANDONED)) {
         return false;
@@ -81,8 +83,8 @@ final class ReadAheadBuffer {
 
   @GuardedBy("this")
   @CanIgnoreReturnValue
-  private @Nullable Entry use(BlockId id) {
-    Entry entry = blocks.get(id);
+  private @Nullable BufferReservation use(BlockId id) {
+    BufferReservation entry = blocks.get(id);
     if (entry != null) {
       entry.usedNanos = nanoTime.getAsLong();
     }
@@ -101,7 +103,7 @@ final class ReadAheadBuffer {
 
   /** Stores a block and retains it, if it has a reservation that is not yet filled. */
   synchronized boolean fill(BlockId id, PagedBytes content) {
-    Entry entry = use(id);
+    BufferReservation entry = use(id);
     if (entry == null || entry.content != null) {
       return false;
     }
@@ -111,19 +113,19 @@ final class ReadAheadBuffer {
   }
 
   synchronized boolean contains(BlockId id) {
-    Entry entry = use(id);
+    BufferReservation entry = use(id);
     return entry != null && entry.content != null;
   }
 
   /** Returns the content with a reference for the caller, or null. */
   synchronized @Nullable PagedBytes find(BlockId id) {
-    Entry entry = use(id);
+    BufferReservation entry = use(id);
     return entry == null || entry.content == null ? null : entry.content.retain();
   }
 
   /** Counts bytes as read, and releases the block once all have been read. */
-  synchronized void consumed(BlockId id, int bytes) {
-    Entry entry = use(id);
+  synchronized void recordConsumed(BlockId id, int bytes) {
+    BufferReservation entry = use(id);
     if (entry != null) {
       entry.bytesRead += bytes;
       if (entry.bytesRead >= id.length()) {
@@ -133,12 +135,12 @@ final class ReadAheadBuffer {
   }
 
   synchronized void release(BlockId id) {
-    Entry entry = blocks.remove(id);
+    BufferReservation entry = blocks.remove(id);
     if (entry != null) {
       reservedBytes -= entry.heldBytes;
       if (entry.content != null) {
         filled--;
-        successor.accept(id, entry.content);
+        onRelease.accept(id, entry.content);
       }
     }
   }
@@ -148,7 +150,7 @@ final class ReadAheadBuffer {
     if (blocks.isEmpty()) {
       return false;
     }
-    Map.Entry<BlockId, Entry> oldest = blocks.entrySet().iterator().next();
+    Map.Entry<BlockId, BufferReservation> oldest = blocks.entrySet().iterator().next();
     if (nanoTime.getAsLong() - oldest.getValue().usedNanos < idle.toNanos()) {
       return false;
     }

@@ -15,10 +15,10 @@ import org.jspecify.annotations.Nullable;
  * The process's buffer memory: pages of direct memory under one hard budget. Memory is allocated
  * from the OS in slabs on demand, and returned by {@link #trim}. Thread-safe.
  *
- * <p>A thread that finds the pool empty first calls the {@linkplain #onShortage reclaimers} to free
- * cached pages, then waits in FIFO order. A cache that checks {@link #shortage} after each page it
- * retains cannot starve a waiter: either the cache sees the waiter, or the waiter's reclaim call
- * finds the retained page.
+ * <p>A thread that finds the pool empty first calls the {@linkplain #addReclaimer reclaimers} to
+ * free cached pages, then waits in FIFO order. A cache that checks {@link #shortage} after each
+ * page it retains cannot starve a waiter: either the cache sees the waiter, or the waiter's reclaim
+ * call finds the retained page.
  */
 public final class PagePool {
   /** Bytes of one page: 64 KiB. */
@@ -26,7 +26,7 @@ public final class PagePool {
 
   /** Frees pages that are only used for caching. Called by threads that are about to wait. */
   @FunctionalInterface
-  public interface Reclaimer {
+  public interface PageReclaimer {
     /** Frees at least {@code pages} pages if it can, before it returns. Must not wait for pages. */
     void reclaim(int pages);
   }
@@ -38,10 +38,10 @@ public final class PagePool {
    */
   private final Semaphore budget;
 
-  private final Slabs slabs;
+  private final SlabAllocator slabs;
   private final AtomicInteger wanted = new AtomicInteger();
   private final LongAdder waits = new LongAdder();
-  private final List<Reclaimer> reclaimers = new CopyOnWriteArrayList<>();
+  private final List<PageReclaimer> reclaimers = new CopyOnWriteArrayList<>();
 
   /**
    * Creates a pool.
@@ -58,7 +58,7 @@ public final class PagePool {
       throw new IllegalArgumentException("invalid memory budget: " + budgetBytes + " bytes");
     }
     this.capacity = (int) pages;
-    this.slabs = new Slabs(capacity, memory);
+    this.slabs = new SlabAllocator(capacity, memory);
     this.budget = new Semaphore(capacity, true);
   }
 
@@ -73,14 +73,14 @@ public final class PagePool {
    * @throws PagesExhaustedException if none became free in time
    * @throws InterruptedIOException if interrupted while waiting; the interrupt status stays set
    */
-  public Page acquire(Duration waitMax) throws IOException {
+  public BufferPage acquire(Duration waitMax) throws IOException {
     return acquire(1, waitMax)[0];
   }
 
   /** Acquires a page if one is free and no thread is waiting; otherwise returns null. */
-  public @Nullable Page tryAcquire() {
+  public @Nullable BufferPage tryAcquire() {
     try {
-      return take(1) ? lend(1)[0] : null;
+      return tryTakePermits(1) ? allocatePages(1)[0] : null;
     } catch (PagesExhaustedException e) {
       return null;
     }
@@ -92,15 +92,15 @@ public final class PagePool {
    *
    * @throws PagesExhaustedException on timeout, or if the pool is smaller than {@code count}
    */
-  Page[] acquire(int count, Duration waitMax) throws IOException {
+  BufferPage[] acquire(int count, Duration waitMax) throws IOException {
     if (count > capacity) {
       throw new PagesExhaustedException(
           count + " pages requested from a pool of " + capacity + ": raise the memory budget");
     }
-    if (!take(count)) {
+    if (!tryTakePermits(count)) {
       await(count, waitMax);
     }
-    return lend(count);
+    return allocatePages(count);
   }
 
   /**
@@ -108,17 +108,17 @@ public final class PagePool {
    *
    * @throws IllegalStateException if it was already released or belongs to another pool
    */
-  public void release(Page page) {
-    release(new Page[] {page});
+  public void release(BufferPage page) {
+    release(new BufferPage[] {page});
   }
 
-  void release(Page[] pages) {
-    for (Page page : pages) {
+  void release(BufferPage[] pages) {
+    for (BufferPage page : pages) {
       if (page.pool != this) {
         throw new IllegalStateException("page of another pool");
       }
     }
-    slabs.give(pages);
+    slabs.free(pages);
     budget.release(pages.length);
   }
 
@@ -127,13 +127,13 @@ public final class PagePool {
     slabs.trim();
   }
 
-  /** Registers a reclaimer until {@link #forget} is called. */
-  public void onShortage(Reclaimer reclaimer) {
+  /** Registers a reclaimer until {@link #removeReclaimer} is called. */
+  public void addReclaimer(PageReclaimer reclaimer) {
     reclaimers.add(reclaimer);
   }
 
-  /** Unregisters a reclaimer added by {@link #onShortage}. */
-  public void forget(Reclaimer reclaimer) {
+  /** Unregisters a reclaimer added by {@link #addReclaimer}. */
+  public void removeReclaimer(PageReclaimer reclaimer) {
     reclaimers.remove(reclaimer);
   }
 
@@ -167,7 +167,7 @@ public final class PagePool {
    * Takes permits without waiting. Fails while other threads are waiting, because barging would
    * starve large requests.
    */
-  private boolean take(int count) {
+  private boolean tryTakePermits(int count) {
     return !hasWaiters() && budget.tryAcquire(count);
   }
 
@@ -179,7 +179,7 @@ public final class PagePool {
     waits.increment();
     wanted.addAndGet(count);
     try {
-      for (Reclaimer reclaimer : reclaimers) {
+      for (PageReclaimer reclaimer : reclaimers) {
         reclaimer.reclaim(shortage());
       }
       if (!budget.tryAcquire(count, waitMax.toNanos(), TimeUnit.NANOSECONDS)) {
@@ -196,9 +196,9 @@ public final class PagePool {
   }
 
   /** Converts {@code count} permits held by the caller into pages. */
-  private Page[] lend(int count) throws PagesExhaustedException {
+  private BufferPage[] allocatePages(int count) throws PagesExhaustedException {
     try {
-      return slabs.take(this, count);
+      return slabs.allocate(this, count);
     } catch (OutOfMemoryError e) {
       budget.release(count);
       throw new PagesExhaustedException(

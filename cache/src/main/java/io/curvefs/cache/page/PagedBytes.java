@@ -17,7 +17,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 public final class PagedBytes {
   /** Writes the content once, before it is published. */
   @FunctionalInterface
-  public interface Filler {
+  public interface PageFiller {
     /**
      * Fills each buffer from its position to its limit and advances its position to the limit.
      *
@@ -27,7 +27,7 @@ public final class PagedBytes {
   }
 
   private final PagePool pool;
-  private final Page[] pages;
+  private final BufferPage[] pages;
 
   /** One per page, the last one limited to its data. Accessed only by absolute index. */
   private final ByteBuffer[] contents;
@@ -35,7 +35,7 @@ public final class PagedBytes {
   private final int length;
   private final AtomicInteger references = new AtomicInteger(1);
 
-  private PagedBytes(PagePool pool, Page[] pages, int length) {
+  private PagedBytes(PagePool pool, BufferPage[] pages, int length) {
     this.pool = pool;
     this.pages = pages;
     this.length = length;
@@ -54,12 +54,12 @@ public final class PagedBytes {
    * @throws IOException if the filler fails or leaves a buffer unfilled
    * @throws PagesExhaustedException if the pages did not become free in time
    */
-  public static PagedBytes fill(PagePool pool, int length, Duration waitMax, Filler filler)
+  public static PagedBytes fill(PagePool pool, int length, Duration waitMax, PageFiller filler)
       throws IOException {
     if (length < 1) {
       throw new IllegalArgumentException("no content of " + length + " bytes");
     }
-    Page[] pages = pool.acquire(PagePool.pagesFor(length), waitMax);
+    BufferPage[] pages = pool.acquire(PagePool.pagesFor(length), waitMax);
     try {
       PagedBytes content = new PagedBytes(pool, pages, length);
       List<ByteBuffer> into = new ArrayList<>(pages.length);
@@ -85,12 +85,12 @@ public final class PagedBytes {
    * @param pages pages of one pool, all full except the last, exactly as many as {@code length}
    *     needs
    */
-  public static PagedBytes adopt(List<Page> pages, int length) {
+  public static PagedBytes adopt(List<BufferPage> pages, int length) {
     if (length < 1 || pages.size() != PagePool.pagesFor(length)) {
       throw new IllegalArgumentException(length + " bytes in " + pages.size() + " pages");
     }
     PagePool pool = pages.get(0).pool;
-    return new PagedBytes(pool, pages.toArray(Page[]::new), length);
+    return new PagedBytes(pool, pages.toArray(BufferPage[]::new), length);
   }
 
   /** Bytes of content, 1 or more. */

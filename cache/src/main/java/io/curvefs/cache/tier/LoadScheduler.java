@@ -26,10 +26,10 @@ final class LoadScheduler {
   private final int countMax;
 
   @GuardedBy("this")
-  private final ConcurrencyLimit blocks;
+  private final ConcurrencyLimit concurrencyLimit;
 
   @GuardedBy("this")
-  private final Deque<Waiting> waiting = new ArrayDeque<>();
+  private final Deque<QueuedLoad> waiting = new ArrayDeque<>();
 
   @GuardedBy("this")
   private long bytesInFlight;
@@ -46,7 +46,7 @@ final class LoadScheduler {
 
   private volatile long windowBytes;
 
-  private record Waiting(BlockId id, BooleanSupplier start) {}
+  private record QueuedLoad(BlockId id, BooleanSupplier start) {}
 
   /**
    * Creates a scheduler.
@@ -55,8 +55,8 @@ final class LoadScheduler {
    */
   LoadScheduler(int countMax) {
     this.countMax = countMax;
-    this.blocks = new ConcurrencyLimit(Math.max(countMax, ConcurrencyLimit.INITIAL));
-    this.windowBytes = (long) blocks.limit() * BlockId.BYTES_MAX;
+    this.concurrencyLimit = new ConcurrencyLimit(Math.max(countMax, ConcurrencyLimit.INITIAL));
+    this.windowBytes = (long) concurrencyLimit.limit() * BlockId.BYTES_MAX;
   }
 
   /** The bytes that may be in flight now. */
@@ -72,7 +72,7 @@ final class LoadScheduler {
    */
   void submit(BlockId id, BooleanSupplier start) {
     synchronized (this) {
-      waiting.add(new Waiting(id, start));
+      waiting.add(new QueuedLoad(id, start));
     }
     dispatch();
   }
@@ -93,7 +93,7 @@ final class LoadScheduler {
   }
 
   void done(BlockId id) {
-    leave(id);
+    releaseSlot(id);
     dispatch();
   }
 
@@ -125,25 +125,25 @@ final class LoadScheduler {
    * Records the object store's latency for a block. Small blocks are ignored, because they are not
    * comparable.
    */
-  void measured(BlockId id, long beganNanos, long endedNanos) {
+  void recordLatency(BlockId id, long beganNanos, long endedNanos) {
     if (id.length() > BlockId.BYTES_MAX / 2) {
       synchronized (this) {
-        blocks.completed(beganNanos, endedNanos, !waiting.isEmpty());
-        windowBytes = (long) blocks.limit() * BlockId.BYTES_MAX;
+        concurrencyLimit.completed(beganNanos, endedNanos, !waiting.isEmpty());
+        windowBytes = (long) concurrencyLimit.limit() * BlockId.BYTES_MAX;
       }
     }
   }
 
   private void dispatch() {
-    for (Waiting next = admit(); next != null; next = admit()) {
+    for (QueuedLoad next = admit(); next != null; next = admit()) {
       if (!next.start.getAsBoolean()) {
-        leave(next.id);
+        releaseSlot(next.id);
       }
     }
   }
 
-  private synchronized @Nullable Waiting admit() {
-    Waiting first = waiting.peekFirst();
+  private synchronized @Nullable QueuedLoad admit() {
+    QueuedLoad first = waiting.peekFirst();
     long downloading = bytesInFlight - suspendedBytes.get();
     if (first == null || count >= countMax || downloading + weight(first.id) > windowBytes) {
       return null;
@@ -154,7 +154,7 @@ final class LoadScheduler {
     return waiting.removeFirst();
   }
 
-  private synchronized void leave(BlockId id) {
+  private synchronized void releaseSlot(BlockId id) {
     count--;
     running.computeIfPresent(id, (same, loads) -> loads == 1 ? null : loads - 1);
     bytesInFlight -= weight(id);

@@ -2,7 +2,7 @@ package io.curvefs.cache.tier;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.BlockId;
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -16,14 +16,14 @@ import java.util.function.Consumer;
 
 /** Runs prefetches, each block once, on as many threads as the {@link LoadScheduler} admits. */
 final class Prefetcher implements AutoCloseable {
-  static final Duration STOP_MAX = Duration.ofSeconds(5);
+  static final Duration STOP_TIMEOUT = Duration.ofSeconds(5);
 
   private static final int IDLE_SECONDS_MAX = 10;
 
   private final LoadScheduler scheduler;
   private final int pendingMax;
   private final Consumer<BlockId> work;
-  private final Duration stopMax;
+  private final Duration stopTimeout;
   private final ThreadPoolExecutor threads =
       new ThreadPoolExecutor(
           0,
@@ -31,7 +31,7 @@ final class Prefetcher implements AutoCloseable {
           IDLE_SECONDS_MAX,
           TimeUnit.SECONDS,
           new SynchronousQueue<>(),
-          task -> OwnThread.daemon("curvefs-prefetch", task));
+          task -> DaemonThreads.daemon("curvefs-prefetch", task));
   private final Set<BlockId> pending = ConcurrentHashMap.newKeySet();
   private final LongAdder dropped = new LongAdder();
 
@@ -39,13 +39,14 @@ final class Prefetcher implements AutoCloseable {
    * Creates a prefetcher.
    *
    * @param pendingMax maximum number of blocks queued or in flight
-   * @param stopMax how long {@link #close} waits for hung work
+   * @param stopTimeout how long {@link #close} waits for hung work
    */
-  Prefetcher(LoadScheduler scheduler, int pendingMax, Consumer<BlockId> work, Duration stopMax) {
+  Prefetcher(
+      LoadScheduler scheduler, int pendingMax, Consumer<BlockId> work, Duration stopTimeout) {
     this.scheduler = scheduler;
     this.pendingMax = pendingMax;
     this.work = work;
-    this.stopMax = stopMax;
+    this.stopTimeout = stopTimeout;
   }
 
   /** Returns false if too many blocks are pending. */
@@ -96,14 +97,17 @@ final class Prefetcher implements AutoCloseable {
   @Override
   public void close() {
     try {
-      OwnThread.await("prefetching", OwnThread.begin("curvefs-prefetch-end", this::end), stopMax);
+      DaemonThreads.await(
+          "prefetching",
+          DaemonThreads.start("curvefs-prefetch-end", this::stopThreads),
+          stopTimeout);
     } catch (IOException e) {
       // The remaining daemon threads end with the process.
     }
   }
 
-  private boolean end() throws InterruptedException {
+  private boolean stopThreads() throws InterruptedException {
     threads.shutdownNow();
-    return threads.awaitTermination(stopMax.toMillis(), TimeUnit.MILLISECONDS);
+    return threads.awaitTermination(stopTimeout.toMillis(), TimeUnit.MILLISECONDS);
   }
 }

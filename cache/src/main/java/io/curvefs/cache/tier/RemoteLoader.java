@@ -17,9 +17,9 @@ final class RemoteLoader {
   private final PagePool pool;
   private final @Nullable MemcachedTier memcached;
   private final BlockSource source;
-  private final TieredOptions options;
+  private final TieredCacheOptions options;
   private final LoadScheduler scheduler;
-  private final PartialReads partialReads;
+  private final PartialReadTracker partialReads;
   private final LongAdder sourceLoads = new LongAdder();
   private final LongAdder sourceBytes = new LongAdder();
 
@@ -27,9 +27,9 @@ final class RemoteLoader {
       PagePool pool,
       @Nullable MemcachedTier memcached,
       BlockSource source,
-      TieredOptions options,
+      TieredCacheOptions options,
       LoadScheduler scheduler,
-      PartialReads partialReads) {
+      PartialReadTracker partialReads) {
     this.pool = pool;
     this.memcached = memcached;
     this.source = source;
@@ -41,11 +41,11 @@ final class RemoteLoader {
   private boolean readRangeFromMemcached(BlockId id, int offset, ByteBuffer dst)
       throws IOException {
     int length = dst.remaining();
-    int travelled = memcached == null ? 0 : memcached.readRange(id, offset, dst);
-    if (travelled > length) {
-      partialReads.count(id, travelled - length); // what travels is what counts
+    int transferred = memcached == null ? 0 : memcached.readRange(id, offset, dst);
+    if (transferred > length) {
+      partialReads.count(id, transferred - length); // what travels is what counts
     }
-    return travelled > 0;
+    return transferred > 0;
   }
 
   /** Reads a range from memcached, or else from the source. */
@@ -72,7 +72,7 @@ final class RemoteLoader {
   }
 
   /** Reads a range from memcached, or else from the source. */
-  PagedBytes loadFromAfar(BlockId id) throws IOException {
+  PagedBytes loadFromRemote(BlockId id) throws IOException {
     if (memcached == null) {
       return loadFromSource(id);
     }
@@ -101,7 +101,7 @@ final class RemoteLoader {
             into -> {
               long began = System.nanoTime();
               source.load(id, 0, id.length(), into);
-              scheduler.measured(id, began, System.nanoTime());
+              scheduler.recordLatency(id, began, System.nanoTime());
             });
     countLoad(id.length());
     return content;

@@ -19,15 +19,15 @@ import org.jspecify.annotations.Nullable;
  * over the load. Thread-safe.
  */
 final class SingleFlight {
-  interface Loader {
+  interface BlockLoader {
     PagedBytes load() throws IOException;
   }
 
   /** Interval at which a waiter checks whether the loading thread is hung. */
-  private static final long LOOK_MILLIS = 250;
+  private static final long HANG_CHECK_MILLIS = 250;
 
-  private static final class Flight {
-    final Thread pilot = Thread.currentThread();
+  private static final class InFlightLoad {
+    final Thread loadingThread = Thread.currentThread();
 
     /** Completes with null if the loading thread was interrupted. */
     final CompletableFuture<@Nullable PagedBytes> outcome = new CompletableFuture<>();
@@ -36,11 +36,11 @@ final class SingleFlight {
      * Number of waiters. Incremented only inside the map's compute, so never after the load was
      * removed from the map.
      */
-    volatile int passengers;
+    volatile int waiters;
   }
 
   private final Predicate<Thread> stuck;
-  private final ConcurrentMap<BlockId, Flight> flights = new ConcurrentHashMap<>();
+  private final ConcurrentMap<BlockId, InFlightLoad> flights = new ConcurrentHashMap<>();
 
   /**
    * Creates an instance.
@@ -53,11 +53,11 @@ final class SingleFlight {
   }
 
   /** Returns the content with a reference for the caller, loaded by this thread or another one. */
-  PagedBytes load(BlockId id, Loader loader) throws IOException {
+  PagedBytes load(BlockId id, BlockLoader loader) throws IOException {
     while (true) {
-      Flight mine = new Flight();
-      Flight flight = flights.compute(id, (key, current) -> board(current, mine));
-      PagedBytes content = flight == mine ? fly(id, mine, loader) : await(id, flight);
+      InFlightLoad mine = new InFlightLoad();
+      InFlightLoad flight = flights.compute(id, (key, current) -> joinOrStart(current, mine));
+      PagedBytes content = flight == mine ? runLoad(id, mine, loader) : await(id, flight);
       if (content != null) {
         return content;
       }
@@ -69,21 +69,22 @@ final class SingleFlight {
   }
 
   /** Returns the number of threads waiting for another thread to load the block. */
-  int passengers(BlockId id) {
-    Flight flight = flights.get(id);
-    return flight == null ? 0 : flight.passengers;
+  int waiters(BlockId id) {
+    InFlightLoad flight = flights.get(id);
+    return flight == null ? 0 : flight.waiters;
   }
 
   @SuppressWarnings("NonAtomicVolatileUpdate")
-  private static Flight board(@Nullable Flight current, Flight mine) {
+  private static InFlightLoad joinOrStart(@Nullable InFlightLoad current, InFlightLoad mine) {
     if (current == null) {
       return mine;
     }
-    current.passengers++; // no concurrent writer: the map runs one compute per key at a time
+    current.waiters++; // no concurrent writer: the map runs one compute per key at a time
     return current;
   }
 
-  private PagedBytes fly(BlockId id, Flight flight, Loader loader) throws IOException {
+  private PagedBytes runLoad(BlockId id, InFlightLoad flight, BlockLoader loader)
+      throws IOException {
     PagedBytes content;
     try {
       content = loader.load();
@@ -97,7 +98,7 @@ final class SingleFlight {
       throw e;
     }
     flights.remove(id, flight);
-    for (int i = 0; i < flight.passengers; i++) {
+    for (int i = 0; i < flight.waiters; i++) {
       content.retain();
     }
     flight.outcome.complete(content);
@@ -108,15 +109,15 @@ final class SingleFlight {
    * Waits for another thread's load without a timeout, because loaders time out unless they hang.
    * Returns null if that thread was interrupted or is hung.
    */
-  private @Nullable PagedBytes await(BlockId id, Flight flight) throws IOException {
+  private @Nullable PagedBytes await(BlockId id, InFlightLoad flight) throws IOException {
     try {
       while (true) {
         try {
-          return flight.outcome.get(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+          return flight.outcome.get(HANG_CHECK_MILLIS, TimeUnit.MILLISECONDS);
         } catch (TimeoutException e) {
-          if (stuck.test(flight.pilot)) {
+          if (stuck.test(flight.loadingThread)) {
             flights.remove(id, flight);
-            leave(flight);
+            abandonWait(flight);
             return null;
           }
         }
@@ -128,18 +129,18 @@ final class SingleFlight {
       }
       throw new IOException("loading failed: " + why, why);
     } catch (InterruptedException e) {
-      leave(flight);
+      abandonWait(flight);
       Thread.currentThread().interrupt();
       throw new InterruptedIOException("interrupted while waiting for a block");
     }
   }
 
   /** Releases the reference retained for this waiter once the load completes. */
-  private static void leave(Flight flight) {
-    flight.outcome.thenAccept(SingleFlight::giveBack);
+  private static void abandonWait(InFlightLoad flight) {
+    flight.outcome.thenAccept(SingleFlight::releaseIfPresent);
   }
 
-  private static void giveBack(@Nullable PagedBytes content) {
+  private static void releaseIfPresent(@Nullable PagedBytes content) {
     if (content != null) {
       content.release();
     }

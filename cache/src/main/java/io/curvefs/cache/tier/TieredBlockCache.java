@@ -6,11 +6,11 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.CacheStatistics;
 import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.LastingTiers;
 import io.curvefs.cache.LeaseStatistics;
-import io.curvefs.cache.LocalCopy;
+import io.curvefs.cache.LocalFileCopy;
 import io.curvefs.cache.TierStatistics;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memory.MemoryTier;
@@ -36,13 +36,13 @@ public final class TieredBlockCache implements BlockCache {
   private final MemoryTier memory;
   private final @Nullable DiskTier disk;
   private final @Nullable MemcachedTier memcached;
-  private final TieredOptions options;
+  private final TieredCacheOptions options;
   private final SingleFlight flights;
   private final LoadScheduler scheduler;
   private final Prefetcher prefetcher;
   private final RemoteLoader remote;
-  private final WarmupTiers warmups;
-  private final PartialReads partialReads = new PartialReads();
+  private final TieredWarmupCache warmups;
+  private final PartialReadTracker partialReads = new PartialReadTracker();
 
   /**
    * After the disk cache has rejected a block, streams do not load blocks through it until this
@@ -66,7 +66,7 @@ public final class TieredBlockCache implements BlockCache {
       @Nullable DiskTier disk,
       @Nullable MemcachedTier memcached,
       BlockSource source,
-      TieredOptions options) {
+      TieredCacheOptions options) {
     this.pool = pool;
     this.memory = memory;
     this.disk = disk;
@@ -79,14 +79,15 @@ public final class TieredBlockCache implements BlockCache {
             scheduler,
             options.prefetchThreads() + options.prefetchQueueMax(),
             this::fetchAhead,
-            Prefetcher.STOP_MAX);
+            Prefetcher.STOP_TIMEOUT);
     this.remote = new RemoteLoader(pool, memcached, source, options, scheduler, partialReads);
     this.warmups =
-        new WarmupTiers(memory, disk, memcached, remote, options, flights, scheduler, partialReads);
+        new TieredWarmupCache(
+            memory, disk, memcached, remote, options, flights, scheduler, partialReads);
   }
 
   /** The same tiers, for warmups. */
-  public LastingTiers tiers() {
+  public WarmupTiers tiers() {
     return warmups;
   }
 
@@ -109,7 +110,7 @@ public final class TieredBlockCache implements BlockCache {
       return;
     }
     // Reading a block from disk in large ranges costs no more than reading it whole.
-    boolean large = length >= PartialReads.LARGE_BYTES;
+    boolean large = length >= PartialReadTracker.LARGE_BYTES;
     if (large && readRangeFromDisk(id, offset, dst)) {
       return;
     }
@@ -190,7 +191,7 @@ public final class TieredBlockCache implements BlockCache {
     return flights.load(
         id,
         () -> {
-          PagedBytes content = remote.loadFromAfar(id);
+          PagedBytes content = remote.loadFromRemote(id);
           if (!to.write(id, content)) {
             diskRejectsUntil = System.nanoTime() + DISK_RETRY.toNanos();
           }
@@ -204,7 +205,7 @@ public final class TieredBlockCache implements BlockCache {
 
   private PagedBytes loadOrJoin(BlockId id, int bytesWanted) throws IOException {
     PagedBytes content = flights.load(id, () -> load(id));
-    memory.consumed(id, bytesWanted);
+    memory.recordConsumed(id, bytesWanted);
     return content;
   }
 
@@ -216,20 +217,20 @@ public final class TieredBlockCache implements BlockCache {
     // another load may have finished just before this one started
     PagedBytes content = memory.find(id);
     if (content == null) {
-      content = loadFromBelow(id);
-      partialReads.forget(id);
+      content = loadFromLowerTiers(id);
+      partialReads.invalidate(id);
     }
     memory.put(id, content); // even if already cached, to fill its read-ahead reservation
     return content;
   }
 
-  private PagedBytes loadFromBelow(BlockId id) throws IOException {
+  private PagedBytes loadFromLowerTiers(BlockId id) throws IOException {
     PagedBytes content = warmups.findBeingStored(id);
     if (content == null && disk != null) {
       content = disk.read(id);
     }
     if (content == null) {
-      content = remote.loadFromAfar(id);
+      content = remote.loadFromRemote(id);
       if (disk != null && !isDuplicate(id, options.loadedToMemcached())) {
         disk.offer(id, content);
       }
@@ -283,23 +284,23 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public long aheadBytesMax() {
-    return memory.aheadBytesMax();
+  public long readAheadCapacity() {
+    return memory.readAheadCapacity();
   }
 
   /** As much can wait for its reader as is in flight, here and for this host on others. */
   @Override
-  public long usefulAheadBytes() {
+  public long usefulReadAheadBytes() {
     return 2 * (scheduler.windowBytes() + scheduler.suspendedBytes());
   }
 
   @Override
-  public boolean keepWhole(WholeFile file, long offset, List<BlockId> blocks) {
-    if (disk == null || !disk.keepWhole(file, offset, blocks, false)) {
+  public boolean cacheWholeFile(WholeFileId file, long offset, List<BlockId> blocks) {
+    if (disk == null || !disk.cacheWholeFile(file, offset, blocks, false)) {
       return false;
     }
     try {
-      disk.moveIn(blocks);
+      disk.moveIntoCopies(blocks);
     } catch (IOException e) {
       // The blocks are still served from their own files, and are moved at the next open.
     }
@@ -307,9 +308,9 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public @Nullable LocalCopy localCopy(CacheUnit unit) {
-    Path plain = disk == null ? null : disk.plain(unit);
-    return plain == null ? null : new LocalCopy(plain, unit.bytes());
+  public @Nullable LocalFileCopy localCopy(CacheUnit unit) {
+    Path plain = disk == null ? null : disk.plainFile(unit);
+    return plain == null ? null : new LocalFileCopy(plain, unit.bytes());
   }
 
   @Override

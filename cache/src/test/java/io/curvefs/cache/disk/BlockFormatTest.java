@@ -101,11 +101,12 @@ class BlockFormatTest {
 
   @Test
   void a_piece_in_the_wrong_place_is_found() throws Exception {
-    BlockId id = new BlockId(5, 6, 3 * BlockFormat.PIECE_BYTES);
+    BlockId id = new BlockId(5, 6, 3 * BlockFormat.CHECKSUM_UNIT_BYTES);
     ByteBuffer content = content(id);
     ByteBuffer tail = BlockFormat.tail(NAMESPACE, id, List.of(content));
-    ByteBuffer second = content.slice(BlockFormat.PIECE_BYTES, BlockFormat.PIECE_BYTES);
-    BlockFormat.checkContent(id, tail, BlockFormat.PIECE_BYTES, List.of(second));
+    ByteBuffer second =
+        content.slice(BlockFormat.CHECKSUM_UNIT_BYTES, BlockFormat.CHECKSUM_UNIT_BYTES);
+    BlockFormat.checkContent(id, tail, BlockFormat.CHECKSUM_UNIT_BYTES, List.of(second));
     assertThatThrownBy(() -> BlockFormat.checkContent(id, tail, 0, List.of(second)))
         .isInstanceOf(CorruptBlockException.class);
   }

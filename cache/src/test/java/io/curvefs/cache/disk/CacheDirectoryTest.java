@@ -38,7 +38,7 @@ class CacheDirectoryTest {
       @ForAll @IntRange(max = Integer.MAX_VALUE) int index,
       @ForAll @IntRange(min = 1, max = BlockId.BYTES_MAX) int length) {
     BlockId id = new BlockId(slice & Long.MAX_VALUE, index, length);
-    assertThat(CacheDirectory.blockNamed(id.toString())).isEqualTo(id);
+    assertThat(CacheDirectory.parseBlockName(id.toString())).isEqualTo(id);
   }
 
   @ParameterizedTest
@@ -58,7 +58,7 @@ class CacheDirectoryTest {
         "../1_2_3"
       })
   void other_names_name_no_block(String name) {
-    assertThat(CacheDirectory.blockNamed(name)).isNull();
+    assertThat(CacheDirectory.parseBlockName(name)).isNull();
   }
 
   @Test

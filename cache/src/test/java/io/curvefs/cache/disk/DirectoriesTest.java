@@ -11,8 +11,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.Hold;
-import io.curvefs.cache.TierRoom;
+import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.WarmupHold;
 import io.curvefs.flow.CircuitBreaker;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Several directories, and disks that fill up, fail and come back. */
 class DirectoriesTest {
-  private static final Hold HOLD = new Hold(1, false);
+  private static final WarmupHold HOLD = new WarmupHold(1, false);
 
   @TempDir Path parent;
 
@@ -65,7 +65,7 @@ class DirectoriesTest {
     }
     assertThat(bytesIn(first)).isEqualTo(20 * 4096);
     assertThat(bytesIn(second)).isEqualTo(20 * 4096);
-    assertThat(tier.room()).isEqualTo(new TierRoom(40 * 4096, 40 * 4096, 0));
+    assertThat(tier.capacity()).isEqualTo(new TierSpace(40 * 4096, 40 * 4096, 0));
     assertThat(readable(tier, 100)).isEqualTo(40);
   }
 
@@ -122,7 +122,7 @@ class DirectoriesTest {
       assertThat(fixture.reads(tier, small(i))).as("block %d", i).isTrue();
     }
     assertThat(tier.statistics().errors()).isEqualTo(failures);
-    assertThat(tier.room().bytesMax()).isEqualTo(1 << 19);
+    assertThat(tier.capacity().bytesMax()).isEqualTo(1 << 19);
 
     for (int i = 0; i < 20; i++) {
       assertEvicts(tier, small(i), Files.exists(fileIn(aside, small(i))));
@@ -139,7 +139,7 @@ class DirectoriesTest {
     for (int i = 60; i < 100; i++) {
       assertThat(fixture.reads(tier, small(i))).as("block %d", i).isTrue();
     }
-    assertThat(tier.room().bytesMax()).isEqualTo(1 << 20);
+    assertThat(tier.capacity().bytesMax()).isEqualTo(1 << 20);
   }
 
   /** Nobody is told that a block is gone which is there again when its disk is. */
@@ -165,10 +165,10 @@ class DirectoriesTest {
     try (DiskTier tier = fixture.open(List.of(first), 1 << 20, 1000)) {
       fixture.offer(tier, small(1));
       run("mount", "-o", "remount,ro", first.toString());
-      assertThat(tier.hold(small(1), new Hold(7, true))).isFalse();
+      assertThat(tier.hold(small(1), new WarmupHold(7, true))).isFalse();
       run("mount", "-o", "remount,rw", first.toString());
       tier.release(7);
-      assertThat(tier.room()).isEqualTo(new TierRoom(1 << 20, 4096, 0));
+      assertThat(tier.capacity()).isEqualTo(new TierSpace(1 << 20, 4096, 0));
     } finally {
       run("umount", first.toString());
     }
@@ -219,7 +219,7 @@ class DirectoriesTest {
         fixture.offer(tier, small(i));
       }
       assertThat(readable(tier, 20)).isEqualTo(20);
-      assertThat(tier.room().bytesMax()).isEqualTo(1 << 19);
+      assertThat(tier.capacity().bytesMax()).isEqualTo(1 << 19);
       tier.stores().openMissing();
       assertThat(tier.statistics().errors()).isEqualTo(2);
 
@@ -230,7 +230,7 @@ class DirectoriesTest {
       }
       assertThat(bytesIn(first)).isPositive();
       assertThat(readable(tier, 40)).isEqualTo(40);
-      assertThat(tier.room().bytesMax()).isEqualTo(1 << 20);
+      assertThat(tier.capacity().bytesMax()).isEqualTo(1 << 20);
       tier.close();
     } finally {
       run("umount", first.toString());
@@ -241,12 +241,12 @@ class DirectoriesTest {
   void without_any_disk_that_works_nothing_is_cached_and_nothing_fails() throws Exception {
     Files.writeString(first, "no directory: nothing can be made in it");
     DiskTier tier = fixture.open(List.of(first.resolve("cache")), 1 << 20, 1000);
-    assertThat(tier.leftOut()).containsOnlyKeys(first.resolve("cache"));
+    assertThat(tier.unavailableDirectories()).containsOnlyKeys(first.resolve("cache"));
     fixture.offer(tier, small(1));
     assertThat(fixture.reads(tier, small(1))).isFalse();
     assertThat(tier.contains(small(1))).isFalse();
     assertThat(tier.evict(small(1))).isFalse();
-    assertThat(tier.room()).isEqualTo(TierRoom.NONE);
+    assertThat(tier.capacity()).isEqualTo(TierSpace.NONE);
     assertThatThrownBy(() -> fixture.warm(tier, small(1), HOLD))
         .hasMessage("no cache directory can be used");
   }
@@ -270,7 +270,7 @@ class DirectoriesTest {
       for (int i = 21; i < 23; i++) {
         fixture.offer(tier, small(i));
       }
-      assertThat(tier.room()).as("after three failures").isEqualTo(TierRoom.NONE);
+      assertThat(tier.capacity()).as("after three failures").isEqualTo(TierSpace.NONE);
       tier.close();
     } finally {
       run("umount", first.toString());
@@ -280,17 +280,17 @@ class DirectoriesTest {
   @Test
   void a_job_gives_up_all_its_holds_of_a_block_and_not_those_of_others() throws Exception {
     DiskTier tier = open(1 << 20);
-    Hold other = new Hold(2, false);
+    WarmupHold other = new WarmupHold(2, false);
     for (int i = 0; i < 2; i++) {
       fixture.warm(tier, small(1), HOLD);
       fixture.warm(tier, small(2), HOLD);
     }
     fixture.warm(tier, small(2), other);
-    fixture.warm(tier, small(3), new Hold(1, true));
-    assertThat(tier.keepsWithout(small(1), HOLD.job())).isFalse();
-    assertThat(tier.keepsWithout(small(2), HOLD.job())).isTrue();
-    assertThat(tier.keepsWithout(small(2), other.job())).isFalse();
-    assertThat(tier.keepsWithout(small(3), HOLD.job())).as("pinned").isTrue();
+    fixture.warm(tier, small(3), new WarmupHold(1, true));
+    assertThat(tier.releaseAndCheckHeld(small(1), HOLD.job())).isFalse();
+    assertThat(tier.releaseAndCheckHeld(small(2), HOLD.job())).isTrue();
+    assertThat(tier.releaseAndCheckHeld(small(2), other.job())).isFalse();
+    assertThat(tier.releaseAndCheckHeld(small(3), HOLD.job())).as("pinned").isTrue();
   }
 
   @Test
@@ -320,7 +320,7 @@ class DirectoriesTest {
         assertThat(fixture.reads(tier, new BlockId(i, 0, 150_000))).isTrue();
       }
       assertThat(tier.statistics().errors()).isZero();
-      assertThat(tier.room().bytesObtainable()).isLessThan(150_000);
+      assertThat(tier.capacity().bytesObtainable()).isLessThan(150_000);
 
       tier.release(HOLD.job());
       fixture.warm(tier, new BlockId(200, 0, 150_000), HOLD); // in place of another

@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheUnit;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.Threads;
-import io.curvefs.cache.WholeFile;
-import io.curvefs.cache.disk.DiskIndex.Claim;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.WholeFileId;
+import io.curvefs.cache.disk.DiskIndex.SpaceClaimResult;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Future;
@@ -26,8 +26,8 @@ class DiskIndexTest {
   private final DiskIndex index = new DiskIndex(1000);
 
   private void write(BlockId id) throws Exception {
-    assertThat(index.claim(id, ROOM, 1000, false)).isEqualTo(Claim.GRANTED);
-    index.written(id, null);
+    assertThat(index.claim(id, ROOM, 1000, false)).isEqualTo(SpaceClaimResult.GRANTED);
+    index.recordWritten(id, null);
   }
 
   /** Asks from another thread, which waits for this one. */
@@ -57,7 +57,7 @@ class DiskIndexTest {
     assertThat(index.takeVictim()).isEqualTo(small(1));
     assertThat(index.hold(small(1), JOB)).isFalse();
     assertThat(index.bytes()).as("until its file is gone").isEqualTo(ROOM);
-    index.gone(small(1)); // somebody who reads it finds the file gone
+    index.remove(small(1)); // somebody who reads it finds the file gone
     index.deletionEnded(small(1), false);
     assertThat(index.contains(small(1))).isFalse();
     assertThat(index.bytes()).isEqualTo(4096);
@@ -85,21 +85,21 @@ class DiskIndexTest {
 
   @Test
   void two_who_want_to_write_one_block_take_turns() throws Exception {
-    assertThat(index.claim(small(1), ROOM, 1000, false)).isEqualTo(Claim.GRANTED);
+    assertThat(index.claim(small(1), ROOM, 1000, false)).isEqualTo(SpaceClaimResult.GRANTED);
     assertThat(index.hold(small(1), JOB)).isFalse();
-    Future<Claim> second = waits(() -> index.claim(small(1), ROOM, 1000, true));
-    index.written(small(1), new Hold(JOB, true));
-    assertThat(second.get(60, TimeUnit.SECONDS)).isEqualTo(Claim.KNOWN);
+    Future<SpaceClaimResult> second = waits(() -> index.claim(small(1), ROOM, 1000, true));
+    index.recordWritten(small(1), new WarmupHold(JOB, true));
+    assertThat(second.get(60, TimeUnit.SECONDS)).isEqualTo(SpaceClaimResult.KNOWN);
     assertThat(index.heldBytes()).isEqualTo(4096);
   }
 
   @Test
   void who_wants_to_write_a_block_waits_until_it_is_deleted() throws Exception {
     write(small(1));
-    index.takeOut(small(1));
-    Future<Claim> claim = waits(() -> index.claim(small(1), ROOM, 1000, false));
+    index.beginDeletion(small(1));
+    Future<SpaceClaimResult> claim = waits(() -> index.claim(small(1), ROOM, 1000, false));
     index.deletionEnded(small(1), false);
-    assertThat(claim.get(60, TimeUnit.SECONDS)).isEqualTo(Claim.GRANTED);
+    assertThat(claim.get(60, TimeUnit.SECONDS)).isEqualTo(SpaceClaimResult.GRANTED);
   }
 
   @Test
@@ -107,29 +107,29 @@ class DiskIndexTest {
     BlockId large = new BlockId(1, 0, 5000);
     write(large);
     assertThat(index.takeVictim()).isEqualTo(large);
-    assertThat(index.claim(small(3), ROOM, 1000, false)).isEqualTo(Claim.REFUSED);
-    Future<Claim> claim = waits(() -> index.claim(small(2), ROOM, 1000, true));
+    assertThat(index.claim(small(3), ROOM, 1000, false)).isEqualTo(SpaceClaimResult.REFUSED);
+    Future<SpaceClaimResult> claim = waits(() -> index.claim(small(2), ROOM, 1000, true));
     index.deletionEnded(large, false);
-    assertThat(claim.get(60, TimeUnit.SECONDS)).isEqualTo(Claim.GRANTED);
+    assertThat(claim.get(60, TimeUnit.SECONDS)).isEqualTo(SpaceClaimResult.GRANTED);
   }
 
   @Test
   void a_file_that_finds_no_room_beside_what_is_held_has_nothing_evicted() throws Exception {
     for (int i = 0; i < 3; i++) {
       index.claim(small(i), 1 << 30, 6, true);
-      index.written(small(i), new Hold(JOB, false));
+      index.recordWritten(small(i), new WarmupHold(JOB, false));
     }
     index.claim(small(3), 1 << 30, 6, true);
-    index.written(small(3), null);
-    WholeFile file = new WholeFile(1, 1, 1 << 20); // counts as four
-    assertThat(index.claim(file, 1 << 30, 6, true)).isEqualTo(Claim.REFUSED);
+    index.recordWritten(small(3), null);
+    WholeFileId file = new WholeFileId(1, 1, 1 << 20); // counts as four
+    assertThat(index.claim(file, 1 << 30, 6, true)).isEqualTo(SpaceClaimResult.REFUSED);
   }
 
   @Test
   void a_released_block_that_is_being_deleted_is_in_no_queue() throws Exception {
     write(small(1));
     assertThat(index.hold(small(1), JOB)).isTrue();
-    index.takeOut(small(1));
+    index.beginDeletion(small(1));
     index.release(JOB);
     assertThat(index.takeVictim()).isNull();
     index.deletionEnded(small(1), false);
@@ -140,14 +140,14 @@ class DiskIndexTest {
   @Test
   void a_job_that_gives_up_what_was_read_is_not_remembered_block_by_block() throws Exception {
     for (int i = 0; i < 100_000; i++) {
-      assertThat(index.claim(small(i), ROOM, 1000, true)).isEqualTo(Claim.GRANTED);
-      index.written(small(i), new Hold(JOB, false));
+      assertThat(index.claim(small(i), ROOM, 1000, true)).isEqualTo(SpaceClaimResult.GRANTED);
+      index.recordWritten(small(i), new WarmupHold(JOB, false));
       if (i > 0) {
-        index.takeOut(small(i - 1));
+        index.beginDeletion(small(i - 1));
         index.deletionEnded(small(i - 1), false);
       }
     }
-    assertThat(index.holdsRemembered()).isLessThan(2000);
+    assertThat(index.recordedHolds()).isLessThan(2000);
     index.release(JOB);
     assertThat(index.heldBytes()).isZero();
     assertThat(index.takeVictim()).isEqualTo(small(99_999));
@@ -156,10 +156,10 @@ class DiskIndexTest {
   @Test
   void no_hold_is_forgotten_while_others_go() throws Exception {
     for (int i = 0; i < 5000; i++) {
-      assertThat(index.claim(small(i), 1L << 40, 10_000, true)).isEqualTo(Claim.GRANTED);
-      index.written(small(i), new Hold(JOB, false));
+      assertThat(index.claim(small(i), 1L << 40, 10_000, true)).isEqualTo(SpaceClaimResult.GRANTED);
+      index.recordWritten(small(i), new WarmupHold(JOB, false));
       if (i % 3 == 0) {
-        index.takeOut(small(i));
+        index.beginDeletion(small(i));
         index.deletionEnded(small(i), false);
       }
     }

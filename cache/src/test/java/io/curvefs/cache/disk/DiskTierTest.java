@@ -8,7 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.flow.CircuitBreaker;
 import java.io.IOException;
@@ -131,7 +131,7 @@ class DiskTierTest extends OneDirectoryFixture {
       flipBit(fileOf(id), at);
       assertMissAndDeleted(id, at);
     }
-    BlockId last = new BlockId(9, 9, (int) WholeFile.BYTES_MIN); // its checksums are in the file
+    BlockId last = new BlockId(9, 9, (int) WholeFileId.BYTES_MIN); // its checksums are in the file
     for (int at = last.length(); at < BlockFormat.fileBytes(last); at++) {
       store(last);
       flipBit(fileOf(last), at);
@@ -175,31 +175,31 @@ class DiskTierTest extends OneDirectoryFixture {
   void a_short_block_is_a_plain_file_once_this_process_has_written_or_checked_it()
       throws Exception {
     store(BLOCK);
-    assertThat(tier.plain(BLOCK)).isEqualTo(fileOf(BLOCK));
+    assertThat(tier.plainFile(BLOCK)).isEqualTo(fileOf(BLOCK));
     assertThat(Files.readAllBytes(fileOf(BLOCK))).isEqualTo(TestBlocks.bytesOf(BLOCK));
 
     reopen(1L << 30, 1000);
-    assertThat(tier.plain(BLOCK)).as("a power cut may have torn it").isNull();
+    assertThat(tier.plainFile(BLOCK)).as("a power cut may have torn it").isNull();
     assertThat(tier.readRange(BLOCK, 0, ByteBuffer.allocate(10))).isTrue();
-    assertThat(tier.plain(BLOCK)).as("checked in part").isNull();
+    assertThat(tier.plainFile(BLOCK)).as("checked in part").isNull();
     assertAndRelease(tier.read(BLOCK), BLOCK);
-    assertThat(tier.plain(BLOCK)).isEqualTo(fileOf(BLOCK));
+    assertThat(tier.plainFile(BLOCK)).isEqualTo(fileOf(BLOCK));
 
     assertThat(tier.evict(BLOCK)).isTrue();
-    assertThat(tier.plain(BLOCK)).isNull();
-    BlockId longer = new BlockId(9, 9, (int) WholeFile.BYTES_MIN);
+    assertThat(tier.plainFile(BLOCK)).isNull();
+    BlockId longer = new BlockId(9, 9, (int) WholeFileId.BYTES_MIN);
     store(longer);
-    assertThat(tier.plain(longer)).isNull();
+    assertThat(tier.plainFile(longer)).isNull();
   }
 
   @Test
   void now_and_then_a_plain_block_is_to_be_checked() throws Exception {
     store(BLOCK);
     int plain = 0;
-    for (int use = 0; use < 10 * DiskStore.CHECKED_EVERY; use++) {
-      plain += tier.plain(BLOCK) == null ? 0 : 1;
+    for (int use = 0; use < 10 * CacheDirectoryStore.CHECKED_EVERY; use++) {
+      plain += tier.plainFile(BLOCK) == null ? 0 : 1;
     }
-    assertThat(plain).isEqualTo(10 * (DiskStore.CHECKED_EVERY - 1));
+    assertThat(plain).isEqualTo(10 * (CacheDirectoryStore.CHECKED_EVERY - 1));
   }
 
   @Test
@@ -395,10 +395,10 @@ class DiskTierTest extends OneDirectoryFixture {
     tier =
         DiskTier.open(
             options(NAMESPACE, 1L << 30, 1000), pool, clock, System::nanoTime, path -> spare::get);
-    clock.move(DiskTier.COMPLETE_MAX);
-    assertTimeoutPreemptively(Duration.ofSeconds(15), tier::room);
-    clock.move(DiskTier.COMPLETE_MAX.multipliedBy(-3)); // somebody sets the clock back
-    assertTimeoutPreemptively(Duration.ofSeconds(15), tier::room);
+    clock.move(DiskTier.INITIAL_SCAN_TIMEOUT);
+    assertTimeoutPreemptively(Duration.ofSeconds(15), tier::capacity);
+    clock.move(DiskTier.INITIAL_SCAN_TIMEOUT.multipliedBy(-3)); // somebody sets the clock back
+    assertTimeoutPreemptively(Duration.ofSeconds(15), tier::capacity);
   }
 
   @Test

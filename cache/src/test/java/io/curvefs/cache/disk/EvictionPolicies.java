@@ -44,12 +44,12 @@ final class EvictionPolicies {
     return block -> {
       BlockId id = new BlockId(block, 0, 4096);
       if (index.contains(id)) {
-        index.used(id);
+        index.recordHit(id);
         return true;
       }
-      index.missed(id);
+      index.recordMiss(id);
       if (claim(index, id, room)) {
-        index.written(id, null);
+        index.recordWritten(id, null);
       }
       return false;
     };
@@ -57,12 +57,12 @@ final class EvictionPolicies {
 
   private static boolean claim(DiskIndex index, BlockId id, int room) {
     try {
-      DiskIndex.Claim claim = index.claim(id, Long.MAX_VALUE, room, false);
-      while (claim == DiskIndex.Claim.EVICT_FIRST) {
+      DiskIndex.SpaceClaimResult claim = index.claim(id, Long.MAX_VALUE, room, false);
+      while (claim == DiskIndex.SpaceClaimResult.EVICT_FIRST) {
         index.deletionEnded(Objects.requireNonNull(index.takeVictim()), false);
         claim = index.claim(id, Long.MAX_VALUE, room, false);
       }
-      return claim == DiskIndex.Claim.GRANTED;
+      return claim == DiskIndex.SpaceClaimResult.GRANTED;
     } catch (InterruptedIOException e) {
       throw new AssertionError(e);
     }

@@ -7,15 +7,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.FakeSource;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
-import io.curvefs.cache.TierRoom;
+import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.tier.TieredBlockCache;
-import io.curvefs.cache.tier.TieredOptions;
+import io.curvefs.cache.tier.TieredCacheOptions;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -121,7 +121,7 @@ class HangingDiskTest {
 
   /** Until the disk answers, as much as it may take passes each time that somebody looks. */
   private long runningTime() {
-    return nanos.addAndGet(goOn.getCount() * HangWatch.OPERATION_MAX.toNanos());
+    return nanos.addAndGet(goOn.getCount() * DiskHangDetector.OPERATION_TIMEOUT.toNanos());
   }
 
   private void moveTime(Duration by) {
@@ -184,7 +184,7 @@ class HangingDiskTest {
     hangReadsOf(BLOCK);
     Reader stuck = new Reader(() -> tier.read(BLOCK));
     Threads.until(stuck::isInOpen);
-    moveTime(HangWatch.OPERATION_MAX);
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT);
     assertThat(fixture.reads(tier, small(1))).isTrue();
     assertThat(tier.isStuck(stuck.thread.get())).isFalse();
 
@@ -192,11 +192,11 @@ class HangingDiskTest {
     assertThat(fixture.reads(tier, small(1))).isFalse();
     assertThat(fixture.reads(tier, BLOCK)).isFalse();
     assertThat(tier.contains(small(1))).isFalse();
-    assertThat(tier.hold(small(1), new Hold(1, true))).isFalse();
-    assertThat(tier.room()).isEqualTo(TierRoom.NONE);
+    assertThat(tier.hold(small(1), new WarmupHold(1, true))).isFalse();
+    assertThat(tier.capacity()).isEqualTo(TierSpace.NONE);
     assertThat(tier.isStuck(stuck.thread.get())).isTrue();
     assertThat(tier.isStuck(Thread.currentThread())).isFalse();
-    assertThatThrownBy(() -> fixture.warm(tier, small(2), new Hold(1, false)))
+    assertThatThrownBy(() -> fixture.warm(tier, small(2), new WarmupHold(1, false)))
         .hasMessageContaining("is out of service: its disk has failed or is hung");
     long dropped = tier.statistics().drops();
     fixture.offer(tier, small(3));
@@ -226,12 +226,12 @@ class HangingDiskTest {
     FakeSource source = new FakeSource();
     MemoryTier memory = new MemoryTier(fixture.pool, 4L << 20);
     TieredBlockCache cache =
-        new TieredBlockCache(fixture.pool, memory, disk, null, source, TieredOptions.DEFAULTS);
+        new TieredBlockCache(fixture.pool, memory, disk, null, source, TieredCacheOptions.DEFAULTS);
     hangReadsOf(BLOCK);
     Reader stuck = new Reader(() -> cache.read(BLOCK));
     Threads.until(stuck::isInOpen);
     List<Future<PagedBytes>> others = Threads.startAll(4, i -> () -> cache.read(BLOCK));
-    moveTime(HangWatch.OPERATION_MAX.plusMillis(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusMillis(1));
     for (Future<PagedBytes> other : others) {
       assertAndRelease(other.get(), BLOCK);
     }
@@ -260,7 +260,7 @@ class HangingDiskTest {
     }
     Threads.until(() -> writersInHang() == 4);
     assertThat(fixture.reads(tier, small(0))).isTrue();
-    moveTime(HangWatch.OPERATION_MAX.plusSeconds(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
     assertThat(fixture.reads(tier, small(0))).isFalse();
     moveTime(TierFixture.RETRY);
     Threads.until(() -> tier.contains(small(0)));
@@ -295,7 +295,7 @@ class HangingDiskTest {
     Threads.until(() -> writersInHang() == 4);
     int pagesEach = (1 << 20) / PagePool.PAGE_BYTES;
     assertThat(fixture.pool.inUse()).isEqualTo(10 * pagesEach);
-    moveTime(HangWatch.OPERATION_MAX.plusSeconds(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
     offerOne(tier, 10);
     assertThat(fixture.pool.inUse()).as("those of writers").isEqualTo(4 * pagesEach);
   }
@@ -325,8 +325,8 @@ class HangingDiskTest {
   void what_belongs_into_a_directory_that_hangs_goes_to_the_next_one() throws Exception {
     DiskTier tier = open("cache", "other");
     BlockId first = small(1);
-    Rendezvous placement =
-        new Rendezvous(List.of(parent.resolve("cache"), parent.resolve("other")));
+    RendezvousHash placement =
+        new RendezvousHash(List.of(parent.resolve("cache"), parent.resolve("other")));
     while (placement.ranked(first).get(0) != 0) {
       first = small((int) first.slice() + 1);
     }
@@ -335,7 +335,7 @@ class HangingDiskTest {
     BlockId id = first;
     Reader stuck = new Reader(() -> tier.read(id));
     Threads.until(stuck::isInOpen);
-    moveTime(HangWatch.OPERATION_MAX.plusSeconds(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
     fixture.offer(tier, id);
     assertThat(fixture.reads(tier, id)).isTrue();
     endHang(id);
@@ -349,16 +349,16 @@ class HangingDiskTest {
         Threads.startAll(1, i -> () -> openBeside("cache", nanos::get, "cache", "other")).get(0);
     Threads.until(() -> opening.get() == 1);
     assertThat(mount.isDone()).isFalse();
-    moveTime(HangWatch.OPERATION_MAX.plusMillis(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusMillis(1));
     DiskTier tier = mount.get();
-    Threads.until(() -> tier.room().bytesMax() == LIMIT / 2);
+    Threads.until(() -> tier.capacity().bytesMax() == LIMIT / 2);
     for (int i = 0; i < 10; i++) {
       fixture.offer(tier, small(i));
       assertThat(fixture.reads(tier, small(i))).isTrue();
     }
 
     goOn.countDown();
-    Threads.until(() -> tier.room().bytesMax() == LIMIT);
+    Threads.until(() -> tier.capacity().bytesMax() == LIMIT);
     for (int i = 0; i < 10; i++) {
       assertThat(fixture.reads(tier, small(i))).isTrue();
     }
@@ -367,14 +367,14 @@ class HangingDiskTest {
   @Test
   void few_threads_try_to_open_a_directory_that_goes_on_hanging() throws Exception {
     DiskTier tier = openBeside("cache", this::runningTime, "cache");
-    for (int i = 0; i < 2 * HangWatch.PROBES_MAX; i++) {
+    for (int i = 0; i < 2 * DiskHangDetector.PROBES_MAX; i++) {
       tier.stores().openMissing();
     }
-    assertThat(opening.get()).isEqualTo(HangWatch.PROBES_MAX);
-    assertThat(tier.room()).isEqualTo(TierRoom.NONE);
+    assertThat(opening.get()).isEqualTo(DiskHangDetector.PROBES_MAX);
+    assertThat(tier.capacity()).isEqualTo(TierSpace.NONE);
 
     goOn.countDown();
-    Threads.until(() -> tier.room().bytesMax() == LIMIT); // one of them opens it
+    Threads.until(() -> tier.capacity().bytesMax() == LIMIT); // one of them opens it
   }
 
   @Test
@@ -384,7 +384,7 @@ class HangingDiskTest {
     Future<DiskTier> mount =
         Threads.startAll(1, i -> () -> openBeside("cache", nanos::get, "cache", "link")).get(0);
     Threads.until(() -> opening.get() == 1 && threads("curvefs-cache-open").count() == 1);
-    moveTime(HangWatch.OPERATION_MAX.plusMillis(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusMillis(1));
     assertThat(Threads.failureOf(mount)).hasMessageContaining("is a symbolic link");
   }
 
@@ -396,7 +396,7 @@ class HangingDiskTest {
       offerOne(tier, i);
     }
     Threads.until(() -> writersInHang() == 4);
-    moveTime(HangWatch.OPERATION_MAX.plusSeconds(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
     assertThatThrownBy(tier::dropAll).hasMessageContaining("is out of service");
   }
 
@@ -415,13 +415,13 @@ class HangingDiskTest {
                     () -> {
                       for (int slice = 0; slice < blocks; slice++) {
                         BlockId id = new BlockId(slice, 0, BlockId.BYTES_MAX);
-                        fixture.warm(tier, id, new Hold(1, false));
+                        fixture.warm(tier, id, new WarmupHold(1, false));
                       }
                       return blocks;
                     })
             .get(0);
     Threads.until(() -> tier.statistics().entries() == blocks);
-    moveTime(HangWatch.OPERATION_MAX.plusSeconds(1));
+    moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
     assertThat(warmup.get()).isEqualTo(blocks);
     goOn.countDown();
     looks.join();

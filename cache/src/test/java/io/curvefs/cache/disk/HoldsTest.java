@@ -6,9 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.Threads;
-import io.curvefs.cache.TierRoom;
+import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.WarmupHold;
 import java.io.InterruptedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,9 +24,9 @@ import org.junit.jupiter.api.io.TempDir;
 
 class HoldsTest {
   private static final long ROOM = 10 * 4096;
-  private static final Hold FIRST = new Hold(1, false);
-  private static final Hold SECOND = new Hold(2, false);
-  private static final Hold PINNED = new Hold(3, true);
+  private static final WarmupHold FIRST = new WarmupHold(1, false);
+  private static final WarmupHold SECOND = new WarmupHold(2, false);
+  private static final WarmupHold PINNED = new WarmupHold(3, true);
 
   @TempDir Path parent;
 
@@ -41,7 +41,7 @@ class HoldsTest {
     return fixture.open(List.of(parent.resolve("cache")), bytesMax, filesMax);
   }
 
-  private void assertFull(DiskTier tier, BlockId id, Hold hold, String remedy) {
+  private void assertFull(DiskTier tier, BlockId id, WarmupHold hold, String remedy) {
     assertThatThrownBy(() -> fixture.warm(tier, id, hold))
         .isInstanceOf(CacheFullException.class)
         .hasMessageContaining(remedy);
@@ -61,7 +61,7 @@ class HoldsTest {
     for (int i = 0; i < 10; i++) {
       assertThat(fixture.reads(tier, small(i))).as("block %d", i).isTrue();
     }
-    assertThat(tier.room()).isEqualTo(new TierRoom(ROOM, ROOM, ROOM));
+    assertThat(tier.capacity()).isEqualTo(new TierSpace(ROOM, ROOM, ROOM));
   }
 
   @Test
@@ -75,7 +75,7 @@ class HoldsTest {
       fixture.warm(tier, small(i), FIRST);
     }
     assertThat(tier.statistics().evictions()).isEqualTo(10);
-    assertThat(tier.room().bytesObtainable()).isZero();
+    assertThat(tier.capacity().bytesObtainable()).isZero();
   }
 
   @Test
@@ -88,7 +88,7 @@ class HoldsTest {
       assertThat(tier.hold(small(i), SECOND)).isTrue();
     }
     tier.release(1);
-    assertThat(tier.room()).isEqualTo(new TierRoom(ROOM, ROOM, 4 * 4096));
+    assertThat(tier.capacity()).isEqualTo(new TierSpace(ROOM, ROOM, 4 * 4096));
     assertThat(tier.isHeld(small(3))).isTrue();
     assertThat(tier.isHeld(small(4))).isFalse();
     for (int i = 20; i < 26; i++) {
@@ -100,7 +100,7 @@ class HoldsTest {
     }
     tier.release(2);
     tier.release(2);
-    assertThat(tier.room()).isEqualTo(new TierRoom(ROOM, ROOM, 0));
+    assertThat(tier.capacity()).isEqualTo(new TierSpace(ROOM, ROOM, 0));
   }
 
   @Test
@@ -133,7 +133,7 @@ class HoldsTest {
     tier.release(PINNED.job());
     tier.close();
     tier = open(ROOM, 1000);
-    assertThat(tier.room()).isEqualTo(new TierRoom(ROOM, 2 * 4096, 2 * 4096));
+    assertThat(tier.capacity()).isEqualTo(new TierSpace(ROOM, 2 * 4096, 2 * 4096));
     for (int i = 10; i < 40; i++) {
       fixture.offer(tier, small(i));
     }
@@ -142,7 +142,7 @@ class HoldsTest {
     assertThat(fixture.reads(tier, small(1))).isTrue();
     assertThat(tier.evict(small(0))).isTrue();
     assertThat(tier.evict(small(0))).isFalse();
-    assertThat(tier.room().bytesHeld()).isEqualTo(4096);
+    assertThat(tier.capacity().bytesHeld()).isEqualTo(4096);
     assertThat(fixture.reads(tier, small(0))).isFalse();
   }
 
@@ -163,7 +163,7 @@ class HoldsTest {
 
     assertThat(tier.unpinAll()).isEqualTo(5 * 1000);
     assertThat(tier.unpinAll()).isZero();
-    assertThat(tier.room().bytesHeld()).isEqualTo(4096);
+    assertThat(tier.capacity().bytesHeld()).isEqualTo(4096);
     for (int i = 10; i < 15; i++) {
       fixture.warm(tier, small(i), SECOND);
     }
@@ -198,7 +198,7 @@ class HoldsTest {
       fixture.offer(tier, small(i));
     }
     assertThat(fixture.reads(tier, small(0))).isTrue();
-    assertThat(tier.room().bytesHeld()).isEqualTo(4096);
+    assertThat(tier.capacity().bytesHeld()).isEqualTo(4096);
   }
 
   @Test
@@ -210,7 +210,7 @@ class HoldsTest {
     fixture.offer(tier, small(0x12));
     Path file = TierFixture.blocks(parent.resolve("cache")).resolve("12/18_0_1000");
     assertThat(permissions(file)).isEqualTo("r--------");
-    assertThat(tier.room().bytesHeld()).isEqualTo(4096);
+    assertThat(tier.capacity().bytesHeld()).isEqualTo(4096);
     assertThat(fixture.reads(tier, small(0x12))).isTrue();
 
     fixture.offer(other, small(0x13));
@@ -273,7 +273,7 @@ class HoldsTest {
     Files.delete(TierFixture.blocks(parent.resolve("cache")).resolve("00/0_0_1000"));
     assertThat(tier.hold(small(0), PINNED)).isFalse();
     assertThat(tier.contains(small(0))).isFalse();
-    assertThat(tier.room()).isEqualTo(new TierRoom(ROOM, 0, 0));
+    assertThat(tier.capacity()).isEqualTo(new TierSpace(ROOM, 0, 0));
   }
 
   @Test
@@ -283,14 +283,14 @@ class HoldsTest {
     Files.delete(TierFixture.blocks(parent.resolve("cache")).resolve("00/0_0_1000"));
     fixture.warm(tier, small(0), FIRST);
     assertThat(fixture.reads(tier, small(0))).isTrue();
-    assertThat(tier.room()).isEqualTo(new TierRoom(ROOM, 4096, 4096));
+    assertThat(tier.capacity()).isEqualTo(new TierSpace(ROOM, 4096, 4096));
   }
 
   @Test
   void what_a_cancelled_job_was_about_to_store_is_not_held_for_ever() throws Exception {
     CountDownLatch storing = new CountDownLatch(1);
     CountDownLatch goOn = new CountDownLatch(1);
-    SpareRoom slow =
+    DiskHeadroom slow =
         () -> {
           if (Thread.currentThread().getName().equals("curvefs-cache-writer")) {
             storing.countDown();
@@ -323,7 +323,7 @@ class HoldsTest {
       tier.release(FIRST.job());
       goOn.countDown();
       assertThat(tier.awaitWrites(TierFixture.LONG)).isTrue();
-      assertThat(tier.room()).isEqualTo(new TierRoom(ROOM, 4096, 0));
+      assertThat(tier.capacity()).isEqualTo(new TierSpace(ROOM, 4096, 0));
     } finally {
       goOn.countDown();
     }

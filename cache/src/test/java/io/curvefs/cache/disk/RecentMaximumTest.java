@@ -9,10 +9,10 @@ class RecentMaximumTest {
   @Test
   void the_largest_value_holds_until_it_was_not_seen_for_long() {
     RecentMaximum lately = new RecentMaximum(Duration.ofSeconds(10));
-    assertThat(lately.with(5, 1_000)).isEqualTo(5);
-    assertThat(lately.with(5, 4_000)).isEqualTo(5);
-    assertThat(lately.with(3, 14_000)).isEqualTo(5);
-    assertThat(lately.with(3, 14_001)).isEqualTo(3);
-    assertThat(lately.with(4, 14_002)).isEqualTo(4);
+    assertThat(lately.update(5, 1_000)).isEqualTo(5);
+    assertThat(lately.update(5, 4_000)).isEqualTo(5);
+    assertThat(lately.update(3, 14_000)).isEqualTo(5);
+    assertThat(lately.update(3, 14_001)).isEqualTo(3);
+    assertThat(lately.update(4, 14_002)).isEqualTo(4);
   }
 }

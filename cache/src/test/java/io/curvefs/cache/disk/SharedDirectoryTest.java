@@ -111,11 +111,11 @@ class SharedDirectoryTest {
       fixture.offer(one, small(i));
     }
     DiskTier other = open();
-    assertThat(other.room().bytesUsed()).isEqualTo(90 * 4096);
+    assertThat(other.capacity().bytesUsed()).isEqualTo(90 * 4096);
     one.dropAll();
     fixture.offer(one, small(500));
     TierFixture.look(other);
-    assertThat(other.room().bytesUsed()).isEqualTo(4096);
+    assertThat(other.capacity().bytesUsed()).isEqualTo(4096);
   }
 
   @Test
@@ -128,7 +128,7 @@ class SharedDirectoryTest {
     }
     other.close();
     TierFixture.look(one);
-    assertThat(one.room().bytesUsed()).isEqualTo(20 * 4096);
+    assertThat(one.capacity().bytesUsed()).isEqualTo(20 * 4096);
   }
 
   @Test
@@ -168,8 +168,8 @@ class SharedDirectoryTest {
     List<Path> own = CacheDirectory.filesOf(mounts);
     assertThat(others(other)).isEqualTo(1);
     assertThat(others(directory)).isEqualTo(1);
-    long now = directory.presence().announce(LIMIT).nowMillis();
-    setAge(mounts, own, now - Presence.SILENCE_MAX.toMillis() - 1000);
+    long now = directory.heartbeatFile().heartbeat(LIMIT).nowMillis();
+    setAge(mounts, own, now - MountHeartbeatFile.HEARTBEAT_TIMEOUT.toMillis() - 1000);
     assertThat(others(directory)).isZero();
     assertThat(filesIn(mounts)).isEqualTo(2);
     setAge(mounts, own, now - 2 * 3_600_000);
@@ -177,12 +177,12 @@ class SharedDirectoryTest {
     assertThat(filesIn(mounts)).isEqualTo(1);
     assertThat(others(other)).isEqualTo(1);
     assertThat(others(directory)).isEqualTo(1);
-    other.presence().leave();
+    other.heartbeatFile().leave();
     assertThat(others(directory)).isZero();
   }
 
   private static int others(CacheDirectory directory) throws IOException {
-    return directory.presence().announce(LIMIT).count();
+    return directory.heartbeatFile().heartbeat(LIMIT).count();
   }
 
   private static void setAge(Path directory, List<Path> butOf, long millis) throws IOException {
@@ -199,7 +199,7 @@ class SharedDirectoryTest {
     CacheDirectory directory = CacheDirectory.open(cache(), TierFixture.NAMESPACE);
     CacheDirectory other = CacheDirectory.open(cache(), TierFixture.NAMESPACE);
     assertThat(others(other)).isZero();
-    long now = directory.presence().announce(LIMIT).nowMillis();
+    long now = directory.heartbeatFile().heartbeat(LIMIT).nowMillis();
     setAge(directory.root().resolve("mounts"), List.of(), now - 60_000);
     assertThat(others(directory)).isEqualTo(1);
     assertThat(others(directory)).as("before the other one has gone on").isEqualTo(1);
@@ -216,13 +216,13 @@ class SharedDirectoryTest {
           return Instant.EPOCH;
         };
     CacheDirectory other = CacheDirectory.open(cache(), TierFixture.NAMESPACE);
-    long now = other.presence().announce(LIMIT).nowMillis();
+    long now = other.heartbeatFile().heartbeat(LIMIT).nowMillis();
     Path mounts = other.root().resolve("mounts");
     List<Path> own = CacheDirectory.filesOf(mounts);
     DiskTierOptions options = TierFixture.options(List.of(cache()), LIMIT, 10_000);
     fixture.closeLater(DiskTier.open(options, fixture.pool, slow));
     Threads.until(() -> seesAnother(other));
-    setAge(mounts, own, now - Presence.SILENCE_MAX.toMillis() - 1000);
+    setAge(mounts, own, now - MountHeartbeatFile.HEARTBEAT_TIMEOUT.toMillis() - 1000);
     Threads.until(() -> seesAnother(other));
     listed.countDown();
   }

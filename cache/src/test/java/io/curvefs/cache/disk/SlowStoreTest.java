@@ -6,12 +6,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.FakeSource;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.TieredBlockCache;
-import io.curvefs.cache.tier.TieredOptions;
+import io.curvefs.cache.tier.TieredCacheOptions;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -40,7 +40,7 @@ class SlowStoreTest {
     CountDownLatch goOn = new CountDownLatch(1);
     PagePool pool = new PagePool(16L << 20);
     FakeSource source = new FakeSource();
-    SpareRoom slow =
+    DiskHeadroom slow =
         () -> {
           if (source.loads(BLOCK) > 0) { // others look at the disk before
             storing.countDown();
@@ -56,12 +56,17 @@ class SlowStoreTest {
             options, pool, InstantSource.fixed(Instant.EPOCH), System::nanoTime, root -> slow);
     try (TieredBlockCache cache =
         new TieredBlockCache(
-            pool, new MemoryTier(pool, 4L << 20), disk, null, source, TieredOptions.DEFAULTS)) {
+            pool,
+            new MemoryTier(pool, 4L << 20),
+            disk,
+            null,
+            source,
+            TieredCacheOptions.DEFAULTS)) {
       CompletableFuture<Integer> warmed =
           CompletableFuture.supplyAsync(
               () -> {
                 try {
-                  return cache.tiers().warm(BLOCK, CacheTier.DISK, new Hold(1, false));
+                  return cache.tiers().warm(BLOCK, CacheTier.DISK, new WarmupHold(1, false));
                 } catch (Exception e) {
                   throw new AssertionError(e);
                 }

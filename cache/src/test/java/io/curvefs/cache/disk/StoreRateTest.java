@@ -3,9 +3,9 @@ package io.curvefs.cache.disk;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.BlockId;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
+import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.nio.file.Path;
@@ -49,7 +49,7 @@ class StoreRateTest {
           thread ->
               () -> {
                 for (int i = thread; i < BLOCKS; i += threads) {
-                  tier.store(new BlockId(i, 0, BLOCK_BYTES), content, new Hold(1, false));
+                  tier.store(new BlockId(i, 0, BLOCK_BYTES), content, new WarmupHold(1, false));
                 }
                 return null;
               });

@@ -3,8 +3,8 @@ package io.curvefs.cache.disk;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.BlockId;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -39,19 +39,19 @@ final class TierFixture implements AutoCloseable {
 
   /** Waits until the blocks of earlier processes are known. */
   static void awaitScan(DiskTier tier) throws InterruptedException {
-    for (DiskStore store : tier.stores().all()) {
-      store.watch().awaitComplete(DiskTier.COMPLETE_MAX);
+    for (CacheDirectoryStore store : tier.stores().all()) {
+      store.monitor().awaitComplete(DiskTier.INITIAL_SCAN_TIMEOUT);
     }
   }
 
   /** Looks what other processes have changed. */
   static void look(DiskTier tier) {
-    tier.stores().all().forEach(store -> store.watch().look());
+    tier.stores().all().forEach(store -> store.monitor().refresh());
   }
 
   /** Completes files of which other processes have written a part. */
   static void completeCopies(DiskTier tier) throws IOException {
-    for (DiskStore store : tier.stores().all()) {
+    for (CacheDirectoryStore store : tier.stores().all()) {
       store.writer().completeCopies();
     }
   }
@@ -73,7 +73,7 @@ final class TierFixture implements AutoCloseable {
     assertThat(tier.awaitWrites(LONG)).isTrue();
   }
 
-  void warm(DiskTier tier, BlockId id, Hold hold) throws IOException {
+  void warm(DiskTier tier, BlockId id, WarmupHold hold) throws IOException {
     PagedBytes content = TestBlocks.content(pool, id);
     try {
       tier.store(id, content, hold);
@@ -100,7 +100,7 @@ final class TierFixture implements AutoCloseable {
     long bytes = 0;
     for (Path shard : CacheDirectory.filesOf(blocks(directory))) {
       for (Path file : CacheDirectory.filesOf(shard)) {
-        BlockId id = CacheDirectory.blockNamed(file.getFileName().toString());
+        BlockId id = CacheDirectory.parseBlockName(file.getFileName().toString());
         bytes += id == null ? 0 : DiskIndex.chargedBytes(id);
       }
     }

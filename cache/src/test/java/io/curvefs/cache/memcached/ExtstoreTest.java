@@ -42,7 +42,7 @@ class ExtstoreTest {
   private MemcachedProcess start(int ssdMib, String options) throws IOException {
     String path = "ext_page_size=16,ext_path=" + directory.resolve("ssd") + ":" + ssdMib + "M";
     MemcachedProcess server = MemcachedProcess.start("-m", "64", "-o", path + options);
-    tier.use(List.of(server.server()));
+    tier.setServers(List.of(server.server()));
     return server;
   }
 
@@ -71,7 +71,7 @@ class ExtstoreTest {
 
   private void fillsItsCapacityWithoutLoss(String options) throws IOException {
     try (MemcachedProcess server = start(320, options)) {
-      long room = tier.room().bytesMax();
+      long room = tier.capacity().bytesMax();
       assertThat(room).isBetween(240L << 20, 320L << 20);
       List<BlockId> blocks = blocks(room / BlockId.BYTES_MAX);
 
@@ -110,9 +110,9 @@ class ExtstoreTest {
   @Test
   void a_block_in_buffers_of_any_sizes_is_stored_whole() throws IOException {
     try (MemcachedProcess server = start(96, RECOMMENDED)) {
-      BlockId id = new BlockId(2, 0, 2 * PartLayout.BYTES + 17);
+      BlockId id = new BlockId(2, 0, 2 * MemcachedPartLayout.BYTES + 17);
       ByteBuffer bytes = ByteBuffer.wrap(TestBlocks.bytesOf(id));
-      int cut = PartLayout.BYTES + 5;
+      int cut = MemcachedPartLayout.BYTES + 5;
       tier.writeThrough(
               id, List.of(bytes.slice(0, 3), bytes.slice(3, cut - 3), bytes.position(cut)))
           .join();
@@ -130,7 +130,7 @@ class ExtstoreTest {
         DelayedLine line = new DelayedLine(server.server());
         MemcachedTier reader =
             new MemcachedTier(TestOptions.waiting(UUID.randomUUID(), timeout), pool)) {
-      reader.use(List.of(line.entrance()));
+      reader.setServers(List.of(line.entrance()));
       Threads.until(() -> reader.serversInService() == 1);
       BlockId id = new BlockId(3, 0, 100_000);
       PagedBytes content = TestBlocks.content(pool, id);

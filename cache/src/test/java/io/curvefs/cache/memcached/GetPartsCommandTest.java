@@ -20,12 +20,12 @@ import org.junit.jupiter.api.Test;
 
 /** The parser of answers, fed by hand. */
 class GetPartsCommandTest {
-  private static final PartFormat FORMAT = PartFormat.unsigned(new UUID(7, 7));
-  private static final BlockId ID = new BlockId(3, 1, 2 * PartLayout.BYTES + 77_000);
+  private static final MemcachedPartFormat FORMAT = MemcachedPartFormat.unsigned(new UUID(7, 7));
+  private static final BlockId ID = new BlockId(3, 1, 2 * MemcachedPartLayout.BYTES + 77_000);
 
   private final byte[] bytes = TestBlocks.bytesOf(ID);
   private final byte[] received = new byte[ID.length()];
-  private final List<IncomingPart> parts = new ArrayList<>();
+  private final List<BlockPartReceiver> parts = new ArrayList<>();
   private final ByteArrayOutputStream answer = new ByteArrayOutputStream();
 
   private int heard;
@@ -33,15 +33,17 @@ class GetPartsCommandTest {
   private GetPartsCommand command() {
     for (int part = 0; part < 3; part++) {
       ByteBuffer into =
-          ByteBuffer.wrap(received, part * PartLayout.BYTES, PartLayout.length(ID, part));
-      parts.add(new IncomingPart(FORMAT, ID, part, List.of(into)));
+          ByteBuffer.wrap(
+              received, part * MemcachedPartLayout.BYTES, MemcachedPartLayout.length(ID, part));
+      parts.add(new BlockPartReceiver(FORMAT, ID, part, List.of(into)));
     }
     return new GetPartsCommand(parts, () -> heard++);
   }
 
   private byte[] value(int part) {
     ByteBuffer content =
-        ByteBuffer.wrap(bytes, part * PartLayout.BYTES, PartLayout.length(ID, part));
+        ByteBuffer.wrap(
+            bytes, part * MemcachedPartLayout.BYTES, MemcachedPartLayout.length(ID, part));
     ByteBuffer value = ByteBuffer.allocate(FORMAT.valueBytes(ID, part));
     FORMAT.putHeader(value, ID, part, List.of(content));
     return value.put(content).array();
@@ -86,7 +88,7 @@ class GetPartsCommandTest {
       value(parts.get(0).key(), value(0)).value(parts.get(1).key(), value(1)).line("END");
       assertThat(feed(command, new SplittableRandom(seed))).as("seed %d", seed).isTrue();
       assertThat(command.getLatch().getCount()).isZero();
-      assertThat(parts).hasSize(3).allMatch(IncomingPart::isGood);
+      assertThat(parts).hasSize(3).allMatch(BlockPartReceiver::isValid);
       assertThat(heard).isPositive();
       assertThat(received).isEqualTo(bytes);
       parts.clear();
@@ -101,11 +103,11 @@ class GetPartsCommandTest {
     value(parts.get(0).key(), value(0)).value(parts.get(0).key(), again);
     value(parts.get(1).key(), new byte[90]).line("END");
     assertThat(feed(command, new SplittableRandom(1))).isTrue();
-    assertThat(parts.get(0).isGood()).isTrue();
+    assertThat(parts.get(0).isValid()).isTrue();
     assertThat(parts.get(1).isPresent()).isTrue();
-    assertThat(parts.get(1).isGood()).isFalse();
+    assertThat(parts.get(1).isValid()).isFalse();
     assertThat(parts.get(2).isPresent()).isFalse();
-    assertThat(parts.get(2).isGood()).isFalse();
+    assertThat(parts.get(2).isValid()).isFalse();
   }
 
   @Test

@@ -53,7 +53,7 @@ class MemcachedFailureTest {
     for (int i = 0; i < count; i++) {
       servers.add(MemcachedProcess.start());
     }
-    tier.use(servers.stream().map(MemcachedProcess::server).toList());
+    tier.setServers(servers.stream().map(MemcachedProcess::server).toList());
     assertThat(tier.serversInService()).isEqualTo(count);
   }
 
@@ -61,7 +61,7 @@ class MemcachedFailureTest {
   private void reopen(MemcachedOptions options) {
     tier.close();
     tier = new MemcachedTier(options, pool);
-    tier.use(servers.stream().map(MemcachedProcess::server).toList());
+    tier.setServers(servers.stream().map(MemcachedProcess::server).toList());
     untilInService(servers.size());
   }
 
@@ -137,7 +137,7 @@ class MemcachedFailureTest {
   @Test
   void a_server_that_closes_idle_connections_is_not_lost() throws IOException {
     servers.add(MemcachedProcess.start("-o", "idle_timeout=1"));
-    tier.use(List.of(servers.get(0).server()));
+    tier.setServers(List.of(servers.get(0).server()));
     storeAll();
     long generation = tier.generation();
     Threads.until(() -> kicks() > 0);
@@ -194,7 +194,7 @@ class MemcachedFailureTest {
     tier.close();
     tier = new MemcachedTier(TestOptions.waiting(namespace, Duration.ofSeconds(1)), pool);
     try (DelayedLine line = new DelayedLine(servers.get(0).server())) {
-      tier.use(List.of(line.entrance()));
+      tier.setServers(List.of(line.entrance()));
       assertThat(tier.serversInService()).isEqualTo(1);
       line.delay(800); // 550 ms are lost each time, of 2 s
       assertThat(readAll()).isLessThanOrEqualTo(4);
@@ -216,7 +216,7 @@ class MemcachedFailureTest {
     tier.close();
     tier = new MemcachedTier(TestOptions.waiting(namespace, SHORT), pool);
     try (DelayedLine line = new DelayedLine(servers.get(0).server())) {
-      tier.use(List.of(line.entrance()));
+      tier.setServers(List.of(line.entrance()));
       assertThat(tier.serversInService()).isEqualTo(1);
       line.holdValues(true);
       assertThat(tier.read(id)).isNull();
@@ -258,14 +258,15 @@ class MemcachedFailureTest {
     assertThatThrownBy(() -> tier.evict(block(1)))
         .isInstanceOf(IOException.class)
         .hasMessageContaining(servers.get(0).server().toString());
-    assertThat(tier.room().bytesMax()).isZero();
+    assertThat(tier.capacity().bytesMax()).isZero();
   }
 
   @Test
   void a_server_that_is_not_there_at_first_is_used_once_it_is() throws IOException {
     servers.add(MemcachedProcess.start());
     servers.get(0).kill();
-    tier.use(List.of(servers.get(0).server(), new MemcachedServer("no.such.host.invalid", 11211)));
+    tier.setServers(
+        List.of(servers.get(0).server(), new MemcachedServer("no.such.host.invalid", 11211)));
     assertThat(tier.serversInService()).isZero();
     assertThat(tier.read(block(1))).isNull();
     servers.get(0).restart();
@@ -340,21 +341,21 @@ class MemcachedFailureTest {
     servers.add(MemcachedProcess.start());
     MemcachedServer server = servers.get(0).server();
     ScheduledExecutorService background = Executors.newScheduledThreadPool(1);
-    ServerNode node = new ServerNode(server, TestOptions.patient(namespace), background);
+    MemcachedNode node = new MemcachedNode(server, TestOptions.patient(namespace), background);
     try {
       node.start().get(60, TimeUnit.SECONDS);
-      AtomicReference<ServerConnection> first = new AtomicReference<>();
+      AtomicReference<MemcachedConnection> first = new AtomicReference<>();
       assertThatThrownBy(
               () ->
-                  node.use(
+                  node.withConnection(
                       connection -> {
                         first.set(connection);
                         throw new IllegalStateException("a bug of xmemcached");
                       }))
-          .isInstanceOf(ServerLostException.class)
+          .isInstanceOf(MemcachedUnavailableException.class)
           .hasMessageContaining("a bug of xmemcached");
       Threads.until(node::isInService);
-      node.<Void>use(
+      node.<Void>withConnection(
           connection -> {
             assertThat(connection).isNotSameAs(first.get());
             assertThat(connection.counter("limit_maxbytes")).isPositive();
@@ -381,8 +382,8 @@ class MemcachedFailureTest {
             super.execute(closing);
           }
         };
-    ServerNode node =
-        new ServerNode(servers.get(0).server(), TestOptions.patient(namespace), background);
+    MemcachedNode node =
+        new MemcachedNode(servers.get(0).server(), TestOptions.patient(namespace), background);
     try {
       node.start().get(60, TimeUnit.SECONDS);
       Threads.until(() -> closed.get() > 1);
@@ -411,9 +412,9 @@ class MemcachedFailureTest {
                     try {
                       for (int round = 0; round < 8; round++) {
                         servers.get(0).kill();
-                        tier.use(all.subList(random.nextInt(3), 3));
+                        tier.setServers(all.subList(random.nextInt(3), 3));
                         servers.get(0).restart();
-                        tier.use(all);
+                        tier.setServers(all);
                       }
                     } finally {
                       done.set(true); // else the others would never end

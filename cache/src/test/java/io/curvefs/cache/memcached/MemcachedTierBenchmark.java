@@ -69,9 +69,9 @@ public class MemcachedTierBenchmark {
                 patient),
             pool);
     if (signed) {
-      tier.signWith(new byte[KeyedSeal.KEY_BYTES], new JdkGcmTag());
+      tier.signWith(new byte[MacIntegrityTag.KEY_BYTES], new JdkGcmTag());
     }
-    tier.use(List.of(server.server()));
+    tier.setServers(List.of(server.server()));
     content = TestBlocks.content(pool, block(0));
     for (int i = 0; i < BLOCKS; i++) {
       tier.store(block(i), content, 1);

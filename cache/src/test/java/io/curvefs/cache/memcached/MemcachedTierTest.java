@@ -24,7 +24,7 @@ import org.junit.jupiter.api.Test;
 
 /** On one server that works. */
 class MemcachedTierTest {
-  private static final BlockId BLOCK = new BlockId(9, 2, 2 * PartLayout.BYTES + 5);
+  private static final BlockId BLOCK = new BlockId(9, 2, 2 * MemcachedPartLayout.BYTES + 5);
   private static MemcachedProcess server;
 
   private final UUID namespace = UUID.randomUUID();
@@ -43,7 +43,7 @@ class MemcachedTierTest {
 
   @BeforeEach
   void useServer() throws IOException {
-    tier.use(List.of(server.server()));
+    tier.setServers(List.of(server.server()));
     assertThat(tier.serversInService()).isEqualTo(1);
     server.forgetRequests();
   }
@@ -64,7 +64,7 @@ class MemcachedTierTest {
   }
 
   private String key(BlockId id, int part) {
-    return PartFormat.unsigned(namespace).key(id, part);
+    return MemcachedPartFormat.unsigned(namespace).key(id, part);
   }
 
   private byte[] range(BlockId id, int offset, int length) throws IOException {
@@ -75,7 +75,10 @@ class MemcachedTierTest {
 
   @Test
   void blocks_up_to_4_MiB_come_back_from_a_server_with_the_default_item_limit() throws IOException {
-    for (int length : new int[] {1, PartLayout.BYTES, PartLayout.BYTES + 1, BlockId.BYTES_MAX}) {
+    for (int length :
+        new int[] {
+          1, MemcachedPartLayout.BYTES, MemcachedPartLayout.BYTES + 1, BlockId.BYTES_MAX
+        }) {
       BlockId id = new BlockId(1, 1, length);
       assertThat(tier.read(id)).isNull();
       store(id);
@@ -84,7 +87,7 @@ class MemcachedTierTest {
     assertThat(tier.statistics().hits()).isEqualTo(4);
     assertThat(tier.statistics().misses()).isEqualTo(4);
     assertThat(tier.statistics().bytesStored())
-        .isEqualTo(1 + 2 * PartLayout.BYTES + 1 + BlockId.BYTES_MAX);
+        .isEqualTo(1 + 2 * MemcachedPartLayout.BYTES + 1 + BlockId.BYTES_MAX);
     assertThat(tier.statistics().errors()).isZero();
   }
 
@@ -94,10 +97,10 @@ class MemcachedTierTest {
     store(id);
     tier.read(id).release();
     assertThat(server.requests("get")).hasSize(1);
-    assertThat(server.requests("get").get(0).split(" ")).hasSize(1 + PartLayout.count(id));
+    assertThat(server.requests("get").get(0).split(" ")).hasSize(1 + MemcachedPartLayout.count(id));
     server.forgetRequests();
 
-    int offset = 3 * PartLayout.BYTES - 10;
+    int offset = 3 * MemcachedPartLayout.BYTES - 10;
     byte[] bytes = TestBlocks.bytesOf(id);
     assertThat(range(id, offset, 20)).isEqualTo(Arrays.copyOfRange(bytes, offset, offset + 20));
     assertThat(range(id, 5, 4096)).isEqualTo(Arrays.copyOfRange(bytes, 5, 5 + 4096));
@@ -110,8 +113,8 @@ class MemcachedTierTest {
     store(BLOCK);
     assertThat(server.requests("set"))
         .containsExactly(
-            "set " + key(BLOCK, 0) + " 0 0 " + (PartLayout.BYTES + 56),
-            "set " + key(BLOCK, 1) + " 0 0 " + (PartLayout.BYTES + 56),
+            "set " + key(BLOCK, 0) + " 0 0 " + (MemcachedPartLayout.BYTES + 56),
+            "set " + key(BLOCK, 1) + " 0 0 " + (MemcachedPartLayout.BYTES + 56),
             "set " + key(BLOCK, 2) + " 0 0 61");
   }
 
@@ -146,7 +149,7 @@ class MemcachedTierTest {
 
       server.set(key(BLOCK, 1), poisons.get(i));
       ByteBuffer dst = ByteBuffer.allocate(10);
-      assertThat(tier.readRange(BLOCK, PartLayout.BYTES, dst)).isZero();
+      assertThat(tier.readRange(BLOCK, MemcachedPartLayout.BYTES, dst)).isZero();
       assertThat(dst.position()).isZero();
       assertThat(server.get(key(BLOCK, 1))).isNull();
       store(BLOCK);
@@ -157,13 +160,13 @@ class MemcachedTierTest {
   private byte[] ofAnotherFileSystem() throws IOException {
     UUID other = UUID.randomUUID();
     try (MemcachedTier stranger = new MemcachedTier(TestOptions.patient(other), pool)) {
-      stranger.use(List.of(server.server()));
+      stranger.setServers(List.of(server.server()));
       assertThat(stranger.read(BLOCK)).isNull();
       PagedBytes content = TestBlocks.content(pool, BLOCK);
       stranger.store(BLOCK, content, 1);
       content.release();
     }
-    return server.get(PartFormat.unsigned(other).key(BLOCK, 1));
+    return server.get(MemcachedPartFormat.unsigned(other).key(BLOCK, 1));
   }
 
   @Test
@@ -206,15 +209,15 @@ class MemcachedTierTest {
   @Test
   void room_is_what_a_job_can_fill() throws IOException {
     store(new BlockId(1, 1, BlockId.BYTES_MAX));
-    assertThat(tier.room().bytesMax()).isEqualTo((64L << 20) / 100 * 85);
-    assertThat(tier.room().bytesUsed()).isGreaterThan(BlockId.BYTES_MAX);
-    assertThat(tier.room().bytesHeld()).isZero();
+    assertThat(tier.capacity().bytesMax()).isEqualTo((64L << 20) / 100 * 85);
+    assertThat(tier.capacity().bytesUsed()).isGreaterThan(BlockId.BYTES_MAX);
+    assertThat(tier.capacity().bytesHeld()).isZero();
   }
 
   @Test
   void a_job_does_not_push_out_what_it_has_stored_itself() throws IOException {
     try (MemcachedProcess small = MemcachedProcess.start("-m", "64")) {
-      tier.use(List.of(small.server()));
+      tier.setServers(List.of(small.server()));
       List<BlockId> stored = new ArrayList<>();
       assertThatThrownBy(
               () -> {
@@ -237,10 +240,10 @@ class MemcachedTierTest {
   @Test
   void a_server_for_which_parts_are_too_large_is_left_to_others() throws IOException {
     try (MemcachedProcess narrow = MemcachedProcess.start("-I", "512k")) {
-      tier.use(List.of(narrow.server(), server.server()));
+      tier.setServers(List.of(narrow.server(), server.server()));
       assertThat(tier.serversInService()).isEqualTo(1);
       for (int i = 0; i < 10; i++) {
-        BlockId id = new BlockId(1, i, PartLayout.BYTES);
+        BlockId id = new BlockId(1, i, MemcachedPartLayout.BYTES);
         store(id);
         assertAndRelease(tier.read(id), id);
       }
@@ -251,7 +254,7 @@ class MemcachedTierTest {
   void a_full_server_that_evicts_nothing_refuses_blocks_and_is_read_from_all_the_same()
       throws IOException {
     try (MemcachedProcess full = MemcachedProcess.start("-M", "-m", "64")) {
-      tier.use(List.of(full.server()));
+      tier.setServers(List.of(full.server()));
       store(BLOCK);
       assertThatThrownBy(
               () -> {
@@ -268,8 +271,8 @@ class MemcachedTierTest {
           .isInstanceOf(IOException.class)
           .hasMessageStartingWith("memcached server " + full.server() + " rejected block 2_")
           .hasMessageContaining("SERVER_ERROR");
-      tier.use(List.of());
-      tier.use(List.of(full.server()));
+      tier.setServers(List.of());
+      tier.setServers(List.of(full.server()));
       assertThat(tier.serversInService()).isEqualTo(1);
       assertAndRelease(tier.read(BLOCK), BLOCK);
     }
@@ -288,18 +291,18 @@ class MemcachedTierTest {
   @Test
   void without_servers_the_tier_is_off() throws IOException {
     store(BLOCK);
-    tier.use(List.of());
-    assertThat(tier.isOn()).isFalse();
+    tier.setServers(List.of());
+    assertThat(tier.isEnabled()).isFalse();
     assertThat(tier.read(BLOCK)).isNull();
     PagedBytes content = TestBlocks.content(pool, BLOCK);
     tier.offer(BLOCK, content);
     content.release();
     assertThat(pool.inUse()).isZero();
-    assertThat(tier.room().bytesMax()).isZero();
+    assertThat(tier.capacity().bytesMax()).isZero();
     assertThat(tier.statistics().misses()).isZero();
     assertThatThrownBy(() -> store(BLOCK))
         .hasMessage("no memcached servers are bound to this file system");
-    tier.use(List.of(server.server()));
+    tier.setServers(List.of(server.server()));
     assertAndRelease(tier.read(BLOCK), BLOCK);
   }
 }

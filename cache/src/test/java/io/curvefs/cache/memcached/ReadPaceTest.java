@@ -9,7 +9,8 @@ class ReadPaceTest {
   private static final long MILLI = 1_000_000;
   private static final long BEGIN = Long.MAX_VALUE - 50 * MILLI; // the clock's numbers may wrap
 
-  private final ReadPace pace = new ReadPace(Duration.ofMillis(10), Duration.ofMillis(40));
+  private final SlowServerDetector pace =
+      new SlowServerDetector(Duration.ofMillis(10), Duration.ofMillis(40));
   private long now;
 
   /** An answer that was asked for when the one before had come. */
@@ -20,7 +21,7 @@ class ReadPaceTest {
   }
 
   private boolean answered(long asked, long now, long bytes, boolean hit) {
-    return pace.answered(BEGIN + asked * MILLI, BEGIN + now * MILLI, bytes, hit);
+    return pace.recordResponse(BEGIN + asked * MILLI, BEGIN + now * MILLI, bytes, hit);
   }
 
   @Test

@@ -11,7 +11,7 @@ import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.tier.TieredBlockCache;
-import io.curvefs.cache.tier.TieredOptions;
+import io.curvefs.cache.tier.TieredCacheOptions;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -29,13 +29,14 @@ class SignedValuesTest {
   private static final int FORGED = 1000;
   private static final int KINDS = 10;
   private static final byte[] KEY = key(1);
-  private static final BlockId LARGE = new BlockId(9, 2, 2 * PartLayout.BYTES + 5);
+  private static final BlockId LARGE = new BlockId(9, 2, 2 * MemcachedPartLayout.BYTES + 5);
 
   private static MemcachedProcess server;
 
   private final UUID namespace = UUID.randomUUID();
-  private final PartFormat signed = PartFormat.signed(namespace, new KeyedSeal(KEY));
-  private final PartFormat unsigned = PartFormat.unsigned(namespace);
+  private final MemcachedPartFormat signed =
+      MemcachedPartFormat.signed(namespace, new MacIntegrityTag(KEY));
+  private final MemcachedPartFormat unsigned = MemcachedPartFormat.unsigned(namespace);
   private final PagePool pool = new PagePool(128L << 20);
   private final List<AutoCloseable> open = new ArrayList<>();
 
@@ -58,14 +59,14 @@ class SignedValuesTest {
   }
 
   private static byte[] key(int seed) {
-    byte[] key = new byte[KeyedSeal.KEY_BYTES];
+    byte[] key = new byte[MacIntegrityTag.KEY_BYTES];
     new Random(seed).nextBytes(key);
     return key;
   }
 
   private MemcachedTier host() {
     MemcachedTier tier = new MemcachedTier(TestOptions.patient(namespace), pool);
-    tier.use(List.of(server.server()));
+    tier.setServers(List.of(server.server()));
     open.add(tier);
     return tier;
   }
@@ -85,7 +86,7 @@ class SignedValuesTest {
     }
   }
 
-  private static byte[] value(PartFormat format, BlockId id, byte[] content) {
+  private static byte[] value(MemcachedPartFormat format, BlockId id, byte[] content) {
     ByteBuffer value = ByteBuffer.allocate(format.valueBytes(id, 0));
     format.putHeader(value, id, 0, List.of(ByteBuffer.wrap(content)));
     return value.put(content).array();
@@ -96,13 +97,15 @@ class SignedValuesTest {
     byte[] wrong = new byte[id.length()];
     random.nextBytes(wrong);
     byte[] right = value(signed, id, TestBlocks.bytesOf(id));
-    int sealAt = signed.headerBytes() - new KeyedSeal(KEY).bytes();
+    int sealAt = signed.headerBytes() - new MacIntegrityTag(KEY).bytes();
     BlockId other = new BlockId(id.slice() + 1, id.index(), id.length());
-    PartFormat ofOtherFileSystem = PartFormat.signed(new UUID(1, 2), new KeyedSeal(KEY));
+    MemcachedPartFormat ofOtherFileSystem =
+        MemcachedPartFormat.signed(new UUID(1, 2), new MacIntegrityTag(KEY));
     return switch (kind) {
       case 0 -> value(unsigned, id, wrong);
       case 1 -> Arrays.copyOf(value(unsigned, id, wrong), right.length);
-      case 2 -> value(PartFormat.signed(namespace, new KeyedSeal(key(2))), id, wrong);
+      case 2 ->
+          value(MemcachedPartFormat.signed(namespace, new MacIntegrityTag(key(2))), id, wrong);
       case 3 -> value(signed, other, wrong);
       case 4 -> with(value(signed, other, wrong), 0, Arrays.copyOf(right, sealAt));
       case 5 -> with(value(ofOtherFileSystem, id, wrong), 0, Arrays.copyOf(right, sealAt));
@@ -138,7 +141,7 @@ class SignedValuesTest {
             null,
             reader,
             new FakeSource(),
-            TieredOptions.DEFAULTS)) {
+            TieredCacheOptions.DEFAULTS)) {
       for (BlockId id : blocks) {
         assertAndRelease(cache.read(id), id);
         if (id.index() % 50 == 49) {
@@ -169,7 +172,7 @@ class SignedValuesTest {
     assertThat(tier.read(LARGE)).isNull();
     server.set(signed.key(LARGE, 1), swapped);
     ByteBuffer range = ByteBuffer.allocate(10);
-    assertThat(tier.readRange(LARGE, PartLayout.BYTES, range)).isZero();
+    assertThat(tier.readRange(LARGE, MemcachedPartLayout.BYTES, range)).isZero();
     assertThat(range.array()).containsOnly(0);
     assertThat(server.get(signed.key(LARGE, 1))).isNull();
     assertThat(tier.readRange(LARGE, 0, range)).isPositive();

@@ -120,7 +120,7 @@ class MemoryTierTest {
         reading.add(tier.read(block(i), 1));
       }
     }
-    tier.shed(20L * PAGE);
+    tier.reclaim(20L * PAGE);
     assertThat(pool.inUse()).isEqualTo(20);
     reading.forEach(PagedBytes::release);
   }
@@ -131,7 +131,7 @@ class MemoryTierTest {
     PagePool small = new PagePool(10L * PAGE);
     MemoryTier kept = new MemoryTier(small, 100L * PAGE);
     CountDownLatch asked = new CountDownLatch(1);
-    small.onShortage(pages -> asked.countDown()); // after the tier, which had nothing to give
+    small.addReclaimer(pages -> asked.countDown()); // after the tier, which had nothing to give
     PagedBytes content = TestBlocks.content(small, all);
     Future<PagedBytes> waiter =
         Threads.startAll(
@@ -178,7 +178,7 @@ class MemoryTierTest {
       fetched++;
     }
     assertThat(fetched).isEqualTo(37); // three eighths of 100 pages
-    tier.consumed(block(0), block(0).length());
+    tier.recordConsumed(block(0), block(0).length());
     assertAndRelease(tier.read(block(1), block(1).length() - 1), block(1));
     assertAndRelease(tier.read(block(1), 1), block(1));
     assertAndRelease(tier.read(block(2), 1), block(2)); // read in part, so it stays

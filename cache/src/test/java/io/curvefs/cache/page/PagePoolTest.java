@@ -29,7 +29,7 @@ class PagePoolTest {
 
   @Test
   void the_budget_is_hard_and_pages_are_reused() {
-    List<Page> pages = new ArrayList<>();
+    List<BufferPage> pages = new ArrayList<>();
     for (int round = 0; round < 100; round++) {
       for (int i = 0; i < 4; i++) {
         pages.add(pool.tryAcquire());
@@ -45,7 +45,7 @@ class PagePoolTest {
 
   @Test
   void a_page_is_64_KiB_of_direct_memory() throws Exception {
-    Page page = pool.acquire(AT_ONCE);
+    BufferPage page = pool.acquire(AT_ONCE);
     assertThat(page.buffer().isDirect()).isTrue();
     assertThat(page.buffer().remaining()).isEqualTo(64 << 10);
     pool.release(page);
@@ -54,9 +54,9 @@ class PagePoolTest {
   @Test
   void releasing_twice_is_refused_even_when_the_memory_has_a_new_owner() {
     PagePool single = new PagePool(PagePool.PAGE_BYTES);
-    Page stale = single.tryAcquire();
+    BufferPage stale = single.tryAcquire();
     single.release(stale);
-    Page owner = single.tryAcquire();
+    BufferPage owner = single.tryAcquire();
     assertThatThrownBy(() -> single.release(stale)).isInstanceOf(IllegalStateException.class);
     assertThatThrownBy(stale::buffer).isInstanceOf(IllegalStateException.class);
     assertThat(single.inUse()).isEqualTo(1);
@@ -66,7 +66,7 @@ class PagePoolTest {
   @Test
   void a_page_of_another_pool_is_refused() {
     PagePool other = new PagePool(PagePool.PAGE_BYTES);
-    Page page = other.tryAcquire();
+    BufferPage page = other.tryAcquire();
     assertThatThrownBy(() -> pool.release(page)).isInstanceOf(IllegalStateException.class);
     other.release(page);
   }
@@ -76,7 +76,7 @@ class PagePoolTest {
     assertThatThrownBy(() -> pool.acquire(5, LONG))
         .isInstanceOf(PagesExhaustedException.class)
         .hasMessageContaining("raise the memory budget");
-    Page[] all = pool.acquire(4, AT_ONCE);
+    BufferPage[] all = pool.acquire(4, AT_ONCE);
     assertThatThrownBy(() -> pool.acquire(Duration.ofNanos(1)))
         .isInstanceOf(PagesExhaustedException.class)
         .hasMessageContaining("4 of 4 in use");
@@ -85,8 +85,8 @@ class PagePoolTest {
 
   @Test
   void who_waits_gets_the_next_page_released() throws Exception {
-    Page[] all = pool.acquire(4, AT_ONCE);
-    Future<Page> waiter = Threads.startAll(1, i -> () -> pool.acquire(LONG)).get(0);
+    BufferPage[] all = pool.acquire(4, AT_ONCE);
+    Future<BufferPage> waiter = Threads.startAll(1, i -> () -> pool.acquire(LONG)).get(0);
     Threads.until(() -> pool.shortage() == 1);
     assertThat(pool.waits()).isEqualTo(1);
     pool.release(all);
@@ -95,8 +95,8 @@ class PagePoolTest {
 
   @Test
   void a_small_request_does_not_overtake_a_large_one_that_waits() throws Exception {
-    Page[] some = pool.acquire(2, AT_ONCE);
-    Future<Page[]> large = Threads.startAll(1, i -> () -> pool.acquire(4, LONG)).get(0);
+    BufferPage[] some = pool.acquire(2, AT_ONCE);
+    Future<BufferPage[]> large = Threads.startAll(1, i -> () -> pool.acquire(4, LONG)).get(0);
     Threads.until(() -> pool.shortage() == 2);
     Threads.until(() -> pool.hasWaiters());
     assertThat(pool.tryAcquire()).isNull();
@@ -106,7 +106,7 @@ class PagePoolTest {
 
   @Test
   void an_interrupt_ends_the_wait() throws Exception {
-    Page[] all = pool.acquire(4, AT_ONCE);
+    BufferPage[] all = pool.acquire(4, AT_ONCE);
     Thread.currentThread().interrupt();
     assertThatThrownBy(() -> pool.acquire(LONG)).isInstanceOf(InterruptedIOException.class);
     assertThat(Thread.interrupted()).isTrue();
@@ -115,18 +115,18 @@ class PagePoolTest {
 
   @Test
   void who_keeps_pages_for_speed_is_asked_before_anyone_waits() throws Exception {
-    Page[] all = pool.acquire(4, AT_ONCE);
+    BufferPage[] all = pool.acquire(4, AT_ONCE);
     AtomicInteger asked = new AtomicInteger();
-    PagePool.Reclaimer reclaimer =
+    PagePool.PageReclaimer reclaimer =
         pages -> {
           asked.addAndGet(pages);
           pool.release(all);
         };
-    pool.onShortage(reclaimer);
-    Page[] mine = pool.acquire(3, AT_ONCE);
+    pool.addReclaimer(reclaimer);
+    BufferPage[] mine = pool.acquire(3, AT_ONCE);
     assertThat(asked.get()).isEqualTo(3);
     pool.release(mine);
-    pool.forget(reclaimer);
+    pool.removeReclaimer(reclaimer);
   }
 
   @Test
@@ -151,12 +151,12 @@ class PagePoolTest {
             () -> {
               SplittableRandom random = new SplittableRandom(thread);
               for (int round = 0; round < 2_000; round++) {
-                Page[] pages = large.acquire(random.nextInt(1, 30), LONG);
+                BufferPage[] pages = large.acquire(random.nextInt(1, 30), LONG);
                 long mark = ((long) thread << 32) | round;
-                for (Page page : pages) {
+                for (BufferPage page : pages) {
                   page.buffer().putLong(0, mark);
                 }
-                for (Page page : pages) {
+                for (BufferPage page : pages) {
                   assertThat(page.buffer().getLong(0)).isEqualTo(mark);
                 }
                 large.release(pages);
@@ -165,7 +165,7 @@ class PagePoolTest {
             });
     assertThat(large.inUse()).isZero();
     List<ByteBuffer> every = new ArrayList<>();
-    for (Page page : large.acquire(100, AT_ONCE)) {
+    for (BufferPage page : large.acquire(100, AT_ONCE)) {
       every.add(page.buffer());
     }
     assertThat(every).hasSize(100);
@@ -190,7 +190,7 @@ class PagePoolTest {
                 discarded[0]++;
               }
             });
-    Page kept = large.acquire(Duration.ZERO);
+    BufferPage kept = large.acquire(Duration.ZERO);
     for (int i = 0; i < 100; i++) {
       large.release(large.acquire(3 * 64 - 1, Duration.ZERO));
     }

@@ -111,8 +111,8 @@ class PagedBytesTest {
 
   @Test
   void pages_written_one_by_one_become_content() {
-    Page first = pool.tryAcquire();
-    Page second = pool.tryAcquire();
+    BufferPage first = pool.tryAcquire();
+    BufferPage second = pool.tryAcquire();
     second.buffer().put(0, (byte) 42);
     PagedBytes content = PagedBytes.adopt(List.of(first, second), PagePool.PAGE_BYTES + 1);
     ByteBuffer last = ByteBuffer.allocate(1);
@@ -123,7 +123,7 @@ class PagedBytesTest {
 
   @Test
   void more_or_fewer_pages_than_needed_are_not_adopted() {
-    Page page = pool.tryAcquire();
+    BufferPage page = pool.tryAcquire();
     assertThatThrownBy(() -> PagedBytes.adopt(List.of(page), PagePool.PAGE_BYTES + 1))
         .isInstanceOf(IllegalArgumentException.class);
     assertThatThrownBy(() -> PagedBytes.adopt(List.of(), 0))

@@ -9,10 +9,10 @@ import io.curvefs.cache.BlockId;
 import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.Hold;
-import io.curvefs.cache.LastingTiers;
 import io.curvefs.cache.TestBlocks;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.WholeFileId;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memory.MemoryTier;
@@ -62,7 +62,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
         disk,
         null,
         source,
-        new TieredOptions(LONG, 2, 4, true, true, false, false, wholeFiles));
+        new TieredCacheOptions(LONG, 2, 4, true, true, false, false, wholeFiles));
   }
 
   /** Reads the block and waits until it is on disk, and only there. */
@@ -120,12 +120,12 @@ class DiskBackedCacheTest extends BlockCacheContract {
   @Test
   void a_block_that_is_about_to_be_warmed_travels_once_whoever_reads_a_large_piece_of_it()
       throws Exception {
-    LastingTiers tiers = ((TieredBlockCache) cache).tiers();
+    WarmupTiers tiers = ((TieredBlockCache) cache).tiers();
     tiers.expect(List.of(BLOCK));
     cache.readRange(BLOCK, 0, ByteBuffer.allocate(4096));
     assertThat(source.rangeLoads(BLOCK)).as("loads of the small piece alone").isEqualTo(1);
     cache.readRange(BLOCK, 100_000, ByteBuffer.allocate(64 << 10));
-    tiers.warm(BLOCK, CacheTier.DISK, new Hold(1, false));
+    tiers.warm(BLOCK, CacheTier.DISK, new WarmupHold(1, false));
     assertThat(cache.isOnDisk(BLOCK)).isTrue();
     assertThat(source.loads(BLOCK)).isEqualTo(1);
     assertThat(source.rangeLoads(BLOCK)).isEqualTo(1);
@@ -133,7 +133,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
 
   @Test
   void what_finds_no_room_is_not_loaded() throws Exception {
-    Hold job = new Hold(1, false);
+    WarmupHold job = new WarmupHold(1, false);
     cache.close();
     TieredBlockCache small = open("small", source, 1L << 30, 2, false);
     cache = small;
@@ -148,8 +148,8 @@ class DiskBackedCacheTest extends BlockCacheContract {
   @Test
   void a_file_that_is_kept_whole_counts_as_was_said_and_finds_the_room_that_was_set_aside()
       throws Exception {
-    Hold job = new Hold(1, false);
-    WholeFile file = new WholeFile(1, 1, 5 << 20);
+    WarmupHold job = new WarmupHold(1, false);
+    WholeFileId file = new WholeFileId(1, 1, 5 << 20);
     BlockId first = new BlockId(1, 0, 4 << 20);
     BlockId second = new BlockId(1, 1, 1 << 20);
     cache.close();

@@ -23,7 +23,7 @@ class LoadSchedulerTest {
   private void roundTrip(int number, long nanos) {
     for (int left = inFlight.size(); left > 0; left--) {
       BlockId id = inFlight.remove();
-      scheduler.measured(id, number * nanos, (number + 1) * nanos);
+      scheduler.recordLatency(id, number * nanos, (number + 1) * nanos);
       scheduler.done(id);
     }
   }

@@ -9,9 +9,9 @@ import io.curvefs.cache.BlockSource;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.FakeSource;
-import io.curvefs.cache.Hold;
-import io.curvefs.cache.LastingTiers;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.WarmupTiers;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memcached.MemcachedProcess;
@@ -38,7 +38,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** All tiers, on two real memcached servers. */
 class MemcachedBackedCacheTest extends BlockCacheContract {
   private static final InstantSource NO_CLOCK = InstantSource.fixed(Instant.EPOCH);
-  private static final Hold HOLD = new Hold(1, false);
+  private static final WarmupHold HOLD = new WarmupHold(1, false);
   private static final BlockId LARGE = new BlockId(8, 0, BlockId.BYTES_MAX);
 
   private static MemcachedProcess one;
@@ -65,11 +65,11 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
 
   @Override
   TieredBlockCache open(PagePool pool, BlockSource source) throws IOException {
-    return open(pool, source, new TieredOptions(LONG, 2, 4, true, true, false, true, false));
+    return open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, false, true, false));
   }
 
   /** A cache of another host: it shares nothing with those before but the servers. */
-  private TieredBlockCache open(PagePool pool, BlockSource source, TieredOptions options)
+  private TieredBlockCache open(PagePool pool, BlockSource source, TieredCacheOptions options)
       throws IOException {
     Path directory = directories.resolve("host" + opened++);
     DiskTierOptions diskOptions =
@@ -77,12 +77,12 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
             List.of(directory), namespace, 1L << 30, 1000, 0, 0, 8L << 20, LONG, LONG);
     disk = DiskTier.open(diskOptions, pool, NO_CLOCK);
     memcached = new MemcachedTier(TestOptions.patient(namespace), pool);
-    memcached.use(List.of(one.server(), two.server()));
+    memcached.setServers(List.of(one.server(), two.server()));
     memory = new MemoryTier(pool, 8L << 20);
     return new TieredBlockCache(pool, memory, disk, memcached, source, options);
   }
 
-  private LastingTiers tiers() {
+  private WarmupTiers tiers() {
     return ((TieredBlockCache) cache).tiers();
   }
 
@@ -99,7 +99,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Override
   void after_dropping_all_reads_are_cold() throws IOException {
     TestOptions.untilIdle(memcached);
-    memcached.use(List.of()); // what servers have is not this host's to drop
+    memcached.setServers(List.of()); // what servers have is not this host's to drop
     super.after_dropping_all_reads_are_cold();
   }
 
@@ -173,7 +173,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Test
   void policy_says_what_goes_to_memcached() throws Exception {
     cache.close();
-    cache = open(pool, source, new TieredOptions(LONG, 2, 4, true, true, true, false, false));
+    cache = open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, true, false, false));
     cache.read(LARGE).release();
     PagedBytes content = TestBlocks.content(pool, BLOCK);
     cache.share(BLOCK, content.buffers()).get();
@@ -186,7 +186,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   void a_warmup_of_memcached_takes_from_disk_what_is_there_and_tells_what_it_moved()
       throws Exception {
     cache.close();
-    cache = open(pool, source, new TieredOptions(LONG, 2, 4, true, true, false, false, false));
+    cache = open(pool, source, new TieredCacheOptions(LONG, 2, 4, true, true, false, false, false));
     assertThat(tiers().exists(CacheTier.MEMCACHED)).isTrue();
     cache.read(BLOCK).release();
     assertThat(disk.awaitWrites(LONG)).isTrue();
@@ -199,18 +199,18 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     assertThat(memory.contains(LARGE)).isFalse();
     assertThat(tiers().present(CacheTier.MEMCACHED, List.of(BLOCK, LARGE, new BlockId(1, 1, 1))))
         .containsExactlyInAnyOrder(BLOCK, LARGE);
-    assertThat(tiers().room(CacheTier.MEMCACHED).bytesMax())
+    assertThat(tiers().capacity(CacheTier.MEMCACHED).bytesMax())
         .isEqualTo(2 * ((256L << 20) / 100 * 85));
   }
 
   @Test
   void what_a_full_server_would_not_take_is_not_loaded() throws Exception {
     try (MemcachedProcess small = MemcachedProcess.start("-m", "64")) {
-      memcached.use(List.of(small.server()));
+      memcached.setServers(List.of(small.server()));
       for (int i = 0; i < 13; i++) { // 54 of 64 MiB can be used
-        tiers().bring(new BlockId(9, i, BlockId.BYTES_MAX), CacheTier.MEMCACHED, HOLD);
+        tiers().warmMissing(new BlockId(9, i, BlockId.BYTES_MAX), CacheTier.MEMCACHED, HOLD);
       }
-      assertThatThrownBy(() -> tiers().bring(LARGE, CacheTier.MEMCACHED, HOLD))
+      assertThatThrownBy(() -> tiers().warmMissing(LARGE, CacheTier.MEMCACHED, HOLD))
           .isInstanceOf(CacheFullException.class);
       assertThat(source.loads(LARGE)).isZero();
     }
@@ -239,7 +239,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   @Test
   void a_server_that_dies_is_no_error_to_a_reader_and_one_to_a_warmup() throws Exception {
     try (MemcachedProcess dying = MemcachedProcess.start()) {
-      memcached.use(List.of(dying.server()));
+      memcached.setServers(List.of(dying.server()));
       cache.read(BLOCK).release();
       TestOptions.untilIdle(memcached);
       dying.kill();
@@ -255,7 +255,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
 
   @Test
   void without_servers_the_tier_does_not_exist() throws Exception {
-    memcached.use(List.of());
+    memcached.setServers(List.of());
     assertThat(tiers().exists(CacheTier.MEMCACHED)).isFalse();
     assertThatThrownBy(() -> tiers().warm(BLOCK, CacheTier.MEMCACHED, HOLD))
         .hasMessage("no memcached servers are bound to this file system");
@@ -269,15 +269,15 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
       blocks.add(new BlockId(100 + i, 0, 1000)); // small files, which take no lease
     }
     for (BlockId id : blocks.subList(0, 200)) {
-      assertThat(tiers().bring(id, CacheTier.MEMCACHED, HOLD)).isEqualTo(1000);
+      assertThat(tiers().warmMissing(id, CacheTier.MEMCACHED, HOLD)).isEqualTo(1000);
     }
-    long before = memcached.exchanges();
+    long before = memcached.roundTrips();
     Set<BlockId> there = tiers().present(CacheTier.MEMCACHED, blocks);
     assertThat(there).isEqualTo(Set.copyOf(blocks.subList(0, 200)));
-    assertThat(memcached.exchanges() - before).as("one of each server").isEqualTo(2);
-    tiers().bring(blocks.get(250), CacheTier.MEMCACHED, HOLD);
-    assertThat(memcached.exchanges() - before).as("the store alone").isEqualTo(3);
+    assertThat(memcached.roundTrips() - before).as("one of each server").isEqualTo(2);
+    tiers().warmMissing(blocks.get(250), CacheTier.MEMCACHED, HOLD);
+    assertThat(memcached.roundTrips() - before).as("the store alone").isEqualTo(3);
     tiers().warm(blocks.get(250), CacheTier.MEMCACHED, HOLD);
-    assertThat(memcached.exchanges() - before).as("it was there").isEqualTo(4);
+    assertThat(memcached.roundTrips() - before).as("it was there").isEqualTo(4);
   }
 }

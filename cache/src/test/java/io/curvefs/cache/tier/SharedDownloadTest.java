@@ -7,10 +7,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
 import io.curvefs.cache.FakeSource;
-import io.curvefs.cache.Hold;
 import io.curvefs.cache.LeaseStatistics;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
+import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.memcached.DownloadLeases.Lease;
 import io.curvefs.cache.memcached.DownloadLeases.Timeouts;
 import io.curvefs.cache.memcached.MemcachedProcess;
@@ -40,7 +40,7 @@ import org.junit.jupiter.api.Timeout;
 class SharedDownloadTest {
   private static final Duration LONG = Duration.ofSeconds(60);
   private static final Timeouts PATIENT = new Timeouts(LONG, LONG);
-  private static final Hold HOLD = new Hold(1, false);
+  private static final WarmupHold HOLD = new WarmupHold(1, false);
   private static final BlockId BLOCK = new BlockId(1, 0, BlockId.BYTES_MAX);
 
   private final UUID namespace = UUID.randomUUID();
@@ -56,10 +56,10 @@ class SharedDownloadTest {
 
     Host(Timeouts timeouts, boolean populates) {
       memcached = new MemcachedTier(TestOptions.patient(namespace), pool, timeouts);
-      memcached.use(List.of(server.server()));
+      memcached.setServers(List.of(server.server()));
       MemoryTier memory = new MemoryTier(pool, 160L << 20, 128L << 20, System::nanoTime);
-      TieredOptions options =
-          new TieredOptions(LONG, 4096, 4096, false, false, false, populates, false);
+      TieredCacheOptions options =
+          new TieredCacheOptions(LONG, 4096, 4096, false, false, false, populates, false);
       cache = new TieredBlockCache(pool, memory, null, memcached, source, options);
       source.close();
       hosts.add(this);
@@ -139,11 +139,11 @@ class SharedDownloadTest {
   void the_window_grows_by_what_other_hosts_are_downloading() throws Exception {
     Host holder = new Host();
     Host waiter = new Host();
-    long alone = waiter.cache.usefulAheadBytes();
+    long alone = waiter.cache.usefulReadAheadBytes();
     blocks(20).forEach(holder.memcached.leases()::claim);
     blocks(20).forEach(waiter.cache::prefetch);
     Threads.until(() -> waiter.leases().waits() == 20);
-    assertThat(waiter.cache.usefulAheadBytes()).isEqualTo(alone + 2L * 20 * BlockId.BYTES_MAX);
+    assertThat(waiter.cache.usefulReadAheadBytes()).isEqualTo(alone + 2L * 20 * BlockId.BYTES_MAX);
   }
 
   @Test
@@ -249,7 +249,7 @@ class SharedDownloadTest {
               return dst.array();
             });
     Future<Integer> warmup =
-        warming.waitIn(() -> warming.cache.tiers().bring(BLOCK, CacheTier.MEMCACHED, HOLD));
+        warming.waitIn(() -> warming.cache.tiers().warmMissing(BLOCK, CacheTier.MEMCACHED, HOLD));
     Future<PagedBytes> read = passive.waitForBlock();
     holder.source.open();
 
@@ -268,7 +268,7 @@ class SharedDownloadTest {
     Host warming = new Host();
     Host reader = new Host();
     Future<Integer> warmup =
-        start(() -> warming.cache.tiers().bring(BLOCK, CacheTier.MEMCACHED, HOLD));
+        start(() -> warming.cache.tiers().warmMissing(BLOCK, CacheTier.MEMCACHED, HOLD));
     warming.source.entered.await();
     Future<PagedBytes> read = reader.waitForBlock();
     warming.source.open();
@@ -282,9 +282,9 @@ class SharedDownloadTest {
   void a_small_file_costs_no_lease_request() throws Exception {
     Host host = new Host();
     host.source.open();
-    long before = host.memcached.exchanges();
+    long before = host.memcached.roundTrips();
     host.cache.read(new BlockId(3, 0, 200_000)).release();
     TestOptions.untilIdle(host.memcached);
-    assertThat(host.memcached.exchanges() - before).as("the miss and the store").isEqualTo(2);
+    assertThat(host.memcached.roundTrips() - before).as("the miss and the store").isEqualTo(2);
   }
 }

@@ -51,7 +51,7 @@ class SingleFlightTest {
   void all_who_ask_at_once_share_one_load_and_each_has_a_reference() throws Exception {
     List<Future<PagedBytes>> asked =
         Threads.startAll(THREADS, i -> () -> flights.load(BLOCK, this::load));
-    Threads.until(() -> flights.passengers(BLOCK) == THREADS - 1);
+    Threads.until(() -> flights.waiters(BLOCK) == THREADS - 1);
     gate.countDown();
     for (Future<PagedBytes> one : asked) {
       TestBlocks.assertAndRelease(one.get(), BLOCK);
@@ -63,7 +63,7 @@ class SingleFlightTest {
   void all_who_ask_at_once_share_the_failure_and_the_next_one_tries_again() throws Exception {
     List<Future<PagedBytes>> asked =
         Threads.startAll(THREADS, i -> () -> flights.load(BLOCK, this::fail));
-    Threads.until(() -> flights.passengers(BLOCK) == THREADS - 1);
+    Threads.until(() -> flights.waiters(BLOCK) == THREADS - 1);
     gate.countDown();
     for (Future<PagedBytes> one : asked) {
       assertThat(Threads.failureOf(one))
@@ -77,13 +77,13 @@ class SingleFlightTest {
 
   @Test
   void a_bug_in_the_loader_does_not_leave_the_others_waiting() throws Exception {
-    SingleFlight.Loader broken =
+    SingleFlight.BlockLoader broken =
         () -> {
           Threads.await(gate);
           throw new IllegalStateException("bug");
         };
     List<Future<PagedBytes>> asked = Threads.startAll(2, i -> () -> flights.load(BLOCK, broken));
-    Threads.until(() -> flights.passengers(BLOCK) == 1);
+    Threads.until(() -> flights.waiters(BLOCK) == 1);
     gate.countDown();
     for (Future<PagedBytes> one : asked) {
       assertThat(Threads.failureOf(one)).hasMessageContaining("bug");
@@ -131,9 +131,9 @@ class SingleFlightTest {
     Threads.until(() -> loads.get() == 1);
     List<Future<PagedBytes>> asked =
         Threads.startAll(THREADS, i -> () -> flights.load(BLOCK, this::load));
-    Threads.until(() -> flights.passengers(BLOCK) == THREADS);
+    Threads.until(() -> flights.waiters(BLOCK) == THREADS);
     aboard.countDown();
-    Threads.until(() -> flights.passengers(BLOCK) == THREADS - 1);
+    Threads.until(() -> flights.waiters(BLOCK) == THREADS - 1);
     gate.countDown();
     assertThat(Threads.failureOf(cancelled)).hasMessage("cancelled");
     for (Future<PagedBytes> one : asked) {
@@ -163,9 +163,9 @@ class SingleFlightTest {
     Threads.until(() -> pilot.get() != null);
     List<Future<PagedBytes>> asked =
         Threads.startAll(THREADS, i -> () -> flights.load(BLOCK, this::load));
-    Threads.until(() -> flights.passengers(BLOCK) == THREADS);
+    Threads.until(() -> flights.waiters(BLOCK) == THREADS);
     stuck.add(pilot.get());
-    Threads.until(() -> flights.passengers(BLOCK) == THREADS - 1); // of another flight
+    Threads.until(() -> flights.waiters(BLOCK) == THREADS - 1); // of another flight
     gate.countDown();
     for (Future<PagedBytes> one : asked) {
       TestBlocks.assertAndRelease(one.get(), BLOCK);

@@ -60,7 +60,7 @@ public record BenchOptions(
   }
 
   /** Returns the thread counts to measure. */
-  List<Integer> crews() {
+  List<Integer> threadCounts() {
     return threads == 1 ? List.of(1) : List.of(1, threads);
   }
 }

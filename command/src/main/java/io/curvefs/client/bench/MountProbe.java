@@ -1,6 +1,6 @@
 package io.curvefs.client.bench;
 
-import io.curvefs.client.installation.Children;
+import io.curvefs.client.installation.ChildProcesses;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.libc.LibC;
 import java.io.IOException;
@@ -18,7 +18,7 @@ public final class MountProbe {
    * Time for the kernel's cached entries and attributes to expire; their timeout is one second
    * unless mount options change it.
    */
-  public static final long KERNEL_MILLIS = 1_100;
+  public static final long KERNEL_CACHE_EXPIRY_MILLIS = 1_100;
 
   private final MountHandle mount;
   private final long pid;
@@ -35,31 +35,32 @@ public final class MountProbe {
    * @param requests requests sent to the object store and the metaservers
    * @param cpuSeconds CPU time of the mount process
    */
-  public record Reading(MountRequests requests, double cpuSeconds) {
-    public static final Reading NONE = new Reading(MountRequests.NONE, 0);
+  public record MountUsageSample(MountRequestCounts requests, double cpuSeconds) {
+    public static final MountUsageSample NONE = new MountUsageSample(MountRequestCounts.NONE, 0);
 
     /** Returns the difference from an earlier reading. */
-    public Reading since(Reading before) {
-      return new Reading(requests.plus(before.requests, -1), cpuSeconds - before.cpuSeconds);
+    public MountUsageSample since(MountUsageSample before) {
+      return new MountUsageSample(
+          requests.plus(before.requests, -1), cpuSeconds - before.cpuSeconds);
     }
 
-    Reading plus(Reading other) {
-      return new Reading(requests.plus(other.requests, 1), cpuSeconds + other.cpuSeconds);
+    MountUsageSample plus(MountUsageSample other) {
+      return new MountUsageSample(requests.plus(other.requests, 1), cpuSeconds + other.cpuSeconds);
     }
 
-    Reading dividedBy(int parts) {
-      return new Reading(requests.dividedBy(parts), cpuSeconds / parts);
+    MountUsageSample dividedBy(int parts) {
+      return new MountUsageSample(requests.dividedBy(parts), cpuSeconds / parts);
     }
   }
 
-  public Reading read() throws IOException {
-    return new Reading(MountRequests.of(mount.statistics()), cpuSeconds());
+  public MountUsageSample read() throws IOException {
+    return new MountUsageSample(MountRequestCounts.of(mount.statistics()), cpuSeconds());
   }
 
   /** Drops the mount's caches and waits for the kernel's to expire. */
   public void makeCold() throws IOException {
     mount.dropCaches();
-    Children.pause(KERNEL_MILLIS);
+    ChildProcesses.pause(KERNEL_CACHE_EXPIRY_MILLIS);
   }
 
   long pid() {

@@ -2,8 +2,8 @@ package io.curvefs.client.cli;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.mount.KnownClusters;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
@@ -20,12 +20,12 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Target;
+import io.curvefs.rpc.ClientCredentials;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.Passport;
-import io.curvefs.rpc.RefusalReply;
 import io.curvefs.rpc.RpcClient;
+import io.curvefs.rpc.RpcErrors;
 import io.curvefs.rpc.RpcMethod;
 import java.io.IOException;
 import java.time.Duration;
@@ -43,11 +43,11 @@ import java.util.concurrent.ScheduledExecutorService;
  */
 public final class AdminClient implements AutoCloseable {
   /** Default request timeout; long enough for an election. */
-  static final Duration BOUND = Duration.ofSeconds(30);
+  static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
 
   private static final GroupId COORDINATOR = new GroupId(0);
 
-  private final Passport passport;
+  private final ClientCredentials credentials;
   private final RpcClient rpc;
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
   private final List<HostPort> servers;
@@ -56,19 +56,19 @@ public final class AdminClient implements AutoCloseable {
 
   /** Creates a client that uses the current user's tokens. */
   public AdminClient(List<HostPort> servers) {
-    this(servers, Passport.ofThisUser());
+    this(servers, ClientCredentials.ofThisUser());
   }
 
-  public AdminClient(List<HostPort> servers, Passport passport) {
-    this.passport = passport;
-    this.rpc = new RpcClient(1, passport);
+  public AdminClient(List<HostPort> servers, ClientCredentials credentials) {
+    this.credentials = credentials;
+    this.rpc = new RpcClient(1, credentials);
     this.servers = servers;
     this.leaders = new LeaderClient(rpc, this::members, timer);
   }
 
   /** Returns the credentials, for further connections of the same command. */
-  Passport passport() {
-    return passport;
+  ClientCredentials credentials() {
+    return credentials;
   }
 
   private List<HostPort> members(GroupId group) {
@@ -92,25 +92,27 @@ public final class AdminClient implements AutoCloseable {
    *
    * @throws IOException if the coordinator rejects the request or does not respond
    */
-  public CoordinateReply ask(CoordinateRequest.Builder request, Duration bound) throws IOException {
+  public CoordinateReply callCoordinator(CoordinateRequest.Builder request, Duration timeout)
+      throws IOException {
     try {
       return await(
-          call(COORDINATOR, RpcMethod.COORDINATE, request.build(), CoordinateReply.class, bound));
-    } catch (RefusedException e) {
+          call(COORDINATOR, RpcMethod.COORDINATE, request.build(), CoordinateReply.class, timeout));
+    } catch (StatusException e) {
       throw KnownClusters.ofThisUser().explain(e, servers);
     }
   }
 
   /**
-   * Like {@link #ask}, for a request that older server versions do not support.
+   * Like {@link #callCoordinator}, for a request that older server versions do not support.
    *
    * @param remedy advice for the error message in that case
    */
-  CoordinateReply askRecent(CoordinateRequest.Builder request, String remedy) throws IOException {
+  CoordinateReply callCoordinatorIfSupported(CoordinateRequest.Builder request, String remedy)
+      throws IOException {
     try {
-      return ask(request, BOUND);
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.BAD_REQUEST) {
+      return callCoordinator(request, DEFAULT_TIMEOUT);
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
         throw new IOException("the metaservers run an older version: " + remedy, e);
       }
       throw e;
@@ -120,30 +122,31 @@ public final class AdminClient implements AutoCloseable {
   /**
    * Fetches a file system and the locations of its groups, which {@link #read} requires.
    *
-   * @throws IOException as for {@link #ask}
+   * @throws IOException as for {@link #callCoordinator}
    */
-  Routing route(String fileSystem, Duration bound) throws IOException {
+  Routing route(String fileSystem, Duration timeout) throws IOException {
     Routing latest =
-        ask(
+        callCoordinator(
                 CoordinateRequest.newBuilder()
                     .setGetRouting(GetRouting.newBuilder().setFileSystem(fileSystem)),
-                bound)
+                timeout)
             .getRouting();
     routing = latest;
     return latest;
   }
 
   /** Returns the named file system, or all for an empty name. Passwords in URIs are omitted. */
-  List<FileSystemStatus> fileSystems(String name, Duration bound) throws IOException {
+  List<FileSystemStatus> fileSystems(String name, Duration timeout) throws IOException {
     ListFsRequest.Builder request = ListFsRequest.newBuilder().setName(name);
-    return ask(CoordinateRequest.newBuilder().setListFs(request), bound).getFileSystemsList();
+    return callCoordinator(CoordinateRequest.newBuilder().setListFs(request), timeout)
+        .getFileSystemsList();
   }
 
   /** Sends a read request for a file system to the leader of a data group, asynchronously. */
   CompletableFuture<ReadReply> read(
-      int group, FileSystem fileSystem, ReadRequest.Builder request, Duration bound) {
+      int group, FileSystem fileSystem, ReadRequest.Builder request, Duration timeout) {
     request.setTarget(Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()));
-    return call(new GroupId(group), RpcMethod.READ, request.build(), ReadReply.class, bound);
+    return call(new GroupId(group), RpcMethod.READ, request.build(), ReadReply.class, timeout);
   }
 
   /**
@@ -152,53 +155,53 @@ public final class AdminClient implements AutoCloseable {
    * @param latest the result of {@link #route}
    * @return the responses by group
    */
-  Map<Integer, ReadReply> readAll(Routing latest, ReadRequest.Builder request, Duration bound)
+  Map<Integer, ReadReply> readAll(Routing latest, ReadRequest.Builder request, Duration timeout)
       throws IOException {
     FileSystem fileSystem = latest.getFileSystem();
-    Map<Integer, CompletableFuture<ReadReply>> asked = new TreeMap<>();
+    Map<Integer, CompletableFuture<ReadReply>> pending = new TreeMap<>();
     for (int group : fileSystem.getPartitionGroupsList()) {
-      asked.computeIfAbsent(group, absent -> read(group, fileSystem, request, bound));
+      pending.computeIfAbsent(group, absent -> read(group, fileSystem, request, timeout));
     }
-    Map<Integer, ReadReply> answers = new LinkedHashMap<>();
-    for (Map.Entry<Integer, CompletableFuture<ReadReply>> each : asked.entrySet()) {
-      answers.put(each.getKey(), await(each.getValue()));
+    Map<Integer, ReadReply> responses = new LinkedHashMap<>();
+    for (Map.Entry<Integer, CompletableFuture<ReadReply>> each : pending.entrySet()) {
+      responses.put(each.getKey(), await(each.getValue()));
     }
-    return answers;
+    return responses;
   }
 
   /** Sends a backup request to the leader of any group, asynchronously. */
-  CompletableFuture<BackupReply> backup(GroupId group, BackupRequest request, Duration bound) {
-    return call(group, RpcMethod.BACKUP, request, BackupReply.class, bound);
+  CompletableFuture<BackupReply> backup(GroupId group, BackupRequest request, Duration timeout) {
+    return call(group, RpcMethod.BACKUP, request, BackupReply.class, timeout);
   }
 
   /**
    * Like {@link #backup(GroupId, BackupRequest, Duration)}, but to one server and without retries.
    */
-  CompletableFuture<BackupReply> backup(HostPort server, BackupRequest request, Duration bound) {
-    return rpc.call(server, RpcMethod.BACKUP, request, BackupReply.class, bound);
+  CompletableFuture<BackupReply> backup(HostPort server, BackupRequest request, Duration timeout) {
+    return rpc.call(server, RpcMethod.BACKUP, request, BackupReply.class, timeout);
   }
 
   /** Requests a server's identity, asynchronously. */
-  CompletableFuture<HelloReply> greet(HostPort server, Duration bound) {
+  CompletableFuture<HelloReply> hello(HostPort server, Duration timeout) {
     return rpc.call(
-        server, RpcMethod.HELLO, HelloRequest.getDefaultInstance(), HelloReply.class, bound);
+        server, RpcMethod.HELLO, HelloRequest.getDefaultInstance(), HelloReply.class, timeout);
   }
 
   private <T extends MessageLite> CompletableFuture<T> call(
-      GroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration bound) {
-    return leaders.call(group, method, request, reply, Deadline.in(bound));
+      GroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout) {
+    return leaders.call(group, method, request, reply, Deadline.in(timeout));
   }
 
   /**
    * Waits for a response.
    *
-   * @throws RefusedException if the request was rejected
+   * @throws StatusException if the request was rejected
    */
   static <T> T await(CompletableFuture<T> answer) throws IOException {
     try {
       return answer.join();
     } catch (CompletionException e) {
-      if (RefusalReply.unwrap(e) instanceof RefusedException refused) {
+      if (RpcErrors.unwrap(e) instanceof StatusException refused) {
         throw refused;
       }
       throw e;

@@ -4,13 +4,13 @@ import io.curvefs.access.TokenSource;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.mount.KnownClusters;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Session;
+import io.curvefs.rpc.ClientCredentials;
 import io.curvefs.rpc.HostPort;
-import io.curvefs.rpc.Passport;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -48,14 +48,14 @@ abstract class AdminCommand implements Callable<Integer> {
               + " token files")
   private @Nullable Path tokenFile;
 
-  @Spec private @Nullable CommandSpec own;
+  @Spec private @Nullable CommandSpec spec;
 
   /**
    * Returns an option's value, which may also precede the subcommand: {@code cluster --meta X
    * close} uses X.
    */
-  private <T> @Nullable T given(String option, @Nullable T otherwise) {
-    for (CommandSpec command = own; command != null; command = command.parent()) {
+  private <T> @Nullable T inheritedOption(String option, @Nullable T otherwise) {
+    for (CommandSpec command = spec; command != null; command = command.parent()) {
       ParseResult parsed = command.commandLine().getParseResult();
       if (parsed != null && parsed.hasMatchedOption(option)) {
         return parsed.matchedOption(option).getValue();
@@ -65,36 +65,37 @@ abstract class AdminCommand implements Callable<Integer> {
   }
 
   TokenSource tokens() {
-    return TokenSource.of(given("--token-file", tokenFile));
+    return TokenSource.of(inheritedOption("--token-file", tokenFile));
   }
 
   List<HostPort> metaservers() {
-    String typed = given("--meta", addresses);
-    List<String> named = typed == null ? ofToken() : List.of(typed.split(",", -1));
+    String typed = inheritedOption("--meta", addresses);
+    List<String> named = typed == null ? addressesFromToken() : List.of(typed.split(",", -1));
     return (named.isEmpty() ? List.of(LOCAL) : named).stream().map(HostPort::parse).toList();
   }
 
-  private List<String> ofToken() {
+  private List<String> addressesFromToken() {
     try {
-      return tokens().isGiven() ? tokens().read().get(0).content().getServersList() : List.of();
+      return tokens().isExplicit() ? tokens().read().get(0).content().getServersList() : List.of();
     } catch (IOException e) {
       throw new IllegalArgumentException(e.getMessage(), e);
     }
   }
 
   /** Returns the file system that the command applies to; empty for the whole cluster. */
-  String subject() {
+  String targetFileSystem() {
     return "";
   }
 
   AdminClient connect() {
-    return new AdminClient(metaservers(), Passport.of(tokens(), subject()));
+    return new AdminClient(metaservers(), ClientCredentials.of(tokens(), targetFileSystem()));
   }
 
-  /** Like {@link AdminClient#ask}, over a temporary connection. */
-  CoordinateReply askOnce(CoordinateRequest.Builder request, Duration bound) throws IOException {
+  /** Like {@link AdminClient#callCoordinator}, over a temporary connection. */
+  CoordinateReply callCoordinatorOnce(CoordinateRequest.Builder request, Duration timeout)
+      throws IOException {
     try (AdminClient client = connect()) {
-      return client.ask(request, bound);
+      return client.callCoordinator(request, timeout);
     }
   }
 
@@ -111,8 +112,8 @@ abstract class AdminCommand implements Callable<Integer> {
   MetaClient connect(String fileSystem, String command, TokenSource tokens) throws IOException {
     try {
       return connect(fileSystem, command, tokens, false);
-    } catch (RefusedException e) {
-      if (e.refusal() != Refusal.EROFS) {
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.EROFS) {
         throw e;
       }
       return connect(fileSystem, command, tokens, true); // the token is read-only
@@ -121,7 +122,7 @@ abstract class AdminCommand implements Callable<Integer> {
 
   private MetaClient connect(
       String fileSystem, String command, TokenSource tokens, boolean readOnly)
-      throws RefusedException {
+      throws StatusException {
     try {
       return MetaClient.connect(
           metaservers(),
@@ -133,10 +134,10 @@ abstract class AdminCommand implements Callable<Integer> {
               .setPid(ProcessHandle.current().pid())
               .build(),
           MetaOptions.DEFAULTS.with(tokens),
-          CommandTimeouts.SHORT,
+          CommandTimeouts.SHORT_TIMEOUT,
           WallClock.SYSTEM,
           new SimpleMeterRegistry());
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       throw KnownClusters.ofThisUser().explain(e, metaservers());
     }
   }

@@ -1,7 +1,7 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.terminal.LiveBar;
-import io.curvefs.client.terminal.Terminal;
+import io.curvefs.client.terminal.TerminalDetector;
+import io.curvefs.client.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.metaserver.backup.BackupWriter;
 import io.curvefs.proto.BackupHeader;
@@ -39,26 +39,26 @@ final class BackupCommand extends AdminCommand {
   private boolean json;
 
   /** Summary of a written backup. */
-  private record Saved(BackupHeader header, long rows, long bytes, long heldMillis) {}
+  private record BackupSummary(BackupHeader header, long rows, long bytes, long heldMillis) {}
 
   @Override
   public Integer call() throws IOException {
-    try (ReplacedFile whole = new ReplacedFile(file)) {
-      Saved saved;
+    try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
+      BackupSummary saved;
       try (AdminClient client = connect();
-          ClusterCut cut = ClusterCut.take(client)) {
+          ClusterSnapshot cut = ClusterSnapshot.take(client)) {
         saved = write(cut, whole.partial());
       }
       whole.publish();
-      tell(whole.target(), saved);
+      printSummary(whole.target(), saved);
       return 0;
     }
   }
 
-  private static Saved write(ClusterCut cut, Path partial) throws IOException {
+  private static BackupSummary write(ClusterSnapshot cut, Path partial) throws IOException {
     try (FileOutputStream out = new FileOutputStream(partial.toFile());
         OutputStream buffered = new BufferedOutputStream(out, BUFFER_BYTES);
-        LiveBar bar = LiveBar.ofSteps("backup", cut.rowsAbout())) {
+        TerminalProgressBar bar = TerminalProgressBar.ofSteps("backup", cut.estimatedRows())) {
       BackupWriter writer = new BackupWriter(buffered, cut.header());
       cut.read(
           (group, rows) -> {
@@ -67,11 +67,12 @@ final class BackupCommand extends AdminCommand {
             bar.show(writer.rows(), "rows, " + ByteSize.text((double) writer.bytes()));
           });
       writer.end();
-      return new Saved(cut.header(), writer.rows(), writer.bytes(), cut.held().toMillis());
+      return new BackupSummary(
+          cut.header(), writer.rows(), writer.bytes(), cut.writePause().toMillis());
     }
   }
 
-  private void tell(Path target, Saved saved) {
+  private void printSummary(Path target, BackupSummary saved) {
     String cluster = saved.header.getClusterUuid();
     if (json) {
       JsonObject described = new JsonObject();
@@ -81,8 +82,8 @@ final class BackupCommand extends AdminCommand {
       described.put("cluster", cluster);
       described.put("time", TimeFormat.instant(saved.header.getTime()).toString());
       described.put("held_millis", saved.heldMillis);
-      Json.print(described);
-    } else if (Terminal.isOutput()) {
+      JsonOutput.print(described);
+    } else if (TerminalDetector.isStdoutTerminal()) {
       System.out.printf(
           "backup %s contains the metadata of cluster %s: %d rows, %s; writes were paused"
               + " for %d ms%n",

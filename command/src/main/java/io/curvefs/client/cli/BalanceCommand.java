@@ -1,6 +1,6 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.terminal.TerminalProgressBar;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
@@ -31,13 +31,13 @@ import picocli.CommandLine.Parameters;
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
-      BalanceCommand.Status.class,
-      BalanceCommand.Plan.class,
-      BalanceCommand.Run.class,
-      BalanceCommand.History.class,
-      BalanceCommand.Pause.class,
-      BalanceCommand.Resume.class,
-      BalanceCommand.Lead.class,
+      BalanceCommand.BalanceStatusCommand.class,
+      BalanceCommand.BalancePlanCommand.class,
+      BalanceCommand.BalanceRunCommand.class,
+      BalanceCommand.BalanceHistoryCommand.class,
+      BalanceCommand.BalancePauseCommand.class,
+      BalanceCommand.BalanceResumeCommand.class,
+      BalanceCommand.BalanceLeadCommand.class,
       BalanceMoveCommand.class,
       BalanceConfigCommand.class
     })
@@ -51,20 +51,21 @@ final class BalanceCommand {
 
   private BalanceCommand() {}
 
-  private static BalanceReply ask(AdminClient client, BalanceRequest.Builder request)
+  private static BalanceReply send(AdminClient client, BalanceRequest.Builder request)
       throws IOException {
     return client
-        .askRecent(CoordinateRequest.newBuilder().setBalance(request), "upgrade them")
+        .callCoordinatorIfSupported(
+            CoordinateRequest.newBuilder().setBalance(request), "upgrade them")
         .getBalance();
   }
 
-  private static BalanceReply ask(AdminClient client, Kind kind) throws IOException {
-    return ask(client, BalanceRequest.newBuilder().setKind(kind));
+  private static BalanceReply send(AdminClient client, Kind kind) throws IOException {
+    return send(client, BalanceRequest.newBuilder().setKind(kind));
   }
 
-  private static BalanceReply ask(AdminCommand command, Kind kind) throws IOException {
+  private static BalanceReply send(AdminCommand command, Kind kind) throws IOException {
     try (AdminClient client = command.connect()) {
-      return ask(client, kind);
+      return send(client, kind);
     }
   }
 
@@ -72,7 +73,7 @@ final class BalanceCommand {
     return "%.1f".formatted(value);
   }
 
-  private static String what(BalanceStep step) {
+  private static String stepKind(BalanceStep step) {
     return switch (step.getKind()) {
       case LEADER -> "lead";
       case MOVE -> "move";
@@ -89,9 +90,9 @@ final class BalanceCommand {
     return id == 0 ? "" : Integer.toString(id);
   }
 
-  private static JsonObject described(BalanceStep step) {
+  private static JsonObject toJson(BalanceStep step) {
     return new JsonObject()
-        .with("step", what(step))
+        .with("step", stepKind(step))
         .with("group", step.getGroup())
         .with("from", step.getFrom())
         .with("to", step.getTo())
@@ -99,8 +100,8 @@ final class BalanceCommand {
         .withIf(step.hasBegun(), "begun", TimeFormat.instant(step.getBegun()).toString());
   }
 
-  private static List<JsonObject> described(List<BalanceStep> steps) {
-    return steps.stream().map(BalanceCommand::described).toList();
+  private static List<JsonObject> toJson(List<BalanceStep> steps) {
+    return steps.stream().map(BalanceCommand::toJson).toList();
   }
 
   private static void printFailed(BalanceReply reply) {
@@ -119,15 +120,15 @@ final class BalanceCommand {
   }
 
   /** Returns the number of steps remaining until the load is balanced. */
-  private static int left(BalanceReply reply) {
+  private static int remainingSteps(BalanceReply reply) {
     return reply.getPlannedCount() + reply.getUnderWayCount();
   }
 
   /** Returns a one-line summary of the load balance. */
-  static String verdict(BalanceReply reply) {
+  static String summary(BalanceReply reply) {
     String busiest =
         "the busiest server leads %.2f times the mean load".formatted(reply.getSpread());
-    int steps = left(reply);
+    int steps = remainingSteps(reply);
     return steps == 0
         ? "balanced: " + busiest + whyUneven(reply)
         : "%s, %.2f times after %d more %s"
@@ -159,20 +160,20 @@ final class BalanceCommand {
   }
 
   /** Base class of read-only subcommands that print tables or JSON. */
-  abstract static class Shown extends AdminCommand {
+  abstract static class BalanceViewCommand extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
-    /** Returns the value for {@link Json} to print. */
-    abstract Object described(BalanceReply reply);
+    /** Returns the value for {@link JsonOutput} to print. */
+    abstract Object toJson(BalanceReply reply);
 
     abstract void print(BalanceReply reply);
 
     @Override
     public final Integer call() throws IOException {
-      BalanceReply reply = ask(this, Kind.SHOW);
+      BalanceReply reply = send(this, Kind.SHOW);
       if (json) {
-        Json.print(described(reply));
+        JsonOutput.print(toJson(reply));
       } else {
         print(reply);
       }
@@ -183,7 +184,7 @@ final class BalanceCommand {
   @Command(
       name = "status",
       description = "Show the leader of each group and how evenly the load is spread.")
-  static final class Status extends Shown {
+  static final class BalanceStatusCommand extends BalanceViewCommand {
     @Override
     void print(BalanceReply reply) {
       TextTable groups = new TextTable("GROUP", "LEADER", "SERVERS", "BEHIND", "OPS/S");
@@ -205,7 +206,7 @@ final class BalanceCommand {
             number(server.getOperations()));
       }
       System.out.println(table);
-      System.out.println(verdict(reply));
+      System.out.println(summary(reply));
       if (reply.hasPaused()) {
         System.out.println(
             "paused since "
@@ -219,20 +220,22 @@ final class BalanceCommand {
     }
 
     @Override
-    JsonObject described(BalanceReply reply) {
+    JsonObject toJson(BalanceReply reply) {
       return new JsonObject()
-          .with("balanced", left(reply) == 0)
+          .with("balanced", remainingSteps(reply) == 0)
           .with("spread", reply.getSpread())
           .with("running", reply.getRunning())
           .withIf(
               reply.hasPaused(), "paused_since", TimeFormat.instant(reply.getPaused()).toString())
-          .with("under_way", BalanceCommand.described(reply.getUnderWayList()))
+          .with("under_way", BalanceCommand.toJson(reply.getUnderWayList()))
           .with("steps_planned", reply.getPlannedCount())
-          .with("servers", reply.getServersList().stream().map(Status::described).toList())
-          .with("groups", reply.getGroupsList().stream().map(Status::described).toList());
+          .with(
+              "servers", reply.getServersList().stream().map(BalanceStatusCommand::toJson).toList())
+          .with(
+              "groups", reply.getGroupsList().stream().map(BalanceStatusCommand::toJson).toList());
     }
 
-    private static JsonObject described(ServerBalance server) {
+    private static JsonObject toJson(ServerBalance server) {
       return new JsonObject()
           .with("id", server.getServer())
           .with("groups", server.getGroups())
@@ -240,7 +243,7 @@ final class BalanceCommand {
           .with("operations_per_second", server.getOperations());
     }
 
-    private static JsonObject described(GroupBalance group) {
+    private static JsonObject toJson(GroupBalance group) {
       return new JsonObject()
           .with("id", group.getGroup())
           .withIf(group.getLeader() != 0, "leader", group.getLeader())
@@ -253,14 +256,15 @@ final class BalanceCommand {
   @Command(
       name = "plan",
       description = "Show the steps that 'run' would take and the resulting load.")
-  static final class Plan extends Shown {
+  static final class BalancePlanCommand extends BalanceViewCommand {
     @Override
-    JsonObject described(BalanceReply reply) {
+    JsonObject toJson(BalanceReply reply) {
       return new JsonObject()
-          .with("steps", BalanceCommand.described(reply.getPlannedList()))
+          .with("steps", BalanceCommand.toJson(reply.getPlannedList()))
           .with("spread", reply.getSpread())
           .with("spread_planned", reply.getSpreadPlanned())
-          .with("servers", reply.getServersList().stream().map(Plan::described).toList());
+          .with(
+              "servers", reply.getServersList().stream().map(BalancePlanCommand::toJson).toList());
     }
 
     @Override
@@ -269,7 +273,7 @@ final class BalanceCommand {
         TextTable steps = new TextTable("STEP", "GROUP", "FROM", "TO", "REASON");
         for (BalanceStep step : reply.getPlannedList()) {
           steps.row(
-              what(step),
+              stepKind(step),
               step.getGroup(),
               server(step.getFrom()),
               server(step.getTo()),
@@ -287,11 +291,11 @@ final class BalanceCommand {
         }
         System.out.println(table);
       }
-      System.out.println(verdict(reply));
+      System.out.println(summary(reply));
     }
 
-    private static JsonObject described(ServerBalance server) {
-      return Status.described(server)
+    private static JsonObject toJson(ServerBalance server) {
+      return BalanceStatusCommand.toJson(server)
           .with("leads_planned", server.getLeadersPlanned())
           .with("operations_per_second_planned", server.getOperationsPlanned());
     }
@@ -303,8 +307,8 @@ final class BalanceCommand {
         "Start all steps of 'plan' now, even if balancing is paused.",
         "With --wait, exits with 1 if a step failed."
       })
-  static final class Run extends AdminCommand {
-    private static final long LOOK_MILLIS = 200;
+  static final class BalanceRunCommand extends AdminCommand {
+    private static final long POLL_MILLIS = 200;
 
     /** Far longer than a step takes. */
     private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(2);
@@ -315,18 +319,18 @@ final class BalanceCommand {
     @Override
     public Integer call() throws IOException, InterruptedException {
       try (AdminClient client = connect()) {
-        BalanceReply reply = ask(client, Kind.RUN);
-        int steps = left(reply);
+        BalanceReply reply = send(client, Kind.RUN);
+        int steps = remainingSteps(reply);
         if (!wait || steps == 0) {
           System.out.println(
               steps == 0
-                  ? verdict(reply)
+                  ? summary(reply)
                   : steps + " steps started: 'curvefs balance status' shows their progress");
           return 0;
         }
         reply = await(client, reply, steps);
         printFailed(reply);
-        System.out.println(verdict(reply));
+        System.out.println(summary(reply));
         return reply.getFailedCount() == 0 ? 0 : 1;
       }
     }
@@ -336,24 +340,24 @@ final class BalanceCommand {
       BalanceReply reply = first;
       int least = steps;
       long progress = System.nanoTime();
-      try (LiveBar bar = LiveBar.ofSteps("balance", steps)) {
-        while (reply.getRunning() || (left(reply) > 0 && reply.getFailedCount() == 0)) {
-          if (left(reply) < least
+      try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("balance", steps)) {
+        while (reply.getRunning() || (remainingSteps(reply) > 0 && reply.getFailedCount() == 0)) {
+          if (remainingSteps(reply) < least
               || reply.getUnderWayCount() > 0) { // the cluster aborts steps that hang
-            least = left(reply);
+            least = remainingSteps(reply);
             progress = System.nanoTime();
           } else if (System.nanoTime() - progress > STUCK_NANOS) {
             throw new IOException(
-                left(reply)
+                remainingSteps(reply)
                     + " steps remain, and none has finished for two minutes: check the metaservers"
                     + " with 'curvefs cluster'");
           }
           bar.show(
-              Math.max(0, steps - left(reply)),
+              Math.max(0, steps - remainingSteps(reply)),
               "spread %.2f, %d failed".formatted(reply.getSpread(), reply.getFailedCount()));
-          TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
+          TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
           // A new coordinator leader does not know about the run, so start it again.
-          reply = ask(client, reply.getRunning() ? Kind.SHOW : Kind.RUN);
+          reply = send(client, reply.getRunning() ? Kind.SHOW : Kind.RUN);
         }
       }
       return reply;
@@ -365,10 +369,10 @@ final class BalanceCommand {
       description =
           "Show the last 100 balancing steps with time, reason and outcome. The history"
               + " starts at the coordinator's last leader change.")
-  static final class History extends Shown {
+  static final class BalanceHistoryCommand extends BalanceViewCommand {
     @Override
-    List<JsonObject> described(BalanceReply reply) {
-      return reply.getHistoryList().stream().map(History::described).toList();
+    List<JsonObject> toJson(BalanceReply reply) {
+      return reply.getHistoryList().stream().map(BalanceHistoryCommand::toJson).toList();
     }
 
     @Override
@@ -378,7 +382,7 @@ final class BalanceCommand {
       for (BalanceStep step : reply.getHistoryList()) {
         table.row(
             TimeFormat.LOCAL.format(TimeFormat.instant(step.getBegun())),
-            what(step),
+            stepKind(step),
             step.getGroup(),
             server(step.getFrom()),
             server(step.getTo()),
@@ -389,8 +393,8 @@ final class BalanceCommand {
       System.out.print(table);
     }
 
-    private static JsonObject described(BalanceStep step) {
-      return BalanceCommand.described(step)
+    private static JsonObject toJson(BalanceStep step) {
+      return BalanceCommand.toJson(step)
           .with("millis", step.getMillis())
           .with("done", step.getProblem().isEmpty())
           .withIf(!step.getProblem().isEmpty(), "problem", step.getProblem());
@@ -398,20 +402,20 @@ final class BalanceCommand {
   }
 
   @Command(name = "pause", description = "Stop automatic balancing until 'resume'.")
-  static final class Pause extends AdminCommand {
+  static final class BalancePauseCommand extends AdminCommand {
     @Override
     public Integer call() throws IOException {
-      ask(this, Kind.PAUSE);
+      send(this, Kind.PAUSE);
       System.out.println("paused until 'curvefs balance resume'");
       return 0;
     }
   }
 
   @Command(name = "resume", description = "Resume automatic balancing.")
-  static final class Resume extends AdminCommand {
+  static final class BalanceResumeCommand extends AdminCommand {
     @Override
     public Integer call() throws IOException {
-      System.out.println("resumed; " + verdict(ask(this, Kind.RESUME)));
+      System.out.println("resumed; " + summary(send(this, Kind.RESUME)));
       return 0;
     }
   }
@@ -422,7 +426,7 @@ final class BalanceCommand {
         "Transfer the leadership of a group to a server. 'status' lists groups and servers.",
         "Automatic balancing may move it again; use 'pause' to prevent that."
       })
-  static final class Lead extends AdminCommand {
+  static final class BalanceLeadCommand extends AdminCommand {
     @Parameters(
         index = "0",
         paramLabel = "GROUP",
@@ -444,7 +448,7 @@ final class BalanceCommand {
                 + " balance status' lists them");
       }
       try (AdminClient client = connect()) {
-        ask(
+        send(
             client,
             BalanceRequest.newBuilder().setKind(Kind.LEAD).setGroup(group).setServer(server));
       }

@@ -57,18 +57,21 @@ final class BalanceConfigCommand extends AdminCommand {
 
   @Override
   public Integer call() throws IOException {
-    BalanceLimits wanted = wanted();
+    BalanceLimits wanted = requestedLimits();
     BalanceLimits limits;
     try (AdminClient client = connect()) {
       CoordinateRequest.Builder request =
           CoordinateRequest.newBuilder().setBalanceLimits(BalanceLimits.getDefaultInstance());
-      limits = client.askRecent(request, "upgrade them").getBalanceLimits();
+      limits = client.callCoordinatorIfSupported(request, "upgrade them").getBalanceLimits();
       if (!wanted.equals(BalanceLimits.getDefaultInstance())) {
-        limits = client.ask(request.setBalanceLimits(wanted), AdminClient.BOUND).getBalanceLimits();
+        limits =
+            client
+                .callCoordinator(request.setBalanceLimits(wanted), AdminClient.DEFAULT_TIMEOUT)
+                .getBalanceLimits();
       }
     }
     if (json) {
-      Json.print(described(limits));
+      JsonOutput.print(toJson(limits));
     } else {
       System.out.print(table(limits));
     }
@@ -79,7 +82,7 @@ final class BalanceConfigCommand extends AdminCommand {
     return 0;
   }
 
-  private BalanceLimits wanted() {
+  private BalanceLimits requestedLimits() {
     BalanceLimits.Builder wanted = BalanceLimits.newBuilder();
     if (lostAfter != null) {
       wanted.setLostAfterSeconds(TimeSpan.seconds("--lost-after", lostAfter));
@@ -121,7 +124,7 @@ final class BalanceConfigCommand extends AdminCommand {
             "bandwidth limit per server for copying replicas");
   }
 
-  private static JsonObject described(BalanceLimits limits) {
+  private static JsonObject toJson(BalanceLimits limits) {
     return new JsonObject()
         .with("lost_after_seconds", limits.getLostAfterSeconds())
         .with("replicas", limits.getReplicas())

@@ -19,7 +19,7 @@ import picocli.CommandLine.Parameters;
       "With --wait, exits with 1 if the move failed."
     })
 final class BalanceMoveCommand extends AdminCommand {
-  private static final long LOOK_MILLIS = 200;
+  private static final long POLL_MILLIS = 200;
 
   /**
    * Longer than the cluster's own timeout for a move, which does not apply while the group has no
@@ -52,7 +52,7 @@ final class BalanceMoveCommand extends AdminCommand {
     try (AdminClient client = connect()) {
       MoveReplicaRequest.Builder request =
           MoveReplicaRequest.newBuilder().setGroup(group).setFrom(from).setTo(to);
-      ReplicaMove move = ask(client, request);
+      ReplicaMove move = send(client, request);
       if (wait) {
         move = await(client, request.setEpoch(move.getEpoch()), move);
       }
@@ -76,10 +76,11 @@ final class BalanceMoveCommand extends AdminCommand {
     }
   }
 
-  private static ReplicaMove ask(AdminClient client, MoveReplicaRequest.Builder request)
+  private static ReplicaMove send(AdminClient client, MoveReplicaRequest.Builder request)
       throws IOException {
     return client
-        .askRecent(CoordinateRequest.newBuilder().setMoveReplica(request), "upgrade them")
+        .callCoordinatorIfSupported(
+            CoordinateRequest.newBuilder().setMoveReplica(request), "upgrade them")
         .getMove();
   }
 
@@ -87,16 +88,16 @@ final class BalanceMoveCommand extends AdminCommand {
       AdminClient client, MoveReplicaRequest.Builder request, ReplicaMove first)
       throws IOException, InterruptedException {
     ReplicaMove move = first;
-    long fine = System.nanoTime();
+    long lastHealthyAt = System.nanoTime();
     while (move.getState() == ReplicaMove.State.RUNNING) {
       if (move.getProblem().isEmpty()) {
-        fine = System.nanoTime();
-      } else if (System.nanoTime() - fine > STUCK_NANOS) {
+        lastHealthyAt = System.nanoTime();
+      } else if (System.nanoTime() - lastHealthyAt > STUCK_NANOS) {
         throw new IOException(
             "the move is stalled: " + move.getProblem() + "; the cluster keeps retrying");
       }
-      TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
-      move = ask(client, request);
+      TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+      move = send(client, request);
     }
     return move;
   }

@@ -1,13 +1,13 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.bench.BenchOptions;
-import io.curvefs.client.bench.Benchmark;
-import io.curvefs.client.bench.Report;
+import io.curvefs.client.bench.BenchReport;
+import io.curvefs.client.bench.FileSystemBenchmark;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.aws.BucketFinder;
+import io.curvefs.objectstore.aws.AddressingStyleDetector;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -84,13 +84,13 @@ final class BenchCommand implements Callable<Integer> {
   private boolean s3Baseline;
 
   @ArgGroup(validate = false, heading = "For --s3-baseline:%n")
-  private S3 s3 = new S3();
+  private S3BaselineOptions s3 = new S3BaselineOptions();
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   /** Options for the baseline bucket; unspecified ones default to the mount's settings. */
-  static final class S3 {
+  static final class S3BaselineOptions {
     @Option(
         names = "--s3-endpoint",
         paramLabel = "URL",
@@ -128,7 +128,7 @@ final class BenchCommand implements Callable<Integer> {
     S3Location location(Path directory) throws IOException {
       String mounted = MountHandle.containing(directory.toRealPath()).bucket();
       int slash = mounted.lastIndexOf('/');
-      return BucketFinder.find(
+      return AddressingStyleDetector.detect(
           new S3Location(
               bucket == null ? mounted.substring(slash + 1) : bucket,
               endpoint == null ? mounted.substring(0, slash) : endpoint,
@@ -153,12 +153,12 @@ final class BenchCommand implements Callable<Integer> {
             threads == null ? threadsDefault() : threads,
             rounds,
             seed);
-    Report report;
-    try (Benchmark benchmark = new Benchmark(options)) {
+    BenchReport report;
+    try (FileSystemBenchmark benchmark = new FileSystemBenchmark(options)) {
       report = benchmark.run();
     }
     if (json) {
-      Json.print(report.values());
+      JsonOutput.print(report.values());
     } else {
       System.out.print(report.text());
     }

@@ -6,7 +6,7 @@ import picocli.CommandLine.Option;
 /** The option that selects path-style or virtual-hosted bucket addressing. */
 final class BucketAddressing {
   /** The values of the AWS tools' {@code addressing_style} setting. */
-  enum Style {
+  enum AddressingStyle {
     auto,
     path,
     virtual
@@ -20,10 +20,10 @@ final class BucketAddressing {
             + " which Alibaba OSS, Tencent COS and Huawei OBS require. Default: auto, which"
             + " probes the service"
       })
-  private Style style = Style.auto;
+  private AddressingStyle style = AddressingStyle.auto;
 
   /** Returns whether the bucket name goes in the host name; null to detect it automatically. */
   @Nullable Boolean virtualHost() {
-    return style == Style.auto ? null : style == Style.virtual;
+    return style == AddressingStyle.auto ? null : style == AddressingStyle.virtual;
   }
 }

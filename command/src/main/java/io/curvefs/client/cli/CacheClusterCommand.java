@@ -29,23 +29,23 @@ import picocli.CommandLine.Parameters;
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
-      CacheClusterCommand.Add.class,
+      CacheClusterCommand.CacheClusterAddCommand.class,
       CacheClusterCommand.AddServer.class,
       CacheClusterCommand.RemoveServer.class,
-      CacheClusterCommand.ListAll.class,
-      CacheClusterCommand.Remove.class,
-      CacheClusterCommand.Bind.class,
-      CacheClusterCommand.Unbind.class
+      CacheClusterCommand.CacheClusterListCommand.class,
+      CacheClusterCommand.CacheClusterRemoveCommand.class,
+      CacheClusterCommand.CacheClusterBindCommand.class,
+      CacheClusterCommand.CacheClusterUnbindCommand.class
     })
 final class CacheClusterCommand {
-  private static final String WIDEN = "start it with '-I 1m' or more";
+  private static final String ITEM_SIZE_HINT = "start it with '-I 1m' or more";
 
   private static final String SERVERS_LABEL = "HOST:PORT[=WEIGHT][,...]";
 
   private static final String SERVERS_HELP =
       "Addresses of the memcached servers. Each holds blocks in proportion to its weight, 1 to 10000. Default: its current weight, else derived from its capacity";
 
-  private static final String FOLLOW = "; its mounts switch within seconds";
+  private static final String SWITCH_NOTICE = "; its mounts switch within seconds";
 
   @Command(
       name = "add",
@@ -53,7 +53,7 @@ final class CacheClusterCommand {
         "Register memcached servers as a named cache cluster. Each server is checked first.",
         "With --replace, these servers replace those of an existing cluster."
       })
-  static final class Add extends AdminCommand {
+  static final class CacheClusterAddCommand extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -88,27 +88,30 @@ final class CacheClusterCommand {
       return 0;
     }
 
-    static void requireUsable(List<MemcachedProbe.State> asked) throws IOException {
-      List<MemcachedProbe.State> silent = asked.stream().filter(state -> !state.answers()).toList();
-      if (!silent.isEmpty()) {
+    static void requireUsable(List<MemcachedProbe.ProbeResult> asked) throws IOException {
+      List<MemcachedProbe.ProbeResult> unresponsive =
+          asked.stream().filter(state -> !state.isResponsive()).toList();
+      if (!unresponsive.isEmpty()) {
         throw new IOException(
-            named(silent)
+            named(unresponsive)
                 + " does not respond: "
-                + silent.get(0).problem()
+                + unresponsive.get(0).problem()
                 + ": check that it is running and reachable from this host, or register it anyway"
                 + " with --force");
       }
-      List<MemcachedProbe.State> narrow =
-          asked.stream().filter(MemcachedProbe.State::isNarrow).toList();
+      List<MemcachedProbe.ProbeResult> narrow =
+          asked.stream().filter(MemcachedProbe.ProbeResult::isItemLimitTooSmall).toList();
       if (!narrow.isEmpty()) {
         throw new IOException(
             "%s accepts items up to %s, which is too small for block parts: %s"
                 .formatted(
-                    named(narrow), ByteSize.text((double) narrow.get(0).itemBytesMax()), WIDEN));
+                    named(narrow),
+                    ByteSize.text((double) narrow.get(0).itemBytesMax()),
+                    ITEM_SIZE_HINT));
       }
     }
 
-    private static String named(List<MemcachedProbe.State> states) {
+    private static String named(List<MemcachedProbe.ProbeResult> states) {
       String more = states.size() == 1 ? "" : " (and " + (states.size() - 1) + " more)";
       return "memcached server " + states.get(0).server() + more;
     }
@@ -197,15 +200,15 @@ final class CacheClusterCommand {
    */
   private static Map<HostPort, Long> probe(List<HostPort> required, List<HostPort> others)
       throws IOException {
-    List<MemcachedProbe.State> states =
-        MemcachedProbe.askAll(
+    List<MemcachedProbe.ProbeResult> states =
+        MemcachedProbe.probeAll(
             Stream.concat(required.stream(), others.stream()).distinct().toList());
-    Add.requireUsable(states.subList(0, required.size()));
+    CacheClusterAddCommand.requireUsable(states.subList(0, required.size()));
     return states.stream()
-        .filter(MemcachedProbe.State::answers)
+        .filter(MemcachedProbe.ProbeResult::isResponsive)
         .collect(
             Collectors.toMap(
-                MemcachedProbe.State::server, state -> state.capacity().usableBytes()));
+                MemcachedProbe.ProbeResult::server, state -> state.capacity().usableBytes()));
   }
 
   private static String size(String name, CacheMembers members) {
@@ -220,7 +223,7 @@ final class CacheClusterCommand {
     }
     System.out.printf(
         "%s; about %.0f%% of the blocks move%s%n",
-        size(name, change.after()), 100 * change.before().movedTo(change.after()), FOLLOW);
+        size(name, change.after()), 100 * change.before().movedTo(change.after()), SWITCH_NOTICE);
     printWeights(change.after());
   }
 
@@ -243,22 +246,22 @@ final class CacheClusterCommand {
       name = "list",
       description =
           "List cache clusters, the file systems that use them, and each server's status.")
-  static final class ListAll extends AdminCommand {
+  static final class CacheClusterListCommand extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
     @Override
     public Integer call() throws IOException {
-      List<CacheClusterStatus> all = ask(this);
+      List<CacheClusterStatus> all = listClusters(this);
       List<HostPort> everyServer =
           all.stream()
               .flatMap(status -> addresses(status.getCluster()).stream())
               .distinct()
               .toList();
-      Map<HostPort, MemcachedProbe.State> states = new LinkedHashMap<>();
-      MemcachedProbe.askAll(everyServer).forEach(state -> states.put(state.server(), state));
+      Map<HostPort, MemcachedProbe.ProbeResult> states = new LinkedHashMap<>();
+      MemcachedProbe.probeAll(everyServer).forEach(state -> states.put(state.server(), state));
       if (json) {
-        Json.print(all.stream().map(status -> describe(status, states)).toList());
+        JsonOutput.print(all.stream().map(status -> describe(status, states)).toList());
         return 0;
       }
       for (CacheClusterStatus status : all) {
@@ -277,13 +280,13 @@ final class CacheClusterCommand {
       return 0;
     }
 
-    private static MemcachedProbe.State stateOf(
-        HostPort server, Map<HostPort, MemcachedProbe.State> states) {
+    private static MemcachedProbe.ProbeResult stateOf(
+        HostPort server, Map<HostPort, MemcachedProbe.ProbeResult> states) {
       return Objects.requireNonNull(states.get(server), "every server was asked");
     }
 
-    private static String text(MemcachedProbe.State state) {
-      return state.answers()
+    private static String text(MemcachedProbe.ProbeResult state) {
+      return state.isResponsive()
           ? "memcached %s, %s of %s%s, items up to %s%s"
               .formatted(
                   state.version(),
@@ -291,7 +294,7 @@ final class CacheClusterCommand {
                   ByteSize.text((double) state.capacity().totalBytes()),
                   ssdText(state.capacity()),
                   ByteSize.text((double) state.itemBytesMax()),
-                  state.isNarrow() ? ", too small to be used: " + WIDEN : "")
+                  state.isItemLimitTooSmall() ? ", too small to be used: " + ITEM_SIZE_HINT : "")
           : "does not respond: " + state.problem();
     }
 
@@ -309,7 +312,7 @@ final class CacheClusterCommand {
     }
 
     private static JsonObject describe(
-        CacheClusterStatus status, Map<HostPort, MemcachedProbe.State> states) {
+        CacheClusterStatus status, Map<HostPort, MemcachedProbe.ProbeResult> states) {
       return new JsonObject()
           .with("name", status.getCluster().getName())
           .with("version", status.getCluster().getVersion())
@@ -324,10 +327,10 @@ final class CacheClusterCommand {
                   .toList());
     }
 
-    private static JsonObject describe(MemcachedProbe.State state) {
+    private static JsonObject describe(MemcachedProbe.ProbeResult state) {
       JsonObject described = new JsonObject();
       described.put("address", state.server().toString());
-      described.put("answers", state.answers());
+      described.put("answers", state.isResponsive());
       if (state.problem() != null) {
         described.put("problem", state.problem());
         return described;
@@ -348,7 +351,7 @@ final class CacheClusterCommand {
       name = "remove",
       description =
           "Unregister a cache cluster that no file system uses. Its servers are not touched.")
-  static final class Remove extends AdminCommand {
+  static final class CacheClusterRemoveCommand extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -358,8 +361,9 @@ final class CacheClusterCommand {
         CacheCluster seen = new CacheClusterEditor(client, name).require();
         RemoveCacheClusterRequest.Builder request =
             RemoveCacheClusterRequest.newBuilder().setName(name).setVersion(seen.getVersion());
-        client.ask(
-            CoordinateRequest.newBuilder().setRemoveCacheCluster(request), AdminClient.BOUND);
+        client.callCoordinator(
+            CoordinateRequest.newBuilder().setRemoveCacheCluster(request),
+            AdminClient.DEFAULT_TIMEOUT);
       }
       System.out.println("memcached cluster '" + name + "' is removed");
       return 0;
@@ -372,7 +376,7 @@ final class CacheClusterCommand {
         "Make a file system use a cache cluster, replacing any previous one.",
         "Running mounts switch within seconds."
       })
-  static final class Bind extends AdminCommand {
+  static final class CacheClusterBindCommand extends AdminCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
     private String name;
 
@@ -391,13 +395,13 @@ final class CacheClusterCommand {
       }
       bind(this, fileSystem, name);
       System.out.printf(
-          "file system '%s' uses memcached cluster '%s'%s%n", fileSystem, name, FOLLOW);
+          "file system '%s' uses memcached cluster '%s'%s%n", fileSystem, name, SWITCH_NOTICE);
       return 0;
     }
   }
 
   @Command(name = "unbind", description = "Stop a file system's mounts from using memcached.")
-  static final class Unbind extends AdminCommand {
+  static final class CacheClusterUnbindCommand extends AdminCommand {
     @Option(
         names = "--fs",
         required = true,
@@ -408,7 +412,8 @@ final class CacheClusterCommand {
     @Override
     public Integer call() throws IOException {
       bind(this, fileSystem, "");
-      System.out.printf("file system '%s' uses no memcached cluster%s%n", fileSystem, FOLLOW);
+      System.out.printf(
+          "file system '%s' uses no memcached cluster%s%n", fileSystem, SWITCH_NOTICE);
       return 0;
     }
   }
@@ -417,13 +422,15 @@ final class CacheClusterCommand {
       throws IOException {
     BindCacheClusterRequest.Builder request =
         BindCacheClusterRequest.newBuilder().setFileSystem(fileSystem).setCluster(cluster);
-    command.askOnce(CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.BOUND);
+    command.callCoordinatorOnce(
+        CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
   }
 
-  private static List<CacheClusterStatus> ask(AdminCommand command) throws IOException {
+  private static List<CacheClusterStatus> listClusters(AdminCommand command) throws IOException {
     ListCacheClustersRequest all = ListCacheClustersRequest.getDefaultInstance();
     return command
-        .askOnce(CoordinateRequest.newBuilder().setListCacheClusters(all), AdminClient.BOUND)
+        .callCoordinatorOnce(
+            CoordinateRequest.newBuilder().setListCacheClusters(all), AdminClient.DEFAULT_TIMEOUT)
         .getCacheClustersList();
   }
 

@@ -1,7 +1,7 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheClusterStatus;
 import io.curvefs.proto.CoordinateRequest;
@@ -29,7 +29,8 @@ record CacheClusterEditor(AdminClient client, String name) {
   private List<CacheCluster> all() throws IOException {
     ListCacheClustersRequest all = ListCacheClustersRequest.getDefaultInstance();
     return client
-        .ask(CoordinateRequest.newBuilder().setListCacheClusters(all), AdminClient.BOUND)
+        .callCoordinator(
+            CoordinateRequest.newBuilder().setListCacheClusters(all), AdminClient.DEFAULT_TIMEOUT)
         .getCacheClustersList()
         .stream()
         .map(CacheClusterStatus::getCluster)
@@ -71,8 +72,8 @@ record CacheClusterEditor(AdminClient client, String name) {
             after,
             PutCacheClusterRequest.newBuilder().setReplace(true).setBasedOn(current.getVersion()));
         return new Change(before, after);
-      } catch (RefusedException e) {
-        if (e.refusal() != Refusal.CHANGED || attempt == ATTEMPTS_MAX) {
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.CHANGED || attempt == ATTEMPTS_MAX) {
           throw e;
         }
       }
@@ -82,6 +83,7 @@ record CacheClusterEditor(AdminClient client, String name) {
   private void send(CacheMembers members, PutCacheClusterRequest.Builder request)
       throws IOException {
     request.setName(name).addAllServers(members.toServers());
-    client.ask(CoordinateRequest.newBuilder().setPutCacheCluster(request), AdminClient.BOUND);
+    client.callCoordinator(
+        CoordinateRequest.newBuilder().setPutCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
   }
 }

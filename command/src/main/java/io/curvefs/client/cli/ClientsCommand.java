@@ -1,6 +1,6 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.access.Token;
+import io.curvefs.access.AccessToken;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.Client;
@@ -36,7 +36,7 @@ final class ClientsCommand extends AdminCommand {
   private boolean json;
 
   @Override
-  String subject() {
+  String targetFileSystem() {
     return name;
   }
 
@@ -45,8 +45,8 @@ final class ClientsCommand extends AdminCommand {
    *
    * @param fileSystem a file system's name; empty for all
    */
-  static CoordinateReply ask(AdminClient client, String fileSystem) throws IOException {
-    return client.askRecent(
+  static CoordinateReply listClients(AdminClient client, String fileSystem) throws IOException {
+    return client.callCoordinatorIfSupported(
         CoordinateRequest.newBuilder()
             .setListClients(ListFsRequest.newBuilder().setName(fileSystem)),
         "upgrade them; until then 'curvefs fs info' shows the mounts");
@@ -56,12 +56,12 @@ final class ClientsCommand extends AdminCommand {
   public Integer call() throws IOException {
     CoordinateReply reply;
     try (AdminClient client = connect()) {
-      reply = ask(client, name);
+      reply = listClients(client, name);
     }
     if (json) {
-      Json.print(
+      JsonOutput.print(
           reply.getClientsList().stream()
-              .map(client -> described(client, reply.getRoutingEpoch()))
+              .map(client -> toJson(client, reply.getRoutingEpoch()))
               .toList());
     } else if (reply.getClientsCount() == 0) {
       System.out.println("no clients are connected");
@@ -71,10 +71,10 @@ final class ClientsCommand extends AdminCommand {
     return 0;
   }
 
-  private static JsonObject described(Client client, long epoch) {
+  private static JsonObject toJson(Client client, long epoch) {
     Session session = client.getSession();
-    boolean hasBeaten = client.getRoutingEpoch() != 0;
-    boolean isRecent = !session.getVersion().isEmpty();
+    boolean hasSentHeartbeat = client.getRoutingEpoch() != 0;
+    boolean reportsVersion = !session.getVersion().isEmpty();
     return new JsonObject()
         .with("session", session.getId())
         .with("file_system", client.getFileSystem())
@@ -83,18 +83,18 @@ final class ClientsCommand extends AdminCommand {
         .with("mount_point", session.getMountPoint())
         .with("pid", session.getPid())
         .with("read_only", session.getReadOnly())
-        .withIf(isRecent, "version", session.getVersion())
+        .withIf(reportsVersion, "version", session.getVersion())
         .withIf(
             client.getAsker().hasGrant(),
             "token_id",
-            Token.idText(client.getAsker().getGrant().getId()))
+            AccessToken.idText(client.getAsker().getGrant().getId()))
         .withIf(
             session.hasSince(),
             "since",
             Instant.ofEpochSecond(session.getSince().getSeconds()).toString())
         .with("silent_seconds", client.getSilentMillis() / 1000.0)
-        .withIf(hasBeaten, "changes_behind", epoch - client.getRoutingEpoch())
-        .withIf(hasBeaten && isRecent, "staged_bytes", client.getStagedBytes());
+        .withIf(hasSentHeartbeat, "changes_behind", epoch - client.getRoutingEpoch())
+        .withIf(hasSentHeartbeat && reportsVersion, "staged_bytes", client.getStagedBytes());
   }
 
   private static TextTable table(CoordinateReply reply) {
@@ -113,7 +113,7 @@ final class ClientsCommand extends AdminCommand {
             "STAGED");
     for (Client client : reply.getClientsList()) {
       Session session = client.getSession();
-      JsonObject known = described(client, reply.getRoutingEpoch());
+      JsonObject known = toJson(client, reply.getRoutingEpoch());
       table.row(
           session.getId(),
           client.getFileSystem(),
@@ -123,7 +123,7 @@ final class ClientsCommand extends AdminCommand {
           session.getPid(),
           known.getOrDefault("version", "earlier"),
           known.getOrDefault("token_id", "-"),
-          TimeSpan.about(Duration.ofMillis(client.getSilentMillis())),
+          TimeSpan.approximate(Duration.ofMillis(client.getSilentMillis())),
           known.getOrDefault("changes_behind", "-"),
           known.containsKey("staged_bytes")
               ? ByteSize.text((double) client.getStagedBytes())

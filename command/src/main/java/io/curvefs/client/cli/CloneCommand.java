@@ -1,20 +1,20 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.clone.InodeStatus;
-import io.curvefs.client.clone.TreeClone;
+import io.curvefs.client.clone.TreeCloner;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.MountSpec;
 import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.terminal.LiveBar;
-import io.curvefs.client.terminal.LiveProgress;
-import io.curvefs.client.terminal.Terminal;
+import io.curvefs.client.terminal.ProgressLine;
+import io.curvefs.client.terminal.TerminalDetector;
+import io.curvefs.client.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.text.RawText;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.Routing;
-import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcErrors;
 import java.io.IOException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileVisitResult;
@@ -68,7 +68,7 @@ final class CloneCommand implements Callable<Integer> {
       description = "Number of files cloned in parallel. Default: ${DEFAULT-VALUE}")
   private int threads;
 
-  private long leftOut;
+  private long skipped;
 
   @Override
   public Integer call() throws IOException {
@@ -76,11 +76,11 @@ final class CloneCommand implements Callable<Integer> {
       throw new IllegalArgumentException("option --threads must be from 1 to " + THREADS_MAX);
     }
     Path original = source.toRealPath();
-    Path copy = newName(original);
-    requireSharing(original);
+    Path copy = resolveDestination(original);
+    requireCloneSupport(original);
 
     long begun = System.nanoTime();
-    TreeClone.Cloned cloned = run(original, copy);
+    TreeCloner.CloneCounts cloned = run(original, copy);
     if (cloned.ownersLost() + cloned.attributesLost() > 0) {
       System.err.printf(
           "curvefs: no permission to preserve the owner or group of %d inodes, and %d"
@@ -94,13 +94,13 @@ final class CloneCommand implements Callable<Integer> {
         cloned.directories(),
         cloned.others(),
         (System.nanoTime() - begun) / 1e9,
-        leftOut == 0 ? "" : "; " + leftOut + " skipped");
-    return leftOut == 0 ? 0 : 1;
+        skipped == 0 ? "" : "; " + skipped + " skipped");
+    return skipped == 0 ? 0 : 1;
   }
 
-  private Path newName(Path original) throws IOException {
-    String from = RawText.of(source);
-    String to = RawText.of(destination);
+  private Path resolveDestination(Path original) throws IOException {
+    String from = FileNameCodec.of(source);
+    String to = FileNameCodec.of(destination);
     Path parent = destination.toAbsolutePath().getParent();
     if (parent == null || Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
       throw new IOException(to + " already exists: DST must be the new name of the copy");
@@ -121,17 +121,17 @@ final class CloneCommand implements Callable<Integer> {
     return directory.resolve(destination.getFileName());
   }
 
-  private void requireSharing(Path original) throws IOException {
-    MountTable.Entry entry =
+  private void requireCloneSupport(Path original) throws IOException {
+    MountTable.MountEntry entry =
         MountTable.containing(original)
             .orElseThrow(
                 () ->
                     new IOException(
-                        RawText.of(source)
+                        FileNameCodec.of(source)
                             + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them"));
     MountSpec spec = MountSpec.parse(entry.source());
     try (AdminClient client = new AdminClient(spec.servers())) {
-      Routing routing = client.route(spec.fileSystem(), CommandTimeouts.SHORT);
+      Routing routing = client.route(spec.fileSystem(), CommandTimeouts.SHORT_TIMEOUT);
       if (routing.getFileSystem().hasVolumeStorage()) {
         throw new IOException(
             "'"
@@ -141,9 +141,9 @@ final class CloneCommand implements Callable<Integer> {
       if (!routing.getOneHost()) {
         throw new IOException("cloning is unavailable because " + QuotaAdminCommand.UPGRADE);
       }
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       // Users of the mount need no token: skip this check, and let the mount share what it can.
-      if (!RefusalReply.isOfToken(e) && e.refusal() != Refusal.NOT_GRANTED) {
+      if (!RpcErrors.isAuthFailure(e) && e.errorCode() != ErrorCode.NOT_GRANTED) {
         throw e;
       }
     }
@@ -153,7 +153,7 @@ final class CloneCommand implements Callable<Integer> {
     try {
       MountHandle mount = MountHandle.containing(original);
       statistics = mount.statistics();
-      staged = mount.staged().map(MountHandle.Staged::files).orElse(0L);
+      staged = mount.backlog().map(MountHandle.BacklogStatus::files).orElse(0L);
     } catch (IOException e) {
       System.err.println(
           "curvefs: cannot query the mount's root from here: if the mount runs an older"
@@ -163,7 +163,7 @@ final class CloneCommand implements Callable<Integer> {
     if (statistics.keySet().stream().noneMatch(key -> key.contains(COPY_OPERATION))) {
       throw new IOException(
           "the mount at "
-              + RawText.of(entry.point())
+              + FileNameCodec.of(entry.point())
               + " runs an older version and would copy the data: remount it with this version");
     }
     if (staged > 0) {
@@ -174,14 +174,16 @@ final class CloneCommand implements Callable<Integer> {
     }
   }
 
-  private TreeClone.Cloned run(Path original, Path copy) throws IOException {
-    try (LiveProgress lines = new LiveProgress();
-        LiveBar bar =
-            Terminal.isError() ? LiveBar.ofSteps("clone", names(original, lines)) : LiveBar.NONE) {
-      TreeClone.Listener listener =
-          new TreeClone.Listener() {
+  private TreeCloner.CloneCounts run(Path original, Path copy) throws IOException {
+    try (ProgressLine lines = new ProgressLine();
+        TerminalProgressBar bar =
+            TerminalDetector.isStderrTerminal()
+                ? TerminalProgressBar.ofSteps("clone", countEntries(original, lines))
+                : TerminalProgressBar.NONE) {
+      TreeCloner.CloneListener listener =
+          new TreeCloner.CloneListener() {
             @Override
-            public void progressed(TreeClone.Cloned soFar) {
+            public void progressed(TreeCloner.CloneCounts soFar) {
               String bytes = ByteSize.text((double) soFar.bytes());
               if (bar.isShown()) {
                 bar.show(soFar.names(), bytes);
@@ -191,43 +193,44 @@ final class CloneCommand implements Callable<Integer> {
             }
 
             @Override
-            public void leftOut(IOException reason) {
-              leftOut++;
-              System.err.println("curvefs: skipped: " + Printable.of(said(reason)));
+            public void skipped(IOException reason) {
+              skipped++;
+              System.err.println(
+                  "curvefs: skipped: " + TerminalEscaper.escape(describeFailure(reason)));
             }
           };
-      return new TreeClone(threads, listener).run(original, copy);
+      return new TreeCloner(threads, listener).run(original, copy);
     } catch (IOException e) {
       if (e instanceof FileAlreadyExistsException
           || Files.notExists(copy, LinkOption.NOFOLLOW_LINKS)) {
         throw e;
       }
       throw new IOException(
-          said(e)
+          describeFailure(e)
               + "; "
-              + RawText.of(destination)
+              + FileNameCodec.of(destination)
               + " is incomplete: remove it before you try again",
           e);
     }
   }
 
-  private static String said(IOException failure) {
-    return String.valueOf(Failures.explained(failure).getMessage());
+  private static String describeFailure(IOException failure) {
+    return String.valueOf(FileErrorMessages.withReason(failure).getMessage());
   }
 
   /** Counts the entries in the tree, as the total for the progress bar. */
-  private static long names(Path original, LiveProgress progress) throws IOException {
+  private static long countEntries(Path original, ProgressLine progress) throws IOException {
     long[] names = {0};
     Files.walkFileTree(
         original,
         new SimpleFileVisitor<>() {
           @Override
-          public FileVisitResult preVisitDirectory(Path directory, BasicFileAttributes is) {
-            return visitFile(directory, is);
+          public FileVisitResult preVisitDirectory(Path directory, BasicFileAttributes attributes) {
+            return visitFile(directory, attributes);
           }
 
           @Override
-          public FileVisitResult visitFile(Path file, BasicFileAttributes is) {
+          public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) {
             progress.show("found " + ++names[0] + " entries");
             return FileVisitResult.CONTINUE;
           }

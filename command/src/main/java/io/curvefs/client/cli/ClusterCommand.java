@@ -18,7 +18,7 @@ import picocli.CommandLine.Option;
     },
     subcommands = {
       TokenCommand.class,
-      ClusterCloseCommand.class,
+      ClusterEnableAuthCommand.class,
       ClusterRemoveCommand.class,
       ClusterReplaceCommand.class
     })
@@ -28,15 +28,15 @@ final class ClusterCommand extends AdminCommand {
 
   @Override
   public Integer call() {
-    ClusterView view;
+    ClusterStatusView view;
     try (AdminClient client = connect()) {
-      view = ClusterLook.look(client, metaservers());
+      view = ClusterStatusCollector.collect(client, metaservers());
     }
-    ClusterVerdict verdict = new ClusterVerdict(view, Instant.now());
+    ClusterHealthReport verdict = new ClusterHealthReport(view, Instant.now());
     if (json) {
-      Json.print(ClusterPage.described(view.servers()));
+      JsonOutput.print(ClusterStatusFormatter.toJson(view.servers()));
     } else {
-      System.out.println(ClusterPage.table(view.servers()));
+      System.out.println(ClusterStatusFormatter.table(view.servers()));
       verdict.lines().forEach(System.out::println);
     }
     return verdict.isHealthy() ? 0 : 1;

@@ -26,12 +26,12 @@ final class ClusterRemoveCommand extends AdminCommand {
   @Override
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect()) {
-      EmptyingServer server = new EmptyingServer(client, id);
+      ServerDrain server = new ServerDrain(client, id);
       if (cancel) {
-        server.keep();
+        server.cancel();
         System.out.println("metaserver " + id + " stays in the cluster");
       } else {
-        server.empty(false);
+        server.drain(false);
         System.out.println("metaserver " + id + " is removed");
       }
     }

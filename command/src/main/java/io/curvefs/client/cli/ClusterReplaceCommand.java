@@ -19,7 +19,7 @@ final class ClusterReplaceCommand extends AdminCommand {
   @Override
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect()) {
-      new EmptyingServer(client, id).empty(true);
+      new ServerDrain(client, id).drain(true);
     }
     System.out.println("the replicas of metaserver " + id + " were rebuilt on other servers");
     return 0;

@@ -1,6 +1,6 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.CurvefsHome;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -39,7 +39,7 @@ final class CommandList {
     int width = left.keySet().stream().mapToInt(String::length).max().orElse(0);
     StringBuilder text = new StringBuilder();
     Object program = help.commandSpec().userObject();
-    if (program != null && program.getClass().getName().equals(Home.MAIN_CLASS)) {
+    if (program != null && program.getClass().getName().equals(CurvefsHome.MAIN_CLASS)) {
       TASKS.forEach(task -> append(text, task.getKey(), task.getValue(), left, width));
     }
     append(

@@ -1,9 +1,9 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.inspect.UncachedMetadataReader;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.objects.TreeCompaction;
-import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.terminal.ProgressLine;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.ObjectStore;
 import java.io.IOException;
@@ -46,19 +46,19 @@ final class CompactCommand extends PathCommand {
   @Override
   public Integer call() throws IOException {
     if (path == null) {
-      lookForMount(true);
+      detectMount(true);
     }
     TreeCompaction work;
-    Map<Long, NamedInode> failed = new HashMap<>();
+    Map<Long, InodeWithPaths> failed = new HashMap<>();
     try (AdminClient client = connect();
-        LiveProgress bars = new LiveProgress()) {
-      AskedFileSystem asked = new AskedFileSystem(client, fileSystem());
-      InodeReads reads = new InodeReads(asked);
+        ProgressLine bars = new ProgressLine()) {
+      SessionlessFileSystemReader reader = new SessionlessFileSystemReader(client, fileSystem());
+      UncachedMetadataReader reads = new UncachedMetadataReader(reader);
       try (ObjectStore store =
-              asked.bucket(
+              reader.openBucket(
                   "use 'curvefs volume defrag " + fileSystem() + "' to defragment its files");
           MetaClient meta = dryRun ? null : connect(fileSystem(), "curvefs compact")) {
-        asked.requireWriting(meta);
+        reader.requireWriteAccess(meta);
         work =
             new TreeCompaction(
                 reads,
@@ -70,34 +70,32 @@ final class CompactCommand extends PathCommand {
       }
       List<Long> ids =
           work.failures().stream().map(each -> each.file().value()).distinct().toList();
-      NamedInode.all(reads, ids, bars::showTask).forEach(file -> failed.put(file.id(), file));
+      InodeWithPaths.all(reads, ids, bars::showTask).forEach(file -> failed.put(file.id(), file));
     }
     if (json) {
-      Json.print(described(work, failed));
+      JsonOutput.print(toJson(work, failed));
     } else {
       print(work, failed);
     }
-    return work.chunks(TreeCompaction.Result.FAILED) == 0 ? 0 : 1;
+    return work.chunks(TreeCompaction.ChunkOutcome.FAILED) == 0 ? 0 : 1;
   }
 
-  private JsonObject described(TreeCompaction work, Map<Long, NamedInode> failed) {
+  private JsonObject toJson(TreeCompaction work, Map<Long, InodeWithPaths> failed) {
     JsonObject described =
         new JsonObject()
             .with("file_system", fileSystem())
-            .with("path", shown(path))
+            .with("path", displayPath(path))
             .with("dry_run", dryRun)
             .with("files", work.files());
-    for (TreeCompaction.Result result : TreeCompaction.Result.values()) {
+    for (TreeCompaction.ChunkOutcome result : TreeCompaction.ChunkOutcome.values()) {
       described.put(result.name().toLowerCase(Locale.ROOT) + "_chunks", work.chunks(result));
     }
     List<JsonObject> failures = new ArrayList<>();
-    for (TreeCompaction.Failure failure : work.failures()) {
-      NamedInode file = failed.get(failure.file().value());
+    for (TreeCompaction.ChunkFailure failure : work.failures()) {
+      InodeWithPaths file = failed.get(failure.file().value());
       if (file != null) {
         failures.add(
-            file.described()
-                .with("offset_bytes", failure.offset())
-                .with("reason", failure.reason()));
+            file.toJson().with("offset_bytes", failure.offset()).with("reason", failure.reason()));
       }
     }
     return described
@@ -109,14 +107,14 @@ final class CompactCommand extends PathCommand {
         .with("failures", failures);
   }
 
-  private void print(TreeCompaction work, Map<Long, NamedInode> failed) {
-    for (TreeCompaction.Failure failure : work.failures()) {
-      NamedInode file = failed.get(failure.file().value());
+  private void print(TreeCompaction work, Map<Long, InodeWithPaths> failed) {
+    for (TreeCompaction.ChunkFailure failure : work.failures()) {
+      InodeWithPaths file = failed.get(failure.file().value());
       if (file != null) {
         System.out.printf("%s, at offset %d: %s%n", file, failure.offset(), failure.reason());
       }
     }
-    long rewritten = work.chunks(TreeCompaction.Result.REWRITTEN);
+    long rewritten = work.chunks(TreeCompaction.ChunkOutcome.REWRITTEN);
     if (rewritten == 0) {
       System.out.printf(
           "scanned %d files: nothing %s rewritten%n", work.files(), dryRun ? "would be" : "was");
@@ -134,18 +132,18 @@ final class CompactCommand extends PathCommand {
           work.after().objects(),
           ByteSize.text((double) work.after().bytes()));
     }
-    tell(
-        work.chunks(TreeCompaction.Result.SHARED),
+    printChunkCount(
+        work.chunks(TreeCompaction.ChunkOutcome.SHARED),
         "may share objects with clones: --clones rewrites them too");
-    tell(
-        work.chunks(TreeCompaction.Result.CHANGED),
+    printChunkCount(
+        work.chunks(TreeCompaction.ChunkOutcome.CHANGED),
         "changed during compaction: run the command again for those");
-    tell(
-        work.chunks(TreeCompaction.Result.FAILED),
+    printChunkCount(
+        work.chunks(TreeCompaction.ChunkOutcome.FAILED),
         "cannot be read: 'curvefs fsck " + fileSystem() + " --read' lists all damaged objects");
   }
 
-  private static void tell(long chunks, String why) {
+  private static void printChunkCount(long chunks, String why) {
     if (chunks > 0) {
       System.out.println(chunks + " chunks " + why);
     }

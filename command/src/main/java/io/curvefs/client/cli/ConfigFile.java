@@ -17,18 +17,18 @@ import picocli.CommandLine.Model.OptionSpec;
 /**
  * A file of {@code key = value} lines that can set any option of a command, by its long name
  * without the dashes. Command-line options take precedence. The line syntax is that of
- * java.util.Properties; the text after the separator is parsed by {@link ConfigValue}. Ambiguous
- * input is rejected with its line number, because a wrong directory would result in an empty
- * cluster.
+ * java.util.Properties; the text after the separator is parsed by {@link ConfigValueParser}.
+ * Ambiguous input is rejected with its line number, because a wrong directory would result in an
+ * empty cluster.
  */
 final class ConfigFile implements CommandLine.IDefaultValueProvider {
   static final String OPTION = "--config";
 
   private final Path file;
   private final CommandLine command;
-  private final Map<String, Entry> entries = new HashMap<>();
+  private final Map<String, ConfigEntry> entries = new HashMap<>();
 
-  private record Entry(int line, String value) {}
+  private record ConfigEntry(int line, String value) {}
 
   ConfigFile(Path file, CommandLine command) {
     this.file = file;
@@ -46,7 +46,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
 
   private static List<String> lines(Path file) {
     try {
-      return TypedText.lines(Files.readAllBytes(file));
+      return TextFileDecoder.lines(Files.readAllBytes(file));
     } catch (NoSuchFileException e) {
       throw new IllegalArgumentException("configuration file not found: " + file, e);
     } catch (IOException e) {
@@ -69,18 +69,19 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     try {
       one.load(new StringReader(logical));
     } catch (IOException | IllegalArgumentException e) { // a malformed \\uxxxx
-      throw wrong(line, String.valueOf(e.getMessage()), e);
+      throw lineError(line, String.valueOf(e.getMessage()), e);
     }
     for (String key : one.stringPropertyNames()) {
       String written = one.getProperty(key);
-      if ((key + written).indexOf(TypedText.UNREADABLE) >= 0) {
-        throw wrong(line, "invalid UTF-8: save the file as UTF-8", null);
+      if ((key + written).indexOf(TextFileDecoder.UNREADABLE) >= 0) {
+        throw lineError(line, "invalid UTF-8: save the file as UTF-8", null);
       }
       OptionSpec option = option(line, key);
-      Entry entry = new Entry(line, value(line, option, key, written));
-      Entry earlier = entries.put(option.longestName(), entry); // the same for all its aliases
+      ConfigEntry entry = new ConfigEntry(line, value(line, option, key, written));
+      // the same for all its aliases
+      ConfigEntry earlier = entries.put(option.longestName(), entry);
       if (earlier != null && !earlier.value.equals(entry.value)) {
-        throw wrong(
+        throw lineError(
             line,
             "%s is '%s' here and '%s' in line %d: remove one"
                 .formatted(key, entry.value, earlier.value, earlier.line),
@@ -94,7 +95,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     if (option == null) {
       List<String> similar =
           new CommandLine.UnmatchedArgumentException(command, List.of("--" + key)).getSuggestions();
-      throw wrong(
+      throw lineError(
           line,
           "unknown key '%s'%s: keys are the options of 'curvefs %s --help' without their dashes"
               .formatted(
@@ -112,13 +113,13 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     boolean isPath = option.type().equals(Path.class);
     String value;
     try {
-      value = ConfigValue.read(written, isPath);
+      value = ConfigValueParser.parse(written, isPath);
     } catch (IllegalArgumentException e) {
-      throw wrong(line, key + " " + e.getMessage(), e);
+      throw lineError(line, key + " " + e.getMessage(), e);
     }
     // Released versions used the text literally, and may have created that directory.
     if (isPath && !value.equals(written) && Files.exists(Path.of(written))) {
-      throw wrong(
+      throw lineError(
           line,
           ("%s is '%s', but '%s', the literal path that earlier versions used, also exists:"
                   + " rename it, or put its name in quotes")
@@ -128,14 +129,14 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
     return value;
   }
 
-  private IllegalArgumentException wrong(int line, String why, @Nullable Exception cause) {
+  private IllegalArgumentException lineError(int line, String why, @Nullable Exception cause) {
     return new IllegalArgumentException(file + ", line " + line + ": " + why, cause);
   }
 
   @Override
   public @Nullable String defaultValue(ArgSpec argument) {
     if (argument instanceof OptionSpec option) {
-      Entry entry = entries.get(option.longestName());
+      ConfigEntry entry = entries.get(option.longestName());
       if (entry != null) {
         return entry.value;
       }

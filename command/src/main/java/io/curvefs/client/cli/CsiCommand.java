@@ -1,15 +1,15 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.access.TokenSource;
-import io.curvefs.client.csi.ControllerService;
+import io.curvefs.client.csi.CsiControllerService;
+import io.curvefs.client.csi.CsiIdentityService;
+import io.curvefs.client.csi.CsiNodeService;
 import io.curvefs.client.csi.CsiServer;
-import io.curvefs.client.csi.IdentityService;
-import io.curvefs.client.csi.LocalStager;
-import io.curvefs.client.csi.NodeService;
-import io.curvefs.client.csi.RemoteStager;
-import io.curvefs.client.csi.Stager;
+import io.curvefs.client.csi.LocalVolumeStager;
+import io.curvefs.client.csi.RemoteVolumeStager;
+import io.curvefs.client.csi.VolumeStager;
 import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import io.grpc.ServerServiceDefinition;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -32,13 +32,13 @@ import picocli.CommandLine.Spec;
     })
 final class CsiCommand extends AdminCommand {
   private static final String SCHEME = "unix://";
-  private static final String SHOWN = "curvefs csi";
+  private static final String SESSION_NAME = "curvefs csi";
 
   /** Maximum path length of a sockaddr_un. */
   private static final int SOCKET_BYTES_MAX = 107;
 
   /** The services that a process provides in addition to the identity service. */
-  enum Role {
+  enum CsiRole {
     ALL,
     CONTROLLER,
     NODE,
@@ -57,7 +57,7 @@ final class CsiCommand extends AdminCommand {
       paramLabel = "ROLE",
       description =
           "controller, node, all (both; the default), or mounter, which runs a node's mounts.")
-  private Role role = Role.ALL;
+  private CsiRole role = CsiRole.ALL;
 
   @Option(
       names = "--name",
@@ -112,20 +112,20 @@ final class CsiCommand extends AdminCommand {
 
   private List<ServerServiceDefinition> services() {
     metaservers(); // a wrong address fails now rather than in each call
-    if (!options.isEmpty() && (mounter != null || role == Role.CONTROLLER)) {
+    if (!options.isEmpty() && (mounter != null || role == CsiRole.CONTROLLER)) {
       throw new IllegalArgumentException(
           "this role does not mount anything: pass option -o to the mounter");
     }
-    if (mounter != null && (role == Role.CONTROLLER || role == Role.MOUNTER)) {
+    if (mounter != null && (role == CsiRole.CONTROLLER || role == CsiRole.MOUNTER)) {
       throw new IllegalArgumentException("option --mounter is for the roles node and all");
     }
     ServerServiceDefinition identity =
-        IdentityService.of(name, command.version()[0].replaceFirst("^curvefs ", ""));
+        CsiIdentityService.of(name, command.version()[0].replaceFirst("^curvefs ", ""));
     return switch (role) {
-      case ALL -> List.of(identity, ControllerService.of(this::session), node());
-      case CONTROLLER -> List.of(identity, ControllerService.of(this::session));
+      case ALL -> List.of(identity, CsiControllerService.of(this::session), node());
+      case CONTROLLER -> List.of(identity, CsiControllerService.of(this::session));
       case NODE -> List.of(identity, node());
-      case MOUNTER -> List.of(identity, NodeService.ofMounter(localStager()));
+      case MOUNTER -> List.of(identity, CsiNodeService.ofMounter(localStager()));
     };
   }
 
@@ -133,16 +133,17 @@ final class CsiCommand extends AdminCommand {
     if (nodeId.isEmpty()) {
       throw new IllegalArgumentException("node name missing: pass --node-id NAME");
     }
-    return NodeService.of(
-        nodeId, mounter == null ? localStager() : new RemoteStager(socket("--mounter", mounter)));
+    return CsiNodeService.of(
+        nodeId,
+        mounter == null ? localStager() : new RemoteVolumeStager(socket("--mounter", mounter)));
   }
 
-  private Stager localStager() {
+  private VolumeStager localStager() {
     Path commands = Path.of(System.getProperty("curvefs.home", "."), "bin").toAbsolutePath();
     Path tokenFile =
-        tokens() instanceof TokenSource.InFile named ? named.file().toAbsolutePath() : null;
-    return new LocalStager(
-        new LocalStager.Settings(
+        tokens() instanceof TokenSource.FileSource named ? named.file().toAbsolutePath() : null;
+    return new LocalVolumeStager(
+        new LocalVolumeStager.StagerSettings(
             metaservers(), commands, state.toAbsolutePath(), options, tokenFile),
         this::session);
   }
@@ -150,13 +151,13 @@ final class CsiCommand extends AdminCommand {
   private MetaClient session(String fileSystem, String token) throws IOException {
     return connect(
         fileSystem,
-        SHOWN,
-        token.isEmpty() ? tokens() : new TokenSource.InText(token, "the volume's secret"));
+        SESSION_NAME,
+        token.isEmpty() ? tokens() : new TokenSource.TextSource(token, "the volume's secret"));
   }
 
   private static Path socket(String option, String text) {
     String path = text.startsWith(SCHEME) ? text.substring(SCHEME.length()) : text;
-    if (!path.startsWith("/") || RawText.bytes(path).length > SOCKET_BYTES_MAX) {
+    if (!path.startsWith("/") || FileNameCodec.bytes(path).length > SOCKET_BYTES_MAX) {
       throw new IllegalArgumentException(
           "option %s must be an absolute path of up to %d bytes, or unix:// and one: %s"
               .formatted(option, SOCKET_BYTES_MAX, text));

@@ -39,7 +39,7 @@ import picocli.CommandLine.Command;
       BenchCommand.class
     })
 public final class Curvefs {
-  private static final Subcommands ALL = new Subcommands(Curvefs.class);
+  private static final SubcommandRunner ALL = new SubcommandRunner(Curvefs.class);
 
   private Curvefs() {}
 
@@ -47,7 +47,7 @@ public final class Curvefs {
     ALL.runAndExit(args);
   }
 
-  /** Runs a command line, as {@link Subcommands#run} does. */
+  /** Runs a command line, as {@link SubcommandRunner#run} does. */
   public static int run(String... args) {
     return ALL.run(args);
   }

@@ -1,9 +1,9 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.defrag.FileEnd;
-import io.curvefs.client.defrag.Totals;
+import io.curvefs.client.defrag.DefragResult;
+import io.curvefs.client.defrag.FragmentationTotals;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.TerminalEscaper;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -19,23 +19,23 @@ final class DefragReport {
   private static final double NANOS = 1e9;
 
   private final String fileSystem;
-  private final Totals before;
+  private final FragmentationTotals before;
   private final long began = System.nanoTime();
-  private @Nullable Totals after;
+  private @Nullable FragmentationTotals after;
   private long nanos;
   private long bytesCopied;
   private long moved;
   private long skipped;
   private long failed;
   private final Map<String, Long> reasons = new TreeMap<>();
-  private final List<FileEnd> named = new ArrayList<>();
+  private final List<DefragResult> named = new ArrayList<>();
 
-  DefragReport(String fileSystem, Totals before) {
+  DefragReport(String fileSystem, FragmentationTotals before) {
     this.fileSystem = fileSystem;
     this.before = before;
   }
 
-  Totals before() {
+  FragmentationTotals before() {
     return before;
   }
 
@@ -43,7 +43,7 @@ final class DefragReport {
     bytesCopied += bytes;
   }
 
-  void ended(FileEnd end) {
+  void ended(DefragResult end) {
     switch (end.kind()) {
       case MOVED -> moved++;
       case SKIPPED -> {
@@ -52,12 +52,12 @@ final class DefragReport {
       }
       case FAILED -> failed++;
     }
-    if (end.kind() != FileEnd.Kind.MOVED && named.size() < JSON_NAMES_MAX) {
+    if (end.kind() != DefragResult.DefragOutcome.MOVED && named.size() < JSON_NAMES_MAX) {
       named.add(end);
     }
   }
 
-  void ended(Totals now) {
+  void ended(FragmentationTotals now) {
     after = now;
     nanos = System.nanoTime() - began;
   }
@@ -69,7 +69,7 @@ final class DefragReport {
   String progress() {
     return "%s of %s fragmented files, %s of %s, %s"
         .formatted(
-            filesEnded(),
+            filesProcessed(),
             before.fragmentedFiles(),
             ByteSize.text((double) bytesCopied),
             ByteSize.text((double) before.bytesToMove()),
@@ -80,7 +80,7 @@ final class DefragReport {
     return bytesCopied;
   }
 
-  long filesEnded() {
+  long filesProcessed() {
     return moved + skipped + failed;
   }
 
@@ -93,13 +93,13 @@ final class DefragReport {
     return rate == 0
         ? "0 B/s" + more
         : "%s/s, %s left%s"
-            .formatted(ByteSize.text(rate), TimeSpan.ofWork((long) (left / rate)), more);
+            .formatted(ByteSize.text(rate), TimeSpan.formatRunTime((long) (left / rate)), more);
   }
 
   /**
    * Formats totals, for example {@code 12 files, 3 of them fragmented; 40 extents, 80.0 per GiB}.
    */
-  static String text(Totals totals) {
+  static String text(FragmentationTotals totals) {
     return "%d files, %d of them fragmented; %s in %d extents, %.1f per GiB; %s to be moved"
         .formatted(
             totals.files(),
@@ -112,10 +112,10 @@ final class DefragReport {
 
   void print(boolean asJson) {
     if (asJson) {
-      Json.print(json());
+      JsonOutput.print(json());
       return;
     }
-    Totals now = after;
+    FragmentationTotals now = after;
     if (now == null) {
       System.out.println(text(before));
       return;
@@ -126,13 +126,13 @@ final class DefragReport {
         skipped,
         failed,
         ByteSize.text((double) bytesCopied),
-        TimeSpan.ofWork((long) (nanos / NANOS)));
+        TimeSpan.formatRunTime((long) (nanos / NANOS)));
     reasons.forEach((reason, files) -> System.out.printf("skipped %d: %s%n", files, reason));
     System.out.println("before: " + text(before));
     System.out.println("after:  " + text(now));
-    for (FileEnd end : named.subList(0, Math.min(NAMED_MAX, named.size()))) {
-      String what = end.kind() == FileEnd.Kind.FAILED ? "failed: " : "skipped: ";
-      System.err.println(what + Printable.of(end.path()) + ": " + end.reason());
+    for (DefragResult end : named.subList(0, Math.min(NAMED_MAX, named.size()))) {
+      String what = end.kind() == DefragResult.DefragOutcome.FAILED ? "failed: " : "skipped: ";
+      System.err.println(what + TerminalEscaper.escape(end.path()) + ": " + end.reason());
     }
     if (skipped + failed > NAMED_MAX) {
       System.err.println(
@@ -144,7 +144,7 @@ final class DefragReport {
     JsonObject values = new JsonObject();
     values.put("file_system", fileSystem);
     values.put("before", json(before));
-    Totals now = after;
+    FragmentationTotals now = after;
     if (now != null) {
       values.put("after", json(now));
       values.put("files_moved", moved);
@@ -153,13 +153,13 @@ final class DefragReport {
       values.put("bytes_copied", bytesCopied);
       values.put("seconds", nanos / NANOS);
       values.put("skipped_for", reasons);
-      values.put("skipped", names(FileEnd.Kind.SKIPPED));
-      values.put("failed", names(FileEnd.Kind.FAILED));
+      values.put("skipped", names(DefragResult.DefragOutcome.SKIPPED));
+      values.put("failed", names(DefragResult.DefragOutcome.FAILED));
     }
     return values;
   }
 
-  private static JsonObject json(Totals totals) {
+  private static JsonObject json(FragmentationTotals totals) {
     return new JsonObject()
         .with("files", totals.files())
         .with("fragmented_files", totals.fragmentedFiles())
@@ -169,14 +169,14 @@ final class DefragReport {
         .with("bytes_to_move", totals.bytesToMove());
   }
 
-  private List<Map<String, String>> names(FileEnd.Kind kind) {
+  private List<Map<String, String>> names(DefragResult.DefragOutcome kind) {
     return named.stream()
         .filter(end -> end.kind() == kind)
         .map(end -> Map.of("path", end.path(), "reason", end.reason()))
         .toList();
   }
 
-  int exit() {
+  int exitStatus() {
     return failed == 0 ? 0 : 1;
   }
 }

@@ -3,11 +3,11 @@ package io.curvefs.client.cli;
 import io.curvefs.client.dump.DumpHeader;
 import io.curvefs.client.dump.DumpTotals;
 import io.curvefs.client.dump.DumpWriter;
-import io.curvefs.client.installation.Cleanup;
-import io.curvefs.client.installation.Trees;
-import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.installation.DirectoryTrees;
+import io.curvefs.client.installation.ShutdownCloser;
+import io.curvefs.client.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.metaserver.coordinator.DetachedBucketName;
 import io.curvefs.metaserver.store.StoreFailedException;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.FileSystem;
@@ -41,7 +41,7 @@ final class DumpCommand extends FileSystemCommand {
    * current garbage collection round. Until then they may delete objects that a compaction
    * replaced.
    */
-  private static final Duration RELEASE_HEARD = Duration.ofSeconds(3);
+  private static final Duration RELEASE_PROPAGATION_DELAY = Duration.ofSeconds(3);
 
   private static final int BUFFER_BYTES = 1 << 16;
 
@@ -69,38 +69,40 @@ final class DumpCommand extends FileSystemCommand {
   private boolean json;
 
   /** Summary of a written dump. */
-  private record Dumped(DumpHeader header, DumpTotals totals, long trashedInodes, Duration held) {}
+  private record DumpSummary(
+      DumpHeader header, DumpTotals totals, long trashedInodes, Duration writePause) {}
 
   @Override
   public Integer call() throws IOException {
     if (file.toString().equals(STANDARD_STREAM)) {
-      tell(dump(new CheckedOutput(System.out)), System.err);
+      printSummary(dump(new ErrorCheckingOutputStream(System.out)), System.err);
       return 0;
     }
-    try (ReplacedFile whole = new ReplacedFile(file)) {
-      Dumped dumped;
+    try (AtomicFileReplacement whole = new AtomicFileReplacement(file)) {
+      DumpSummary dumped;
       try (OutputStream plain = Files.newOutputStream(whole.partial());
           OutputStream out =
               file.toString().endsWith(".gz") ? new GZIPOutputStream(plain, BUFFER_BYTES) : plain) {
         dumped = dump(out);
       }
       whole.publish();
-      tell(dumped, System.out);
+      printSummary(dumped, System.out);
       return 0;
     }
   }
 
-  private Dumped dump(OutputStream out) throws IOException {
+  private DumpSummary dump(OutputStream out) throws IOException {
     Path scratch = Files.createTempDirectory("curvefs-dump-");
-    try (Cleanup cleanup = new Cleanup();
+    try (ShutdownCloser cleanup = new ShutdownCloser();
         AdminClient client = connect()) {
-      cleanup.add(() -> Trees.remove(scratch));
-      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT).getFileSystem();
-      requireWhole(fileSystem);
-      try (CutFileSystem rows = new CutFileSystem(fileSystem.getId(), scratch)) {
-        if (release && ParkedBucket.of(fileSystem) == null) {
-          new Ownership(client, name).release(fileSystem);
-          Interruptible.pause(System.nanoTime() + RELEASE_HEARD.toNanos());
+      cleanup.add(() -> DirectoryTrees.remove(scratch));
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+      requireComplete(fileSystem);
+      try (FileSystemSnapshotStore rows =
+          new FileSystemSnapshotStore(fileSystem.getId(), scratch)) {
+        if (release && DetachedBucketName.of(fileSystem) == null) {
+          new ObjectOwnershipClient(client, name).release(fileSystem);
+          InterruptibleRunner.sleepUntil(System.nanoTime() + RELEASE_PROPAGATION_DELAY.toNanos());
         }
         return dump(client, rows, out);
       }
@@ -113,23 +115,24 @@ final class DumpCommand extends FileSystemCommand {
     }
   }
 
-  private void requireWhole(FileSystem fileSystem) throws IOException {
-    ParkedBucket parked = ParkedBucket.of(fileSystem);
+  private void requireComplete(FileSystem fileSystem) throws IOException {
+    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
     if (fileSystem.getState() != FileSystem.State.ACTIVE) {
       throw new IOException("file system '" + name + "' is being created or deleted");
     }
-    if (parked != null && parked.reason() == ParkedBucket.Reason.LOADING) {
+    if (parked != null && parked.reason() == DetachedBucketName.Reason.LOADING) {
       throw new IOException(parked.explain(name));
     }
   }
 
-  private Dumped dump(AdminClient client, CutFileSystem rows, OutputStream out) throws IOException {
-    BackupHeader moment;
+  private DumpSummary dump(AdminClient client, FileSystemSnapshotStore rows, OutputStream out)
+      throws IOException {
+    BackupHeader snapshotHeader;
     Duration held;
-    try (ClusterCut cut = ClusterCut.take(client);
-        LiveBar bar = LiveBar.ofSteps("read", cut.rowsAbout())) {
-      moment = cut.header();
-      held = cut.held();
+    try (ClusterSnapshot cut = ClusterSnapshot.take(client);
+        TerminalProgressBar bar = TerminalProgressBar.ofSteps("read", cut.estimatedRows())) {
+      snapshotHeader = cut.header();
+      held = cut.writePause();
       AtomicLong read = new AtomicLong();
       cut.read(
           rows.prefixes(),
@@ -138,30 +141,31 @@ final class DumpCommand extends FileSystemCommand {
             bar.show(read.addAndGet(some.size()), "rows");
           });
     }
-    DumpHeader header = header(moment, rows);
+    DumpHeader header = header(snapshotHeader, rows);
     DumpWriter writer = new DumpWriter(out, header);
-    try (LiveBar bar = LiveBar.ofSteps("dump", rows.inodes())) {
-      new TreeDump(rows.settle(), writer, bar).write();
+    try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("dump", rows.inodes())) {
+      new TreeDumper(rows.resolveTransactions(), writer, bar).write();
     }
-    return new Dumped(header, writer.end(), rows.trashedInodes(), held);
+    return new DumpSummary(header, writer.end(), rows.trashedInodes(), held);
   }
 
-  private DumpHeader header(BackupHeader moment, CutFileSystem rows) throws IOException {
+  private DumpHeader header(BackupHeader snapshotHeader, FileSystemSnapshotStore rows)
+      throws IOException {
     FileSystem fileSystem = rows.fileSystem();
     if (fileSystem == null) {
       throw new IOException("file system '" + name + "' was deleted during the dump");
     }
-    requireWhole(fileSystem);
-    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    requireComplete(fileSystem);
+    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
     ObjectStoreConfig store = fileSystem.getObjectStore();
     return new DumpHeader(
         name,
         fileSystem.getUuid(),
-        moment.getClusterUuid(),
-        moment.getTime(),
+        snapshotHeader.getClusterUuid(),
+        snapshotHeader.getTime(),
         fileSystem.hasVolumeStorage()
             ? null
-            : new DumpHeader.Bucket(
+            : new DumpHeader.DumpedBucket(
                 parked == null ? store.getBucket() : parked.bucket(),
                 store.getEndpoint(),
                 store.getRegion(),
@@ -171,15 +175,15 @@ final class DumpCommand extends FileSystemCommand {
         parked == null ? null : parked.token());
   }
 
-  private void tell(Dumped dumped, PrintStream report) {
+  private void printSummary(DumpSummary dumped, PrintStream report) {
     DumpHeader header = dumped.header;
     if (json) {
       JsonObject described =
           describe(file, name, header, dumped.totals)
               .with("released", header.release() != null)
               .with("trashed_inodes", dumped.trashedInodes)
-              .with("held_seconds", dumped.held.toMillis() / 1000.0);
-      report.println(Json.text(described));
+              .with("held_seconds", dumped.writePause.toMillis() / 1000.0);
+      report.println(JsonOutput.text(described));
       return;
     }
     report.println("dumped '" + name + "': " + text(dumped.totals));
@@ -225,10 +229,10 @@ final class DumpCommand extends FileSystemCommand {
    * Surfaces write errors, such as a full disk or a closed pipe, that a {@link PrintStream}
    * swallows.
    */
-  private static final class CheckedOutput extends OutputStream {
+  private static final class ErrorCheckingOutputStream extends OutputStream {
     private final PrintStream stream;
 
-    CheckedOutput(PrintStream stream) {
+    ErrorCheckingOutputStream(PrintStream stream) {
       this.stream = stream;
     }
 

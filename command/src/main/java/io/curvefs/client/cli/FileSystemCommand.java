@@ -8,7 +8,7 @@ abstract class FileSystemCommand extends AdminCommand {
   String name;
 
   @Override
-  String subject() {
+  String targetFileSystem() {
     return name;
   }
 }

@@ -46,7 +46,7 @@ final class FsCreateCommand extends FileSystemCommand {
 
   @Mixin private BucketAddressing addressing;
 
-  @Mixin private BucketKeys keys;
+  @Mixin private BucketCredentialOptions keys;
 
   @Option(
       names = "--cache-cluster",
@@ -80,7 +80,7 @@ final class FsCreateCommand extends FileSystemCommand {
             .setTrashSeconds(TimeSpan.secondsOrOff("--trash", trash));
     try (AdminClient client = connect()) {
       if (onVolumes != null) {
-        System.out.println(VolumeFileSystems.create(client, request, onVolumes));
+        System.out.println(VolumeProvisioner.create(client, request, onVolumes));
       } else if (bucket != null) {
         createInBucket(client, request, bucket);
       }
@@ -108,7 +108,7 @@ final class FsCreateCommand extends FileSystemCommand {
     if (virtualHost != null) {
       store.setVirtualHost(virtualHost);
     }
-    client.ask(
+    client.callCoordinator(
         CoordinateRequest.newBuilder()
             .setCreateFs(request.setUuid(UUID.randomUUID().toString()).setObjectStore(store)),
         CommandTimeouts.LONG);

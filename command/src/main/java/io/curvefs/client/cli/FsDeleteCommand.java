@@ -1,7 +1,7 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.installation.Children;
-import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.client.installation.ChildProcesses;
+import io.curvefs.metaserver.coordinator.DetachedBucketName;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DeleteFsRequest;
@@ -36,12 +36,12 @@ final class FsDeleteCommand extends FileSystemCommand {
 
   @Override
   public Integer call() throws IOException {
-    if (!yes && !name.equals(typed())) {
+    if (!yes && !name.equals(promptForName())) {
       throw new IOException("not deleted: the name was not confirmed; in scripts, use --yes");
     }
     try (AdminClient client = connect()) {
-      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT).getFileSystem();
-      ParkedBucket parked = ParkedBucket.of(fileSystem);
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+      DetachedBucketName parked = DetachedBucketName.of(fileSystem);
       if (parked != null || keepObjects) {
         deleteWithoutObjects(client, fileSystem, parked);
         return 0;
@@ -49,7 +49,8 @@ final class FsDeleteCommand extends FileSystemCommand {
       CoordinateRequest.Builder request =
           CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name));
       Duration writes =
-          Duration.ofMillis(client.ask(request, CommandTimeouts.LONG).getWritesMillis());
+          Duration.ofMillis(
+              client.callCoordinator(request, CommandTimeouts.LONG).getWritesMillis());
       System.out.println(
           "'"
               + name
@@ -62,23 +63,24 @@ final class FsDeleteCommand extends FileSystemCommand {
             "waiting %d s before wiping its volumes: a lost mount may still write to"
                     .formatted(writes.toSeconds() + 1)
                 + " them. If this is interrupted, 'curvefs fs create --force' can still reuse them");
-        Children.pause(writes.toMillis());
+        ChildProcesses.pause(writes.toMillis());
       }
-      return VolumeFileSystems.wipe(fileSystem) ? 0 : 1;
+      return VolumeProvisioner.wipe(fileSystem) ? 0 : 1;
     }
   }
 
   private void deleteWithoutObjects(
-      AdminClient client, FileSystem fileSystem, @Nullable ParkedBucket parked) throws IOException {
-    Ownership ownership = new Ownership(client, name);
-    ParkedBucket left = parked == null ? ownership.release(fileSystem) : parked;
+      AdminClient client, FileSystem fileSystem, @Nullable DetachedBucketName parked)
+      throws IOException {
+    ObjectOwnershipClient ownership = new ObjectOwnershipClient(client, name);
+    DetachedBucketName left = parked == null ? ownership.release(fileSystem) : parked;
     ownership.delete(left);
     System.out.printf(
         "'%s' is being deleted; its objects stay in bucket %s, below %s%n",
         name, left.bucket(), ObjectKeys.prefix(fileSystem.getUuid()));
   }
 
-  private @Nullable String typed() throws IOException {
+  private @Nullable String promptForName() throws IOException {
     System.err.printf(
         "Everything in '%s' will be lost%s. Type its name to confirm: ",
         name, keepObjects ? " except its objects" : "");

@@ -1,6 +1,6 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
@@ -22,11 +22,12 @@ final class FsInfoCommand extends FileSystemCommand {
 
   @Override
   public Integer call() throws IOException {
-    FileSystemStatus status = FileSystemStatuses.ask(this, name, CommandTimeouts.SHORT).get(0);
-    JsonObject described = FileSystemStatuses.describe(status);
+    FileSystemStatus status =
+        FileSystemStatusReport.fetch(this, name, CommandTimeouts.SHORT_TIMEOUT).get(0);
+    JsonObject described = FileSystemStatusReport.describe(status);
     addTrash(described, status.getFileSystem());
     if (json) {
-      Json.print(described);
+      JsonOutput.print(described);
       return 0;
     }
     described.forEach(
@@ -39,8 +40,8 @@ final class FsInfoCommand extends FileSystemCommand {
       System.out.printf(
           "%-18s %s:%s (pid %d%s)%n",
           "mounted",
-          Printable.of(session.getHost()),
-          Printable.of(session.getMountPoint()),
+          TerminalEscaper.escape(session.getHost()),
+          TerminalEscaper.escape(session.getMountPoint()),
           session.getPid(),
           session.getReadOnly() ? ", read-only" : "");
     }
@@ -58,10 +59,11 @@ final class FsInfoCommand extends FileSystemCommand {
     long inodes = 0;
     long bytes = 0;
     try (AdminClient client = connect()) {
-      Routing routing = client.route(name, CommandTimeouts.SHORT);
+      Routing routing = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
       ReadRequest.Builder usage =
           ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
-      for (ReadReply reply : client.readAll(routing, usage, CommandTimeouts.SHORT).values()) {
+      for (ReadReply reply :
+          client.readAll(routing, usage, CommandTimeouts.SHORT_TIMEOUT).values()) {
         inodes += reply.getTrashedInodes();
         bytes += reply.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum();
       }

@@ -16,9 +16,10 @@ final class FsListCommand extends AdminCommand {
 
   @Override
   public Integer call() throws IOException {
-    List<FileSystemStatus> all = FileSystemStatuses.ask(this, "", CommandTimeouts.SHORT);
+    List<FileSystemStatus> all =
+        FileSystemStatusReport.fetch(this, "", CommandTimeouts.SHORT_TIMEOUT);
     if (json) {
-      Json.print(all.stream().map(FileSystemStatuses::describe).toList());
+      JsonOutput.print(all.stream().map(FileSystemStatusReport::describe).toList());
       return 0;
     }
     System.out.printf("%-24s %-10s %6s  %s%n", "NAME", "STATE", "MOUNTS", "DATA IN");
@@ -27,9 +28,9 @@ final class FsListCommand extends AdminCommand {
       System.out.printf(
           "%-24s %-10s %6d  %s%n",
           fileSystem.getName(),
-          FileSystemStatuses.state(fileSystem),
+          FileSystemStatusReport.state(fileSystem),
           status.getSessionsCount(),
-          FileSystemStatuses.where(fileSystem));
+          FileSystemStatusReport.dataLocation(fileSystem));
     }
     if (all.isEmpty()) {
       KnownClusters.ofThisUser()

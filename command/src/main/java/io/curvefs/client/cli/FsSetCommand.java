@@ -15,10 +15,10 @@ import picocli.CommandLine.Option;
 @Command(name = "set", description = "Change a file system's settings while it is in use.")
 final class FsSetCommand extends FileSystemCommand {
   @ArgGroup(exclusive = true, multiplicity = "1")
-  private Setting setting = new Setting();
+  private SettingOptions setting = new SettingOptions();
 
   /** Mutually exclusive options: one setting per invocation. */
-  static final class Setting {
+  static final class SettingOptions {
     @Option(
         names = "--trash",
         paramLabel = "TIME|off",
@@ -37,13 +37,13 @@ final class FsSetCommand extends FileSystemCommand {
     private @Nullable Integer quarantineSeconds;
 
     @ArgGroup(exclusive = false, multiplicity = "1")
-    private @Nullable BucketSettings bucket;
+    private @Nullable BucketUpdateOptions bucket;
   }
 
   @Override
   public Integer call() throws IOException {
-    BucketSettings bucket = setting.bucket;
-    BucketKeys keysAlone = bucket == null ? null : bucket.keysAlone();
+    BucketUpdateOptions bucket = setting.bucket;
+    BucketCredentialOptions keysAlone = bucket == null ? null : bucket.credentialsIfOnlyChange();
     if (keysAlone != null) {
       setKeys(keysAlone);
     } else if (bucket != null) {
@@ -60,26 +60,28 @@ final class FsSetCommand extends FileSystemCommand {
 
   private void setBucket(SetBucketRequest.Builder request) throws IOException {
     try (AdminClient client = connect()) {
-      client.ask(
+      client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
           CommandTimeouts.LONG);
       System.out.println(
           "the objects of '"
               + name
               + "' are now at "
-              + FileSystemStatuses.bucket(client.route(name, CommandTimeouts.SHORT).getFileSystem())
+              + FileSystemStatusReport.bucket(
+                  client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem())
               + "; mounts and metaservers switch within seconds");
     }
   }
 
-  private void setKeys(BucketKeys keys) throws IOException {
+  private void setKeys(BucketCredentialOptions keys) throws IOException {
     keys.requirePair();
     SetBucketKeysRequest.Builder request =
         SetBucketKeysRequest.newBuilder()
             .setFileSystem(name)
             .setAccessKey(keys.access())
             .setSecretKey(keys.secret());
-    askOnce(CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
+    callCoordinatorOnce(
+        CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
     System.out.println(
         "'" + name + "' has new keys for its bucket; mounts use them within seconds");
   }
@@ -90,7 +92,8 @@ final class FsSetCommand extends FileSystemCommand {
     }
     PutVolumesRequest.Builder request =
         PutVolumesRequest.newBuilder().setFileSystem(name).setQuarantineSeconds(seconds);
-    askOnce(CoordinateRequest.newBuilder().setPutVolumes(request), CommandTimeouts.LONG);
+    callCoordinatorOnce(
+        CoordinateRequest.newBuilder().setPutVolumes(request), CommandTimeouts.LONG);
     System.out.printf(
         "the quarantine of '%s' is now %d s; existing mounts keep their old I/O timeout%n",
         name, seconds);
@@ -100,7 +103,8 @@ final class FsSetCommand extends FileSystemCommand {
     int seconds = TimeSpan.secondsOrOff("--trash", trash);
     SetTrashRequest.Builder request =
         SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
-    askOnce(CoordinateRequest.newBuilder().setSetTrash(request), CommandTimeouts.SHORT);
+    callCoordinatorOnce(
+        CoordinateRequest.newBuilder().setSetTrash(request), CommandTimeouts.SHORT_TIMEOUT);
     System.out.println(
         seconds == 0
             ? "the trash of '"

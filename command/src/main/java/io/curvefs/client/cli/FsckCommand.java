@@ -32,9 +32,9 @@ final class FsckCommand extends FileSystemCommand {
   public Integer call() throws IOException {
     FsckReport report;
     try (AdminClient client = connect()) {
-      AskedFileSystem asked = new AskedFileSystem(client, name);
+      SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, name);
       if (!asked.routing().getFileSystem().hasVolumeStorage()) {
-        return tell(BucketReport.of(asked, read));
+        return printReport(BucketCheckReport.of(asked, read));
       }
       if (read) {
         throw new IOException(
@@ -46,10 +46,10 @@ final class FsckCommand extends FileSystemCommand {
     }
     List<String> problems = report.problems();
     if (json) {
-      Json.print(report.described());
+      JsonOutput.print(report.toJson());
     } else {
-      System.out.println(SpaceVerdict.sum(report.raftGroups()));
-      report.loans().news().ifPresent(System.out::println);
+      System.out.println(SpaceCheckResult.summary(report.raftGroups()));
+      report.loans().summary().ifPresent(System.out::println);
       problems.forEach(System.out::println);
       System.out.println(
           problems.isEmpty()
@@ -59,12 +59,12 @@ final class FsckCommand extends FileSystemCommand {
     return problems.isEmpty() ? 0 : 1;
   }
 
-  private int tell(BucketReport report) {
+  private int printReport(BucketCheckReport report) {
     if (json) {
-      Json.print(report.described());
+      JsonOutput.print(report.toJson());
     } else {
       report.print();
     }
-    return report.isSound() ? 0 : 1;
+    return report.isConsistent() ? 0 : 1;
   }
 }

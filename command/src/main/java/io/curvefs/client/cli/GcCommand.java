@@ -1,12 +1,12 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.inspect.UncachedMetadataReader;
 import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.objects.BucketSweep;
-import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.objects.LeakedObjectSweep;
+import io.curvefs.client.terminal.ProgressLine;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.JournalClaim;
 import io.curvefs.objectstore.ObjectStore;
 import java.io.IOException;
@@ -70,36 +70,36 @@ final class GcCommand extends FileSystemCommand {
   private final List<String> keys = new ArrayList<>();
 
   /** The objects retained for one write-back journal. */
-  private record Kept(String journal, String place, long objects, long bytes) {
-    Kept plus(Kept more) {
-      return new Kept(journal, place, objects + more.objects, bytes + more.bytes);
+  private record JournalRetention(String journal, String place, long objects, long bytes) {
+    JournalRetention plus(JournalRetention more) {
+      return new JournalRetention(journal, place, objects + more.objects, bytes + more.bytes);
     }
   }
 
   @Override
   public Integer call() throws IOException {
-    BucketSweep.Wish wish =
-        new BucketSweep.Wish(
+    LeakedObjectSweep.SweepOptions options =
+        new LeakedObjectSweep.SweepOptions(
             Duration.ofSeconds(TimeSpan.seconds("--age", age)), delete, Set.copyOf(lostJournals));
-    if (delete && !force && wish.age().compareTo(AGE_MIN) < 0) {
+    if (delete && !force && options.age().compareTo(AGE_MIN) < 0) {
       throw new IllegalArgumentException(
           ("with --age=%s, a mount that is briefly disconnected from the metaservers could"
                   + " lose data that it is writing: use 1h or more, or --force if no such mount can exist")
               .formatted(age));
     }
-    BucketSweep sweep;
-    Collection<Kept> journals;
+    LeakedObjectSweep sweep;
+    Collection<JournalRetention> journals;
     try (AdminClient client = connect();
-        LiveProgress bars = new LiveProgress()) {
-      AskedFileSystem asked = new AskedFileSystem(client, name);
-      try (ObjectStore store = asked.bucket("'curvefs fsck " + name + "' checks its space");
+        ProgressLine bars = new ProgressLine()) {
+      SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, name);
+      try (ObjectStore store = asked.openBucket("'curvefs fsck " + name + "' checks its space");
           MetaClient session = delete ? connect(name, "curvefs gc") : null) {
-        asked.requireWriting(session);
+        asked.requireWriteAccess(session);
         sweep =
-            new BucketSweep(
-                new InodeReads(asked),
+            new LeakedObjectSweep(
+                new UncachedMetadataReader(asked),
                 store,
-                wish,
+                options,
                 (key, bytes) -> leaked(key, bars),
                 bars::showTask);
         run(sweep);
@@ -107,14 +107,14 @@ final class GcCommand extends FileSystemCommand {
       }
     }
     if (json) {
-      Json.print(described(sweep, wish, journals));
+      JsonOutput.print(toJson(sweep, options, journals));
     } else {
       print(sweep, journals);
     }
     return 0;
   }
 
-  private void run(BucketSweep sweep) throws IOException {
+  private void run(LeakedObjectSweep sweep) throws IOException {
     try {
       sweep.run(Instant.now());
     } catch (IOException e) {
@@ -127,7 +127,7 @@ final class GcCommand extends FileSystemCommand {
     }
   }
 
-  private void leaked(String key, LiveProgress bars) {
+  private void leaked(String key, ProgressLine bars) {
     if (list && !json) {
       bars.clear();
       System.out.println(key);
@@ -136,31 +136,33 @@ final class GcCommand extends FileSystemCommand {
     }
   }
 
-  private static Collection<Kept> journals(BucketSweep sweep, ObjectStore store)
+  private static Collection<JournalRetention> journals(LeakedObjectSweep sweep, ObjectStore store)
       throws IOException {
-    Map<String, Kept> journals = new TreeMap<>();
-    for (Map.Entry<JournalClaim, BucketSweep.Count> each : sweep.claimed().entrySet()) {
+    Map<String, JournalRetention> journals = new TreeMap<>();
+    for (Map.Entry<JournalClaim, LeakedObjectSweep.ObjectCount> each : sweep.claimed().entrySet()) {
       JournalClaim claim = each.getKey();
       journals.merge(
           claim.journal(),
-          new Kept(
+          new JournalRetention(
               claim.journal(),
-              claim.place(store),
+              claim.readLocation(store),
               each.getValue().objects(),
               each.getValue().bytes()),
-          Kept::plus);
+          JournalRetention::plus);
     }
     return journals.values();
   }
 
-  private JsonObject described(
-      BucketSweep sweep, BucketSweep.Wish wish, Collection<Kept> journals) {
+  private JsonObject toJson(
+      LeakedObjectSweep sweep,
+      LeakedObjectSweep.SweepOptions options,
+      Collection<JournalRetention> journals) {
     JsonObject described =
         new JsonObject()
             .with("file_system", name)
             .with("dry_run", !delete)
-            .with("age_seconds", wish.age().toSeconds());
-    for (BucketSweep.Fate fate : BucketSweep.Fate.values()) {
+            .with("age_seconds", options.age().toSeconds());
+    for (LeakedObjectSweep.ObjectDisposition fate : LeakedObjectSweep.ObjectDisposition.values()) {
       String key = fate.name().toLowerCase(Locale.ROOT);
       described.put(key + "_objects", sweep.count(fate).objects());
       described.put(key + "_bytes", sweep.count(fate).bytes());
@@ -182,11 +184,13 @@ final class GcCommand extends FileSystemCommand {
         .withIf(list, "leaked", keys);
   }
 
-  private void print(BucketSweep sweep, Collection<Kept> journals) {
+  private void print(LeakedObjectSweep sweep, Collection<JournalRetention> journals) {
     TextTable table = new TextTable("OBJECTS", "SIZE", "");
-    for (BucketSweep.Fate fate : BucketSweep.Fate.values()) {
-      BucketSweep.Count count = sweep.count(fate);
-      if (count.objects() > 0 || fate == BucketSweep.Fate.USED || fate == BucketSweep.Fate.LEAKED) {
+    for (LeakedObjectSweep.ObjectDisposition fate : LeakedObjectSweep.ObjectDisposition.values()) {
+      LeakedObjectSweep.ObjectCount count = sweep.count(fate);
+      if (count.objects() > 0
+          || fate == LeakedObjectSweep.ObjectDisposition.USED
+          || fate == LeakedObjectSweep.ObjectDisposition.LEAKED) {
         table.row(count.objects(), ByteSize.text((double) count.bytes()), meaning(fate));
       }
     }
@@ -194,19 +198,19 @@ final class GcCommand extends FileSystemCommand {
       table.row(sweep.foreign(), "-", "not named like CurveFS objects, so they are kept");
     }
     System.out.print(table);
-    for (Kept kept : journals) {
+    for (JournalRetention kept : journals) {
       System.out.printf(
           "%d objects are kept for the write-back journal at %s: mount there again; if the"
               + " journal is permanently lost, add --lost-journal %s%n",
-          kept.objects, Printable.of(kept.place), kept.journal);
+          kept.objects, TerminalEscaper.escape(kept.place), kept.journal);
     }
-    if (!delete && sweep.count(BucketSweep.Fate.LEAKED).objects() > 0) {
+    if (!delete && sweep.count(LeakedObjectSweep.ObjectDisposition.LEAKED).objects() > 0) {
       System.out.println(
           "this was a dry run: --list shows the leaked objects, --delete deletes them");
     }
   }
 
-  private String meaning(BucketSweep.Fate fate) {
+  private String meaning(LeakedObjectSweep.ObjectDisposition fate) {
     return switch (fate) {
       case USED -> "used by files, including open files and those in the trash";
       case QUEUED -> "being deleted or compacted by the metaservers";

@@ -1,20 +1,20 @@
 package io.curvefs.client.cli;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.inspect.InodePaths;
-import io.curvefs.client.inspect.InodeReads;
-import io.curvefs.client.inspect.WorkProgress;
-import io.curvefs.client.objects.ObjectOwners;
-import io.curvefs.client.objects.ObjectPiece;
-import io.curvefs.client.terminal.LiveProgress;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.text.RawText;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.inspect.InodePathResolver;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedMetadataReader;
+import io.curvefs.client.objects.FileObjectRange;
+import io.curvefs.client.objects.ObjectReferences;
+import io.curvefs.client.terminal.ProgressLine;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.BlockKey;
-import io.curvefs.objectstore.ListPage;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
@@ -57,7 +57,7 @@ final class InfoCommand extends PathCommand {
       arity = "0..1",
       paramLabel = "PATH|INODE|OBJECT",
       description = "An argument that starts with a slash is a path. Default: /")
-  private @Nullable String what;
+  private @Nullable String target;
 
   @Option(
       names = "--pieces",
@@ -72,24 +72,26 @@ final class InfoCommand extends PathCommand {
     if (piecesMax < 0) {
       throw new IllegalArgumentException("option --pieces=" + piecesMax + " must be 0 or more");
     }
-    if (what == null && OBJECT.matcher(first).matches() && Files.notExists(RawText.path(first))) {
+    if (target == null
+        && OBJECT.matcher(first).matches()
+        && Files.notExists(FileNameCodec.path(first))) {
       throw new IllegalArgumentException(
           "file system name missing for this object: use 'curvefs info NAME " + first + "'");
     }
-    Mounted mounted = what == null ? lookForMount(false) : null;
+    MountedPath mounted = target == null ? detectMount(false) : null;
     try (AdminClient client = connect();
-        LiveProgress bars = new LiveProgress()) {
-      AskedFileSystem asked = new AskedFileSystem(client, fileSystem());
-      Matcher object = OBJECT.matcher(what == null || what.startsWith("/") ? "" : what);
+        ProgressLine bars = new ProgressLine()) {
+      SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, fileSystem());
+      Matcher object = OBJECT.matcher(target == null || target.startsWith("/") ? "" : target);
       if (object.matches()) {
-        tellObject(asked, key(asked.routing().getFileSystem(), object), bars);
+        printObject(asked, key(asked.routing().getFileSystem(), object), bars);
       } else {
-        InodeReads reads = new InodeReads(asked);
+        UncachedMetadataReader reads = new UncachedMetadataReader(asked);
         InodeReport report =
-            new InodeReport(reads, named(reads, mounted, bars::showTask), piecesMax);
+            new InodeReport(reads, resolveWithPaths(reads, mounted, bars::showTask), piecesMax);
         bars.clear();
         if (json) {
-          Json.print(report.described());
+          JsonOutput.print(report.toJson());
         } else {
           report.print();
         }
@@ -101,36 +103,39 @@ final class InfoCommand extends PathCommand {
   /**
    * Resolves the inode and its paths. Searches the directory tree only when that is unavoidable.
    */
-  private NamedInode named(InodeReads reads, @Nullable Mounted mounted, WorkProgress progress)
+  private InodeWithPaths resolveWithPaths(
+      UncachedMetadataReader reads, @Nullable MountedPath mounted, TaskProgressListener progress)
       throws IOException {
-    boolean isNumber = what != null && INODE.matcher(what).matches();
-    Inode inode = isNumber ? numbered(reads, String.valueOf(what)) : find(reads, what);
+    boolean isNumber = target != null && INODE.matcher(target).matches();
+    Inode inode = isNumber ? inodeByNumber(reads, String.valueOf(target)) : find(reads, target);
     boolean isDirectory = inode.getType() == FileType.DIRECTORY;
-    InodePaths paths = new InodePaths(reads, progress);
+    InodePathResolver paths = new InodePathResolver(reads, progress);
     if (!isNumber && mounted == null && (isDirectory || inode.getNlink() == 1)) {
-      return new NamedInode(inode, List.of(shown(what)));
+      return new InodeWithPaths(inode, List.of(displayPath(target)));
     }
     if (mounted != null
         && !isDirectory
         && inode.getNlink() == 1
         && !mounted.path().equals(mounted.mount().point())) {
       InodeId parent = mounted.inode(Objects.requireNonNull(mounted.path().getParent()));
-      return new NamedInode(
+      return new InodeWithPaths(
           inode,
           List.of(
-              paths.of(parent, ByteString.copyFrom(RawText.bytes(mounted.path().getFileName())))));
+              paths.of(
+                  parent, ByteString.copyFrom(FileNameCodec.bytes(mounted.path().getFileName())))));
     }
-    return new NamedInode(inode, paths.of(List.of(inode)).getOrDefault(inode.getId(), List.of()));
+    return new InodeWithPaths(
+        inode, paths.of(List.of(inode)).getOrDefault(inode.getId(), List.of()));
   }
 
-  private Inode numbered(InodeReads reads, String digits) throws IOException {
+  private Inode inodeByNumber(UncachedMetadataReader reads, String digits) throws IOException {
     BigInteger number = new BigInteger(digits);
     try {
       if (number.signum() > 0 && number.bitLength() < Long.SIZE) {
         return reads.inode(new InodeId(number.longValue()));
       }
-    } catch (RefusedException e) {
-      if (e.refusal() != Refusal.ENOENT) {
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
     }
@@ -153,35 +158,36 @@ final class InfoCommand extends PathCommand {
         Integer.parseInt(typed.group(4)));
   }
 
-  private void tellObject(AskedFileSystem asked, BlockKey key, LiveProgress bars)
+  private void printObject(SessionlessFileSystemReader asked, BlockKey key, ProgressLine bars)
       throws IOException {
-    InodeReads reads = new InodeReads(asked);
-    ObjectOwners owners;
-    try (ObjectStore store = asked.bucket("give a path or an inode")) {
-      owners = ObjectOwners.of(reads, store, key, bars::showTask);
+    UncachedMetadataReader reads = new UncachedMetadataReader(asked);
+    ObjectReferences owners;
+    try (ObjectStore store = asked.openBucket("give a path or an inode")) {
+      owners = ObjectReferences.of(reads, store, key, bars::showTask);
     }
-    List<NamedInode> files = NamedInode.all(reads, owners.files().keySet(), bars::showTask);
+    List<InodeWithPaths> files = InodeWithPaths.all(reads, owners.files().keySet(), bars::showTask);
     Optional<Session> writer =
         asked.sessions().stream()
             .filter(session -> session.getId() == key.sliceId() >>> Integer.SIZE)
             .findAny();
     bars.clear();
     if (json) {
-      Json.print(described(reads.fileSystem(), key, owners, files, writer.orElse(null)));
+      JsonOutput.print(toJson(reads.fileSystem(), key, owners, files, writer.orElse(null)));
       return;
     }
-    ListPage.Item stored = owners.stored();
-    InodeReport.line("object", ObjectKeys.block(key));
-    InodeReport.line(
+    ObjectListPage.ListedObject stored = owners.stored();
+    InodeReport.printLine("object", ObjectKeys.block(key));
+    InodeReport.printLine(
         "bucket",
-        FileSystemStatuses.bucket(reads.fileSystem())
+        FileSystemStatusReport.bucket(reads.fileSystem())
             + (stored == null
                 ? ": MISSING from the bucket"
                 : ": %d bytes, written %s".formatted(stored.bytes(), stored.modified())));
-    writer.ifPresent(session -> InodeReport.line("written by", Printable.of(writer(session))));
-    for (NamedInode file : files) {
-      List<ObjectPiece> pieces = owners.files().getOrDefault(file.id(), List.of());
-      InodeReport.line(
+    writer.ifPresent(
+        session -> InodeReport.printLine("written by", TerminalEscaper.escape(writer(session))));
+    for (InodeWithPaths file : files) {
+      List<FileObjectRange> pieces = owners.files().getOrDefault(file.id(), List.of());
+      InodeReport.printLine(
           "file",
           "%s, inode %d: %s"
               .formatted(
@@ -191,13 +197,13 @@ final class InfoCommand extends PathCommand {
                       ? "hidden by later writes"
                       : "%d bytes at offset %d"
                           .formatted(
-                              pieces.stream().mapToLong(ObjectPiece::length).sum(),
+                              pieces.stream().mapToLong(FileObjectRange::length).sum(),
                               pieces.get(0).offset())));
     }
     if (files.isEmpty()) {
       String gc =
           stored == null ? "" : "; 'curvefs gc " + first + "' shows whether it can be deleted";
-      InodeReport.line(
+      InodeReport.printLine(
           "file", "none" + (owners.isQueued() ? "; the metaservers are about to delete it" : gc));
     }
   }
@@ -206,18 +212,18 @@ final class InfoCommand extends PathCommand {
     return session.getHost() + ":" + session.getMountPoint();
   }
 
-  private static JsonObject described(
+  private static JsonObject toJson(
       FileSystem fileSystem,
       BlockKey key,
-      ObjectOwners owners,
-      List<NamedInode> files,
+      ObjectReferences owners,
+      List<InodeWithPaths> files,
       @Nullable Session writer) {
     JsonObject described =
         new JsonObject()
             .with("file_system", fileSystem.getName())
             .with("object", ObjectKeys.block(key))
-            .with("bucket", FileSystemStatuses.bucket(fileSystem));
-    ListPage.Item stored = owners.stored();
+            .with("bucket", FileSystemStatusReport.bucket(fileSystem));
+    ObjectListPage.ListedObject stored = owners.stored();
     described.put("stored", stored != null);
     if (stored != null) {
       described.with("size_bytes", stored.bytes()).put("modified", stored.modified().toString());
@@ -232,14 +238,14 @@ final class InfoCommand extends PathCommand {
             files.stream()
                 .map(
                     file ->
-                        file.described()
+                        file.toJson()
                             .with(
                                 "pieces",
-                                described(owners.files().getOrDefault(file.id(), List.of()))))
+                                toJson(owners.files().getOrDefault(file.id(), List.of()))))
                 .toList());
   }
 
-  private static List<JsonObject> described(List<ObjectPiece> pieces) {
+  private static List<JsonObject> toJson(List<FileObjectRange> pieces) {
     return pieces.stream()
         .map(
             piece ->

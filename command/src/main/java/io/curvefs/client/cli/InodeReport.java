@@ -1,11 +1,11 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.inspect.InodeReads;
-import io.curvefs.client.objects.ObjectPiece;
+import io.curvefs.client.inspect.UncachedMetadataReader;
+import io.curvefs.client.objects.FileObjectRange;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.BlockExtent;
@@ -17,7 +17,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.rpc.LeaderClient;
 import io.curvefs.slice.BlockSet;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeUri;
 import java.io.IOException;
@@ -34,11 +34,11 @@ final class InodeReport {
   private static final int VOLUME_SHIFT = 48;
 
   private final Routing routing;
-  private final NamedInode named;
+  private final InodeWithPaths named;
   private final Inode inode;
   private final int group;
   private final int piecesMax;
-  private final List<Piece> pieces = new ArrayList<>();
+  private final List<ExtentLocation> pieces = new ArrayList<>();
   private long pieceCount;
   private long objects;
   private long storedBytes;
@@ -50,14 +50,15 @@ final class InodeReport {
    * @param place an object key or a volume URI
    * @param placeOffset the offset of the range in that object or volume
    */
-  private record Piece(long offset, long length, String place, long placeOffset) {}
+  private record ExtentLocation(long offset, long length, String place, long placeOffset) {}
 
   /**
    * Collects the report.
    *
    * @param piecesMax the maximum number of extents to list
    */
-  InodeReport(InodeReads reads, NamedInode named, int piecesMax) throws IOException {
+  InodeReport(UncachedMetadataReader reads, InodeWithPaths named, int piecesMax)
+      throws IOException {
     this.named = named;
     this.inode = named.inode();
     this.group = reads.groupOf(new InodeId(inode.getId()));
@@ -79,10 +80,10 @@ final class InodeReport {
               objects++;
               storedBytes += length;
             });
-    for (ObjectPiece piece :
-        ObjectPiece.of(routing.getFileSystem().getUuid(), indexed.getIndex(), chunk)) {
+    for (FileObjectRange piece :
+        FileObjectRange.of(routing.getFileSystem().getUuid(), indexed.getIndex(), chunk)) {
       add(
-          new Piece(
+          new ExtentLocation(
               piece.offset(),
               piece.length(),
               ObjectKeys.block(piece.object()),
@@ -91,8 +92,8 @@ final class InodeReport {
     for (BlockExtent blocks : chunk.getBlocksList()) {
       long block = blocks.getAddress() & ((1L << VOLUME_SHIFT) - 1);
       add(
-          new Piece(
-              (long) indexed.getIndex() * Layout.CHUNK_BYTES
+          new ExtentLocation(
+              (long) indexed.getIndex() * ChunkLayout.CHUNK_BYTES
                   + (long) blocks.getChunkBlock() * VolumeLayout.BLOCK_BYTES,
               (long) blocks.getCount() * VolumeLayout.BLOCK_BYTES,
               volume(blocks.getAddress() >>> VOLUME_SHIFT),
@@ -100,7 +101,7 @@ final class InodeReport {
     }
   }
 
-  private void add(Piece piece) {
+  private void add(ExtentLocation piece) {
     if (pieceCount++ < piecesMax) {
       pieces.add(piece);
     }
@@ -109,7 +110,7 @@ final class InodeReport {
   private String volume(long number) {
     return routing.getFileSystem().getVolumeStorage().getVolumesList().stream()
         .filter(volume -> volume.getNumber() == number)
-        .map(volume -> VolumeUri.shown(volume.getUri()))
+        .map(volume -> VolumeUri.redacted(volume.getUri()))
         .findAny()
         .orElse("volume " + number);
   }
@@ -131,7 +132,7 @@ final class InodeReport {
   }
 
   private String target() {
-    return RawText.of(inode.getSymlinkTarget().toByteArray());
+    return FileNameCodec.of(inode.getSymlinkTarget().toByteArray());
   }
 
   private String poolSet() {
@@ -149,9 +150,9 @@ final class InodeReport {
     return Instant.ofEpochSecond(seconds, Math.floorMod(time.getNanos(), 1_000_000_000)).toString();
   }
 
-  JsonObject described() {
+  JsonObject toJson() {
     JsonObject described = new JsonObject().with("file_system", routing.getFileSystem().getName());
-    described.putAll(named.described());
+    described.putAll(named.toJson());
     boolean isRegular = inode.getType() == FileType.REGULAR;
     String place = isOnVolumes() ? "volume" : "object";
     return described
@@ -171,7 +172,7 @@ final class InodeReport {
         .with("raft_group", group)
         .with("metaservers", servers())
         .withIf(isOnVolumes(), "pool_set", poolSet())
-        .withIf(!isOnVolumes(), "bucket", FileSystemStatuses.bucket(routing.getFileSystem()))
+        .withIf(!isOnVolumes(), "bucket", FileSystemStatusReport.bucket(routing.getFileSystem()))
         .withIf(isRegular && !isOnVolumes(), "objects", objects)
         .withIf(isRegular && !isOnVolumes(), "stored_bytes", storedBytes)
         .withIf(isRegular && !isOnVolumes(), "shared", shared)
@@ -190,21 +191,23 @@ final class InodeReport {
                 .toList());
   }
 
-  static void line(String label, Object text) {
+  static void printLine(String label, Object text) {
     System.out.printf("%-12s %s%n", label, text);
   }
 
   void print() {
-    line("path", named);
-    line("inode", "%d of '%s'".formatted(inode.getId(), routing.getFileSystem().getName()));
-    line(
+    printLine("path", named);
+    printLine("inode", "%d of '%s'".formatted(inode.getId(), routing.getFileSystem().getName()));
+    printLine(
         "type",
         type().replace('_', ' ')
-            + (inode.getType() == FileType.SYMLINK ? " to " + Printable.of(target()) : ""));
+            + (inode.getType() == FileType.SYMLINK
+                ? " to " + TerminalEscaper.escape(target())
+                : ""));
     if (inode.getType() == FileType.DIRECTORY) {
-      line("entries", inode.getEntries());
+      printLine("entries", inode.getEntries());
     } else {
-      line(
+      printLine(
           "size",
           "%s (%d bytes), %s allocated"
               .formatted(
@@ -212,7 +215,7 @@ final class InodeReport {
                   inode.getLength(),
                   ByteSize.text((double) inode.getAllocated())));
     }
-    line(
+    printLine(
         "access",
         "mode %04o, uid %d, gid %d, links %d"
             .formatted(
@@ -220,23 +223,23 @@ final class InodeReport {
                 Integer.toUnsignedLong(inode.getUid()),
                 Integer.toUnsignedLong(inode.getGid()),
                 inode.getNlink()));
-    line("modified", time(inode.getMtime()));
-    line("changed", time(inode.getCtime()));
-    line(
+    printLine("modified", time(inode.getMtime()));
+    printLine("changed", time(inode.getCtime()));
+    printLine(
         "metadata",
         "partition %d, raft group %d, on %s"
             .formatted(
                 new InodeId(inode.getId()).partition(), group, String.join(", ", servers())));
     if (isOnVolumes()) {
-      line("pool set", poolSet());
+      printLine("pool set", poolSet());
     } else if (inode.getType() == FileType.REGULAR) {
-      line(
+      printLine(
           "objects",
           "%d, of %s, in %s%s"
               .formatted(
                   objects,
                   ByteSize.text((double) storedBytes),
-                  FileSystemStatuses.bucket(routing.getFileSystem()),
+                  FileSystemStatusReport.bucket(routing.getFileSystem()),
                   shared ? "; clones may share them" : ""));
     }
     printPieces();

@@ -2,7 +2,7 @@ package io.curvefs.client.cli;
 
 import java.util.LinkedHashMap;
 
-/** A JSON object for {@link Json} that keeps its members in insertion order. */
+/** A JSON object for {@link JsonOutput} that keeps its members in insertion order. */
 final class JsonObject extends LinkedHashMap<String, Object> {
   private static final long serialVersionUID = 1;
 
@@ -12,7 +12,7 @@ final class JsonObject extends LinkedHashMap<String, Object> {
   }
 
   /** Like {@link #with}, but omits the member if the condition is false. */
-  JsonObject withIf(boolean isKnown, String key, Object value) {
-    return isKnown ? with(key, value) : this;
+  JsonObject withIf(boolean condition, String key, Object value) {
+    return condition ? with(key, value) : this;
   }
 }

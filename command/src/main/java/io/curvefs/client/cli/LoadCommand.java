@@ -4,20 +4,20 @@ import io.curvefs.client.dump.DumpEntry;
 import io.curvefs.client.dump.DumpFile;
 import io.curvefs.client.dump.DumpHeader;
 import io.curvefs.client.dump.DumpedObjects;
-import io.curvefs.client.dump.LoadNotes;
-import io.curvefs.client.dump.TreeLoad;
-import io.curvefs.client.installation.Cleanup;
+import io.curvefs.client.dump.LoadClaims;
+import io.curvefs.client.dump.TreeLoader;
+import io.curvefs.client.installation.ShutdownCloser;
 import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.terminal.LiveBar;
-import io.curvefs.client.terminal.LiveProgress;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.text.RawText;
-import io.curvefs.metaserver.coordinator.ParkedBucket;
+import io.curvefs.client.terminal.ProgressLine;
+import io.curvefs.client.terminal.TerminalProgressBar;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.metaserver.coordinator.DetachedBucketName;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.aws.BucketFinder;
+import io.curvefs.objectstore.aws.AddressingStyleDetector;
 import io.curvefs.objectstore.aws.S3Limits;
 import io.curvefs.objectstore.aws.S3ObjectStore;
 import io.curvefs.proto.CreateFsRequest;
@@ -46,8 +46,8 @@ import picocli.CommandLine.Parameters;
 
 /**
  * Creates a file system from a dump and the objects that it references. The file system does not
- * own the objects until the last step ({@link ParkedBucket}), so an earlier failure cannot delete
- * any of them.
+ * own the objects until the last step ({@link DetachedBucketName}), so an earlier failure cannot
+ * delete any of them.
  */
 @Command(
     name = "load",
@@ -62,7 +62,7 @@ final class LoadCommand extends FileSystemCommand {
   /** The name under which the load's session appears in the list of mounts. */
   static final String SESSION = "curvefs load";
 
-  private static final int LACKING_NAMED_MAX = 1000;
+  private static final int INCOMPLETE_FILES_LISTED_MAX = 1000;
 
   @Parameters(
       index = "1",
@@ -70,7 +70,7 @@ final class LoadCommand extends FileSystemCommand {
       description = "Dump file, plain or gzip-compressed. '-' is standard input.")
   private Path file;
 
-  @Mixin private LoadBucket bucket;
+  @Mixin private LoadBucketOptions bucket;
 
   @Option(
       names = "--copy",
@@ -105,54 +105,56 @@ final class LoadCommand extends FileSystemCommand {
   private boolean json;
 
   /** A file system in this cluster that has the dump's UUID and does not own its objects. */
-  private record Parked(FileSystem fileSystem, ParkedBucket bucket) {}
+  private record DetachedFileSystem(FileSystem fileSystem, DetachedBucketName bucket) {}
 
   @Override
   public Integer call() throws IOException {
-    try (Cleanup cleanup = new Cleanup();
+    try (ShutdownCloser cleanup = new ShutdownCloser();
         AdminClient client = connect()) {
       DumpFile dump = check(cleanup);
       DumpHeader header = dump.header();
-      DumpHeader.Bucket dumped = header.bucket();
+      DumpHeader.DumpedBucket dumped = header.bucket();
       if (dumped == null) {
         throw new IOException(
             ("'%s' was on volumes, and a dump does not record their blocks: migrate it with"
                     + " 'curvefs backup' and 'curvefs restore'")
                 .formatted(header.name()));
       }
-      Routing cluster = client.route("", CommandTimeouts.SHORT);
+      Routing cluster = client.route("", CommandTimeouts.SHORT_TIMEOUT);
       if (!cluster.getOneHost()) {
-        throw Ownership.tooOld(null);
+        throw ObjectOwnershipClient.tooOld(null);
       }
-      Parked left = left(client, header);
-      Parked same = left != null && isTakenBack(left) ? left : null;
+      DetachedFileSystem left = findLeftover(client, header);
+      DetachedFileSystem same = left != null && isTakenBack(left) ? left : null;
       ObjectStoreConfig asked =
           bucket.config(
               dumped,
               same == null
                   ? ObjectStoreConfig.getDefaultInstance()
                   : same.fileSystem.getObjectStore());
-      String occasion = occasion(header, asked, LoadBucket.isOf(dumped, asked));
-      ObjectStoreConfig store = BucketFinder.found(asked, header.uuid());
+      String occasion = releaseId(header, asked, LoadBucketOptions.isSameBucket(dumped, asked));
+      ObjectStoreConfig store = AddressingStyleDetector.verifiedConfig(asked, header.uuid());
       try (ObjectStore objects = S3ObjectStore.open(S3Location.of(store), S3Limits.DEFAULTS)) {
-        LoadNotes notes = new LoadNotes(objects, header.uuid(), occasion, cluster.getClusterUuid());
+        LoadClaims notes =
+            new LoadClaims(objects, header.uuid(), occasion, cluster.getClusterUuid());
         if (!takeOver) {
-          notes.requireUntaken(left == null ? null : left.bucket.token());
+          notes.requireUnclaimed(left == null ? null : left.bucket.token());
         }
-        List<String> lacking = compare(dump, objects, store);
+        List<String> incompleteFiles = findIncompleteFiles(dump, objects, store);
         if (!dryRun) {
           BucketProbe.check(objects, ObjectKeys.prefix(header.uuid()));
-          Parked whole = same != null ? same : fill(client, dump, store, left, notes);
-          own(client, whole, store, notes);
+          DetachedFileSystem whole =
+              same != null ? same : createAndLoad(client, dump, store, left, notes);
+          takeOwnership(client, whole, store, notes);
         }
-        tell(dump, lacking, same != null);
+        printReport(dump, incompleteFiles, same != null);
       }
       return 0;
     }
   }
 
   /** Validates the dump. Input that cannot be read twice is spooled to a temporary file. */
-  private DumpFile check(Cleanup cleanup) throws IOException {
+  private DumpFile check(ShutdownCloser cleanup) throws IOException {
     boolean isStandardInput = file.toString().equals(DumpCommand.STANDARD_STREAM);
     Path readable = file;
     if (!isStandardInput && Files.isDirectory(file)) {
@@ -167,7 +169,7 @@ final class LoadCommand extends FileSystemCommand {
       }
       readable = kept;
     }
-    try (LiveProgress progress = new LiveProgress()) {
+    try (ProgressLine progress = new ProgressLine()) {
       return DumpFile.check(
           isStandardInput ? "standard input" : file.toString(),
           readable,
@@ -181,11 +183,12 @@ final class LoadCommand extends FileSystemCommand {
    *
    * @throws IOException if another file system conflicts with the load
    */
-  private @Nullable Parked left(AdminClient client, DumpHeader header) throws IOException {
-    Parked left = null;
-    for (FileSystemStatus status : client.fileSystems("", CommandTimeouts.SHORT)) {
+  private @Nullable DetachedFileSystem findLeftover(AdminClient client, DumpHeader header)
+      throws IOException {
+    DetachedFileSystem left = null;
+    for (FileSystemStatus status : client.fileSystems("", CommandTimeouts.SHORT_TIMEOUT)) {
       FileSystem other = status.getFileSystem();
-      ParkedBucket parked = ParkedBucket.of(other);
+      DetachedBucketName parked = DetachedBucketName.of(other);
       boolean hasName = other.getName().equals(name);
       if (!other.getUuid().equals(header.uuid())) {
         if (hasName) {
@@ -200,11 +203,13 @@ final class LoadCommand extends FileSystemCommand {
                 : ("file system '%s' in this cluster owns the dump's objects: use it, or replace it"
                         + " after 'curvefs fs delete %s --keep-objects'")
                     .formatted(other.getName(), other.getName()));
-      } else if (parked.reason() == ParkedBucket.Reason.LOADING || isBeingDeleted(other)) {
-        left = new Parked(other, parked);
+      } else if (parked.reason() == DetachedBucketName.Reason.LOADING || isBeingDeleted(other)) {
+        left = new DetachedFileSystem(other, parked);
       } else if (hasName && parked.token().equals(header.release())) {
         // includes its access keys
-        left = new Parked(client.route(name, CommandTimeouts.SHORT).getFileSystem(), parked);
+        left =
+            new DetachedFileSystem(
+                client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem(), parked);
       } else {
         throw new IOException(
             ("file system '%s' in this cluster has released these objects: load its last dump"
@@ -223,16 +228,17 @@ final class LoadCommand extends FileSystemCommand {
    * Returns whether this is the dumped file system itself, which only needs to regain ownership of
    * its objects.
    */
-  private static boolean isTakenBack(Parked left) {
-    return left.bucket.reason() == ParkedBucket.Reason.RELEASED && !isBeingDeleted(left.fileSystem);
+  private static boolean isTakenBack(DetachedFileSystem left) {
+    return left.bucket.reason() == DetachedBucketName.Reason.RELEASED
+        && !isBeingDeleted(left.fileSystem);
   }
 
   /**
-   * Returns an ID for the event that left the objects without an owner; see {@link LoadNotes}.
+   * Returns an ID for the event that left the objects without an owner; see {@link LoadClaims}.
    *
    * @throws IOException if they may still have an owner
    */
-  private String occasion(DumpHeader header, ObjectStoreConfig store, boolean isSameBucket)
+  private String releaseId(DumpHeader header, ObjectStoreConfig store, boolean isSameBucket)
       throws IOException {
     if (copy && isSameBucket) {
       throw new IOException(
@@ -250,7 +256,7 @@ final class LoadCommand extends FileSystemCommand {
                   + " with --copy, or pass --take-over if it is permanently gone")
               .formatted(header.name()));
     }
-    String place = LoadBucket.place(store.getEndpoint(), store.getBucket());
+    String place = LoadBucketOptions.normalizedLocation(store.getEndpoint(), store.getBucket());
     return UUID.nameUUIDFromBytes(place.getBytes(StandardCharsets.UTF_8)).toString();
   }
 
@@ -258,8 +264,8 @@ final class LoadCommand extends FileSystemCommand {
    * Checks the bucket for the dump's objects, and returns the first paths of files with missing
    * objects.
    */
-  private List<String> compare(DumpFile dump, ObjectStore objects, ObjectStoreConfig store)
-      throws IOException {
+  private List<String> findIncompleteFiles(
+      DumpFile dump, ObjectStore objects, ObjectStoreConfig store) throws IOException {
     String uuid = dump.header().uuid();
     String marker = ObjectKeys.marker(uuid);
     if (objects.list(marker, null, 1).objects().isEmpty()) {
@@ -268,19 +274,19 @@ final class LoadCommand extends FileSystemCommand {
               .formatted(store.getBucket(), dump.header().name(), marker));
     }
     DumpedObjects needed = dump.objects();
-    try (LiveBar bar = LiveBar.ofSteps("find", needed.count())) {
+    try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("find", needed.count())) {
       needed.findIn(objects, uuid, found -> bar.show(found, "objects"));
     }
     if (needed.missing() == 0) {
       return List.of();
     }
-    Set<String> lacking = new LinkedHashSet<>();
+    Set<String> incompleteFiles = new LinkedHashSet<>();
     dump.read(
         entry -> {
-          if (lacking.size() < LACKING_NAMED_MAX
-              && entry instanceof DumpEntry.Extents extents
+          if (incompleteFiles.size() < INCOMPLETE_FILES_LISTED_MAX
+              && entry instanceof DumpEntry.ExtentsEntry extents
               && needed.lacks(extents)) {
-            lacking.add(RawText.of(entry.path().toByteArray()));
+            incompleteFiles.add(FileNameCodec.of(entry.path().toByteArray()));
           }
         },
         lines -> {});
@@ -289,29 +295,33 @@ final class LoadCommand extends FileSystemCommand {
           ("bucket %s is missing %d of %d objects, the first in %s: restore them, take a"
                   + " newer dump, or pass --allow-missing; adding --dry-run lists the affected files")
               .formatted(
-                  store.getBucket(), needed.missing(), needed.count(), lacking.iterator().next()));
+                  store.getBucket(),
+                  needed.missing(),
+                  needed.count(),
+                  incompleteFiles.iterator().next()));
     }
-    return List.copyOf(lacking);
+    return List.copyOf(incompleteFiles);
   }
 
   /** Creates the file system and all of its files. */
-  private Parked fill(
+  private DetachedFileSystem createAndLoad(
       AdminClient client,
       DumpFile dump,
       ObjectStoreConfig store,
-      @Nullable Parked left,
-      LoadNotes notes)
+      @Nullable DetachedFileSystem left,
+      LoadClaims notes)
       throws IOException {
     if (left != null) {
       if (!json) {
         System.out.println(
             "waiting until the remains of '" + left.fileSystem.getName() + "' are deleted");
       }
-      new Ownership(client, left.fileSystem.getName()).discard(left.bucket, left.fileSystem);
+      new ObjectOwnershipClient(client, left.fileSystem.getName())
+          .discard(left.bucket, left.fileSystem);
       notes.remove(left.bucket.token());
     }
-    ParkedBucket parked =
-        new Ownership(client, name)
+    DetachedBucketName parked =
+        new ObjectOwnershipClient(client, name)
             .create(
                 CreateFsRequest.newBuilder()
                     .setUuid(dump.header().uuid())
@@ -319,18 +329,18 @@ final class LoadCommand extends FileSystemCommand {
                     .setCacheCluster(cacheCluster)
                     .setTrashSeconds(dump.header().trashSeconds()));
     // also closed on Ctrl-C, so the next load need not wait for it to expire
-    try (Cleanup session = new Cleanup()) {
+    try (ShutdownCloser session = new ShutdownCloser()) {
       MetaClient meta = session.add(connect(name, SESSION));
       FileSystem made = meta.fileSystem();
-      if (!parked.equals(ParkedBucket.of(made))) {
+      if (!parked.equals(DetachedBucketName.of(made))) {
         throw new IOException("another load ran at the same time");
       }
-      FreshIds.require(client, made, dump.objects());
-      try (LiveBar bar = LiveBar.ofSteps("load", dump.totals().lines())) {
-        TreeLoad.load(dump, meta, lines -> bar.show(lines, "lines"));
+      SliceIdReuseGuard.require(client, made, dump.objects());
+      try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("load", dump.totals().lines())) {
+        TreeLoader.load(dump, meta, lines -> bar.show(lines, "lines"));
       }
       requireInodes(client, dump.totals().inodes());
-      return new Parked(made, parked);
+      return new DetachedFileSystem(made, parked);
     } catch (IOException e) {
       throw new IOException(
           ("%s; '%s' is not loaded and no object was changed: load it again, or run"
@@ -344,7 +354,7 @@ final class LoadCommand extends FileSystemCommand {
     ReadRequest.Builder usage = ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
     long found =
         client
-            .readAll(client.route(name, CommandTimeouts.SHORT), usage, CommandTimeouts.LONG)
+            .readAll(client.route(name, CommandTimeouts.SHORT_TIMEOUT), usage, CommandTimeouts.LONG)
             .values()
             .stream()
             .mapToLong(ReadReply::getUsedInodes)
@@ -354,24 +364,25 @@ final class LoadCommand extends FileSystemCommand {
     }
   }
 
-  private void own(AdminClient client, Parked whole, ObjectStoreConfig store, LoadNotes notes)
+  private void takeOwnership(
+      AdminClient client, DetachedFileSystem whole, ObjectStoreConfig store, LoadClaims notes)
       throws IOException {
     if (takeOver) {
-      notes.write(whole.bucket.token());
+      notes.forceClaim(whole.bucket.token());
     } else {
-      notes.take(whole.bucket.token());
+      notes.claim(whole.bucket.token());
     }
-    new Ownership(client, name).own(whole.bucket, whole.fileSystem, store);
+    new ObjectOwnershipClient(client, name).takeOwnership(whole.bucket, whole.fileSystem, store);
   }
 
-  private void tell(DumpFile dump, List<String> lacking, boolean isTakenBack) {
+  private void printReport(DumpFile dump, List<String> incompleteFiles, boolean isTakenBack) {
     DumpedObjects objects = dump.objects();
     if (json) {
-      Json.print(
+      JsonOutput.print(
           DumpCommand.describe(file, name, dump.header(), dump.totals())
               .with("objects", objects.count())
               .with("missing_objects", objects.missing())
-              .with("incomplete_files", lacking)
+              .with("incomplete_files", incompleteFiles)
               .with("taken_back", isTakenBack)
               .with("dry_run", dryRun));
       return;
@@ -380,11 +391,12 @@ final class LoadCommand extends FileSystemCommand {
     System.out.printf(
         "%s '%s': %s, in %d objects%n",
         dryRun ? "would load" : done, name, DumpCommand.text(dump.totals()), objects.count());
-    if (!lacking.isEmpty()) {
+    if (!incompleteFiles.isEmpty()) {
       System.out.printf(
           "%d objects are missing; these files cannot be read completely%s:%n",
-          objects.missing(), lacking.size() < LACKING_NAMED_MAX ? "" : ", and perhaps more");
-      lacking.forEach(path -> System.out.println("  " + Printable.of(path)));
+          objects.missing(),
+          incompleteFiles.size() < INCOMPLETE_FILES_LISTED_MAX ? "" : ", and perhaps more");
+      incompleteFiles.forEach(path -> System.out.println("  " + TerminalEscaper.escape(path)));
     }
   }
 }

@@ -14,9 +14,9 @@ import picocli.CommandLine.Model.OptionSpec;
  * The man page of one command, in man(7) macros. Picocli's generator is not used because it writes
  * AsciiDoc, which needs Ruby to convert.
  *
- * @param typed the command as the user types it
+ * @param invocation the command as the user types it
  */
-record ManPage(CommandLine command, String typed, int section) {
+record ManPage(CommandLine command, String invocation, int section) {
   /** Returns the page name, such as {@code curvefs-fs-create}. */
   static String name(CommandLine command) {
     return command.getCommandSpec().qualifiedName("-");
@@ -34,15 +34,15 @@ record ManPage(CommandLine command, String typed, int section) {
     CommandSpec spec = command.getCommandSpec();
     spec.usageMessage().width(1000); // man wraps the lines itself
     Help help = new Help(spec, Help.defaultColorScheme(Help.Ansi.OFF));
-    String name = typed.replace(' ', '-');
+    String name = invocation.replace(' ', '-');
     List<String> lines = new ArrayList<>();
     lines.add(
         ".TH %s %d %s \"curvefs %s\" CurveFS"
             .formatted(name.toUpperCase(Locale.ROOT), section, date, version));
     lines.addAll(List.of(".nh", ".ad l")); // no hyphenation: users copy options and paths
     lines.addAll(List.of(".SH NAME", escaped(name) + " \\- " + escaped(summary(command))));
-    String arguments = flowed(help.synopsis(0)).substring(spec.qualifiedName().length());
-    lines.addAll(List.of(".SH SYNOPSIS", bold(typed) + escaped(arguments)));
+    String arguments = singleLine(help.synopsis(0)).substring(spec.qualifiedName().length());
+    lines.addAll(List.of(".SH SYNOPSIS", bold(invocation) + escaped(arguments)));
     lines.addAll(List.of(".SH DESCRIPTION", escaped(description(command))));
     addArguments(lines, help);
     addSubcommands(lines);
@@ -66,7 +66,7 @@ record ManPage(CommandLine command, String typed, int section) {
             help.parameterLabelRenderer()
                 .renderParameterLabel(argument, Help.Ansi.OFF, List.of())
                 .toString();
-        String text = flowed(String.join(" ", argument.description()));
+        String text = singleLine(String.join(" ", argument.description()));
         lines.addAll(List.of(".TP", names + escaped(label), escaped(text)));
       }
     }
@@ -92,7 +92,7 @@ record ManPage(CommandLine command, String typed, int section) {
   }
 
   private static String description(CommandLine command) {
-    return flowed(String.join(" ", command.getCommandSpec().usageMessage().description()));
+    return singleLine(String.join(" ", command.getCommandSpec().usageMessage().description()));
   }
 
   /** Returns the first sentence of the description. */
@@ -101,7 +101,7 @@ record ManPage(CommandLine command, String typed, int section) {
   }
 
   /** Joins the text into one line, and undoes picocli's format escapes. */
-  private static String flowed(String text) {
+  private static String singleLine(String text) {
     return text.replace("%n", " ").replace("%%", "%").replaceAll("\\s+", " ").strip();
   }
 

@@ -28,10 +28,10 @@ import org.jspecify.annotations.Nullable;
  * stats commands of the text protocol (memcached's {@code doc/protocol.txt}).
  */
 final class MemcachedProbe {
-  private static final Duration CONNECT_MAX = Duration.ofSeconds(2);
+  private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(2);
 
   /** Total timeout for all responses of one server. */
-  private static final Duration ANSWERS_MAX = Duration.ofSeconds(2);
+  private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(2);
 
   private static final int LINE_BYTES_MAX = 1024;
   private static final int LINES_MAX = 1000;
@@ -50,7 +50,7 @@ final class MemcachedProbe {
    * @param itemBytesMax of one item: its {@code -I}
    * @param problem why it did not answer, then nothing else is known; null: it did
    */
-  record State(
+  record ProbeResult(
       HostPort server,
       String version,
       long bytesUsed,
@@ -58,7 +58,7 @@ final class MemcachedProbe {
       ServerCapacity capacity,
       long itemBytesMax,
       @Nullable String problem) {
-    boolean answers() {
+    boolean isResponsive() {
       return problem == null;
     }
 
@@ -66,23 +66,23 @@ final class MemcachedProbe {
      * Returns whether the server's item size limit is too small for the block parts that mounts
      * store.
      */
-    boolean isNarrow() {
-      return answers() && itemBytesMax < MemcachedTier.ITEM_BYTES_MIN;
+    boolean isItemLimitTooSmall() {
+      return isResponsive() && itemBytesMax < MemcachedTier.ITEM_BYTES_MIN;
     }
   }
 
   /** Probes the servers in parallel, and returns the results in the same order. */
-  static List<State> askAll(List<HostPort> servers) throws IOException {
+  static List<ProbeResult> probeAll(List<HostPort> servers) throws IOException {
     if (servers.isEmpty()) {
       return List.of();
     }
     ExecutorService threads =
         Executors.newFixedThreadPool(Math.min(SERVERS_AT_ONCE, servers.size()));
     try {
-      List<Callable<State>> asked =
-          servers.stream().<Callable<State>>map(server -> () -> ask(server)).toList();
-      List<State> states = new ArrayList<>();
-      for (Future<State> answer : threads.invokeAll(asked)) {
+      List<Callable<ProbeResult>> asked =
+          servers.stream().<Callable<ProbeResult>>map(server -> () -> query(server)).toList();
+      List<ProbeResult> states = new ArrayList<>();
+      for (Future<ProbeResult> answer : threads.invokeAll(asked)) {
         states.add(answer.get());
       }
       return states;
@@ -96,22 +96,22 @@ final class MemcachedProbe {
     }
   }
 
-  private static State ask(HostPort server) {
+  private static ProbeResult query(HostPort server) {
     InetSocketAddress address = server.resolve();
     if (address.isUnresolved()) {
-      return silent(server, "unknown host name");
+      return failed(server, "unknown host name");
     }
     try (Socket socket = new Socket()) {
-      socket.connect(address, (int) CONNECT_MAX.toMillis());
-      socket.setSoTimeout((int) ANSWERS_MAX.toMillis());
-      Conversation with = new Conversation(socket);
-      String version = with.ask("version");
+      socket.connect(address, (int) CONNECT_TIMEOUT.toMillis());
+      socket.setSoTimeout((int) RESPONSE_TIMEOUT.toMillis());
+      ProbeConnection with = new ProbeConnection(socket);
+      String version = with.query("version");
       if (!version.startsWith("VERSION ")) {
-        return silent(server, "not a memcached server: it responded with '" + version + "'");
+        return failed(server, "not a memcached server: it responded with '" + version + "'");
       }
       Map<String, String> stats = with.stats("stats");
       Map<String, String> settings = with.stats("stats settings");
-      return new State(
+      return new ProbeResult(
           server,
           version.substring("VERSION ".length()),
           number(stats, "bytes"),
@@ -120,17 +120,17 @@ final class MemcachedProbe {
           number(settings, "item_size_max"),
           null);
     } catch (SocketTimeoutException e) {
-      return silent(server, "no response within " + ANSWERS_MAX.toSeconds() + " s");
+      return failed(server, "no response within " + RESPONSE_TIMEOUT.toSeconds() + " s");
     } catch (EOFException e) {
-      return silent(
+      return failed(
           server, "not a memcached server: it closed the connection on the version command");
     } catch (IOException | NumberFormatException e) {
-      return silent(server, String.valueOf(e.getMessage()));
+      return failed(server, String.valueOf(e.getMessage()));
     }
   }
 
-  private static State silent(HostPort server, String problem) {
-    return new State(server, "", 0, 0, ServerCapacity.NONE, 0, problem);
+  private static ProbeResult failed(HostPort server, String problem) {
+    return new ProbeResult(server, "", 0, 0, ServerCapacity.NONE, 0, problem);
   }
 
   private static long number(Map<String, String> stats, String name) throws IOException {
@@ -142,24 +142,24 @@ final class MemcachedProbe {
   }
 
   /** A request/response connection that limits the length of each line and the total time. */
-  private static final class Conversation {
+  private static final class ProbeConnection {
     private final Socket socket;
     private final InputStream in;
-    private final long end = System.nanoTime() + ANSWERS_MAX.toNanos();
+    private final long deadline = System.nanoTime() + RESPONSE_TIMEOUT.toNanos();
 
-    Conversation(Socket socket) throws IOException {
+    ProbeConnection(Socket socket) throws IOException {
       this.socket = socket;
       this.in = new BufferedInputStream(socket.getInputStream());
     }
 
-    String ask(String command) throws IOException {
+    String query(String command) throws IOException {
       socket.getOutputStream().write((command + "\r\n").getBytes(StandardCharsets.US_ASCII));
       return line();
     }
 
     Map<String, String> stats(String command) throws IOException {
       Map<String, String> values = new HashMap<>();
-      String line = ask(command);
+      String line = query(command);
       while (line.startsWith("STAT ") && values.size() < LINES_MAX) {
         String[] words = line.split(" ", 3);
         if (words.length == 3) {
@@ -182,7 +182,7 @@ final class MemcachedProbe {
         if (line.length() == LINE_BYTES_MAX) {
           throw new IOException("not a memcached server: its response line is too long");
         }
-        if (System.nanoTime() - end > 0) {
+        if (System.nanoTime() - deadline > 0) {
           throw new SocketTimeoutException();
         }
         if (next >= ' ' && next < 0x7f) {

@@ -3,7 +3,7 @@ package io.curvefs.client.cli;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.AccessConfig;
-import io.curvefs.metaserver.server.EstablishedData;
+import io.curvefs.metaserver.server.DataDirectoryCheck;
 import io.curvefs.metaserver.server.MetaServer;
 import io.curvefs.metaserver.server.MetaServerConfig;
 import io.curvefs.metrics.MetricsEndpoint;
@@ -165,7 +165,7 @@ final class MetaServerCommand implements Callable<Integer> {
     HostPort address = HostPort.parse(listen);
     ServerId server = new ServerId(id);
     if (established) {
-      EstablishedData.require(dataDirectory);
+      DataDirectoryCheck.require(dataDirectory);
     }
     PrometheusMeterRegistry registry = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     MetricsEndpoint endpoint =
@@ -206,7 +206,7 @@ final class MetaServerCommand implements Callable<Integer> {
         .addShutdownHook(
             new Thread(
                 () -> {
-                  running.handOver();
+                  running.transferLeadership();
                   if (endpoint != null) {
                     endpoint.close();
                   }

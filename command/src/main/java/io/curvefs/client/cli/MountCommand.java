@@ -94,7 +94,7 @@ final class MountCommand implements Callable<Integer> {
             directory,
             parsed,
             new PrometheusMeterRegistry(PrometheusConfig.DEFAULT),
-            new Teller(!foreground));
+            new LauncherNotifier(!foreground));
     Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(mount), "stop"));
     if (!foreground) {
       mount.leaveWorkingDirectory();
@@ -113,9 +113,9 @@ final class MountCommand implements Callable<Integer> {
    *
    * @param isAwaited whether a launcher is waiting for the line "mounted"
    */
-  private record Teller(boolean isAwaited) implements MountProcess.Watcher {
+  private record LauncherNotifier(boolean isAwaited) implements MountProcess.StartupListener {
     @Override
-    public void goesOn() {
+    public void onProgress() {
       if (isAwaited) {
         System.out.println("mounting");
       }

@@ -1,12 +1,12 @@
 package io.curvefs.client.cli;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.inspect.InodeReads;
+import io.curvefs.client.inspect.UncachedMetadataReader;
 import io.curvefs.client.mount.MountSpec;
 import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.text.RawText;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import io.curvefs.rpc.HostPort;
@@ -39,14 +39,14 @@ abstract class PathCommand extends AdminCommand {
   @Spec private CommandSpec spec;
 
   /** Null if the argument is a file system name. */
-  private @Nullable Mounted mounted;
+  private @Nullable MountedPath mounted;
 
   /**
    * A path in a mount on this host.
    *
    * @param path has no symbolic links before its last component
    */
-  record Mounted(MountTable.Entry mount, Path path) {
+  record MountedPath(MountTable.MountEntry mount, Path path) {
     InodeId inode(Path at) throws IOException {
       return new InodeId((Long) Files.getAttribute(at, "unix:ino", LinkOption.NOFOLLOW_LINKS));
     }
@@ -60,21 +60,21 @@ abstract class PathCommand extends AdminCommand {
    * @return null if the argument is a name
    */
   @CanIgnoreReturnValue
-  @Nullable Mounted lookForMount(boolean followsLink) throws IOException {
-    Path typed = RawText.path(first);
+  @Nullable MountedPath detectMount(boolean followsLink) throws IOException {
+    Path typed = FileNameCodec.path(first);
     boolean isPath = first.contains("/") || first.equals(".") || first.equals("..");
     if (first.isEmpty() || !(isPath || Files.exists(typed, LinkOption.NOFOLLOW_LINKS))) {
       return null;
     }
-    Path real = followsLink ? typed.toRealPath() : ownPath(typed);
-    Optional<MountTable.Entry> mount = MountTable.containing(real);
+    Path real = followsLink ? typed.toRealPath() : resolveWithoutFollowing(typed);
+    Optional<MountTable.MountEntry> mount = MountTable.containing(real);
     if (mount.isEmpty() && isPath) {
       throw new IOException(
           ("%s is not in a CurveFS mount: for a path within a file system, use 'curvefs %s"
                   + " NAME PATH'")
               .formatted(first, spec.name()));
     }
-    mounted = mount.map(entry -> new Mounted(entry, real)).orElse(null);
+    mounted = mount.map(entry -> new MountedPath(entry, real)).orElse(null);
     return mounted;
   }
 
@@ -82,7 +82,7 @@ abstract class PathCommand extends AdminCommand {
    * Resolves the path. A final symbolic link is not followed inside a mount, but is followed
    * elsewhere, since it may point into one.
    */
-  private static Path ownPath(Path typed) throws IOException {
+  private static Path resolveWithoutFollowing(Path typed) throws IOException {
     Path parent = typed.toAbsolutePath().getParent();
     return parent != null
             && Files.isSymbolicLink(typed)
@@ -100,7 +100,7 @@ abstract class PathCommand extends AdminCommand {
   }
 
   @Override
-  String subject() {
+  String targetFileSystem() {
     return fileSystem();
   }
 
@@ -114,7 +114,7 @@ abstract class PathCommand extends AdminCommand {
    *
    * @param path a path within the named file system; null for its root
    */
-  Inode find(InodeReads reads, @Nullable String path) throws IOException {
+  Inode find(UncachedMetadataReader reads, @Nullable String path) throws IOException {
     // an unset shell variable must not select the whole file system
     if (path != null && path.isEmpty()) {
       throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
@@ -123,8 +123,8 @@ abstract class PathCommand extends AdminCommand {
       return mounted != null
           ? reads.inode(mounted.inode(mounted.path))
           : reads.find(QuotaAdminCommand.bytes(path == null ? "/" : path));
-    } catch (RefusedException e) {
-      if (!List.of(Refusal.ENOENT, Refusal.ENOTDIR, Refusal.ESTALE).contains(e.refusal())) {
+    } catch (StatusException e) {
+      if (!List.of(ErrorCode.ENOENT, ErrorCode.ENOTDIR, ErrorCode.ESTALE).contains(e.errorCode())) {
         throw e;
       }
       throw new IOException(
@@ -138,7 +138,7 @@ abstract class PathCommand extends AdminCommand {
   }
 
   /** Formats the path given to {@link #find} for output. */
-  String shown(@Nullable String path) {
-    return mounted != null ? first : QuotaAdminCommand.shown(path == null ? "/" : path);
+  String displayPath(@Nullable String path) {
+    return mounted != null ? first : QuotaAdminCommand.displayPath(path == null ? "/" : path);
   }
 }

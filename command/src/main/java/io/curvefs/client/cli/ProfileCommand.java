@@ -5,7 +5,7 @@ import io.curvefs.client.profile.AccessLogTail;
 import io.curvefs.client.profile.AccessProfile;
 import io.curvefs.client.profile.ProfileSeries;
 import io.curvefs.client.terminal.TextTable;
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
@@ -50,7 +50,7 @@ final class ProfileCommand implements Callable<Integer> {
       names = "--by",
       paramLabel = "op|uid|pid|inode",
       description = "Field to group requests by. Default: op")
-  private AccessProfile.By by = AccessProfile.By.OP;
+  private AccessProfile.GroupingField by = AccessProfile.GroupingField.OP;
 
   @Option(
       names = "--interval",
@@ -80,30 +80,30 @@ final class ProfileCommand implements Callable<Integer> {
       throw new IllegalArgumentException("--interval, --count and --top must be at least 1");
     }
     if (source.equals(INPUT)) {
-      whole(System.in);
-    } else if (Files.isDirectory(RawText.path(source))) {
-      follow(MountHandle.containing(RawText.path(source)));
+      profileLog(System.in);
+    } else if (Files.isDirectory(FileNameCodec.path(source))) {
+      follow(MountHandle.containing(FileNameCodec.path(source)));
     } else {
-      try (InputStream file = Files.newInputStream(RawText.path(source))) {
-        whole(file);
+      try (InputStream file = Files.newInputStream(FileNameCodec.path(source))) {
+        profileLog(file);
       } catch (FileSystemException e) {
         throw new IOException("cannot read the access log " + source + ": " + e, e);
       }
     }
     if (json) {
-      Json.print(Map.of("by", by.name().toLowerCase(Locale.ROOT), "intervals", intervals));
+      JsonOutput.print(Map.of("by", by.name().toLowerCase(Locale.ROOT), "intervals", intervals));
     }
     return 0;
   }
 
-  private void whole(InputStream log) throws IOException {
+  private void profileLog(InputStream log) throws IOException {
     ProfileSeries series =
         new ProfileSeries(by, interval == null ? null : Duration.ofSeconds(interval));
     BufferedReader lines = new BufferedReader(new InputStreamReader(log, StandardCharsets.UTF_8));
     for (String line = lines.readLine(); line != null; line = lines.readLine()) {
       series.add(line).ifPresent(part -> show(part.begin(), part.profile()));
     }
-    show(series.rest().begin(), series.rest().profile());
+    show(series.current().begin(), series.current().profile());
   }
 
   private void follow(MountHandle mount) throws IOException {
@@ -112,7 +112,7 @@ final class ProfileCommand implements Callable<Integer> {
     int seconds = interval == null ? LIVE_SECONDS : interval;
     int tables = count == null ? (json ? 1 : Integer.MAX_VALUE) : count;
     try (AccessLogTail tail = AccessLogTail.open(log)) {
-      Interruptible.run(() -> follow(mount, tail, seconds, tables));
+      InterruptibleRunner.run(() -> follow(mount, tail, seconds, tables));
     } catch (FileSystemException e) {
       throw new IOException(
           "cannot read the access log " + log + " of " + mount.root() + ": " + e, e);
@@ -126,7 +126,7 @@ final class ProfileCommand implements Callable<Integer> {
     for (int table = 0; table < tables && !System.out.checkError(); table++) {
       Instant begin = Instant.now();
       next += TimeUnit.SECONDS.toNanos(seconds);
-      Interruptible.pause(next);
+      InterruptibleRunner.sleepUntil(next);
       mount.requirePresent();
       AccessProfile profile = new AccessProfile(by);
       tail.read(profile::add);
@@ -135,7 +135,7 @@ final class ProfileCommand implements Callable<Integer> {
   }
 
   private void show(@Nullable Instant begin, AccessProfile profile) {
-    List<AccessProfile.Line> lines = profile.lines(top);
+    List<AccessProfile.ProfileRow> lines = profile.lines(top);
     if (json) {
       JsonObject shown = new JsonObject();
       shown.put("begin", begin == null ? "" : begin.toString());
@@ -146,7 +146,7 @@ final class ProfileCommand implements Callable<Integer> {
       return;
     }
     TextTable table = new TextTable(by.name(), "COUNT", "AVG µs", "P99 µs", "TOTAL s", "SHARE %");
-    for (AccessProfile.Line line : lines) {
+    for (AccessProfile.ProfileRow line : lines) {
       table.row(
           line.key(),
           line.count(),

@@ -1,6 +1,6 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.CurvefsHome;
 import io.curvefs.client.quickstart.Quickstart;
 import io.curvefs.client.quickstart.QuickstartPaths;
 import io.curvefs.proto.CoordinateReply;
@@ -42,17 +42,17 @@ final class QuickstartCommand implements Callable<Integer> {
   public Integer call() throws IOException {
     new Quickstart(
             QuickstartPaths.of(data, mount),
-            Home.ofThisProcess(),
-            QuickstartCommand::ask,
+            CurvefsHome.ofThisProcess(),
+            QuickstartCommand::send,
             System.out)
         .run();
     return 0;
   }
 
-  private static CoordinateReply ask(
-      HostPort server, CoordinateRequest.Builder request, Duration bound) throws IOException {
+  private static CoordinateReply send(
+      HostPort server, CoordinateRequest.Builder request, Duration timeout) throws IOException {
     try (AdminClient client = new AdminClient(List.of(server))) {
-      return client.ask(request, bound);
+      return client.callCoordinator(request, timeout);
     }
   }
 }

@@ -6,13 +6,13 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.QuotaClient;
-import io.curvefs.client.paths.DirectoryPaths;
-import io.curvefs.client.quota.Counting;
-import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.paths.DirectoryPathResolver;
+import io.curvefs.client.quota.QuotaCountWaiter;
+import io.curvefs.client.terminal.ProgressLine;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.RawText;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;
@@ -30,7 +30,7 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
 
   MetaClient open(String subcommand) throws IOException {
     MetaClient meta = connect(name, "curvefs quota " + subcommand);
-    if (!meta.actsAsOneHost()) {
+    if (!meta.supportsExtendedFeatures()) {
       meta.close();
       throw new IOException("quotas are unavailable because " + UPGRADE);
     }
@@ -42,18 +42,18 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
   }
 
   static ByteString bytes(String path) {
-    return ByteString.copyFrom(RawText.bytes(path));
+    return ByteString.copyFrom(FileNameCodec.bytes(path));
   }
 
   /** Formats a path with exactly one slash before each component. */
-  static String shown(ByteString path) {
-    return RawText.names(path).stream()
-        .map(each -> RawText.of(each.toByteArray()))
+  static String displayPath(ByteString path) {
+    return FileNameCodec.names(path).stream()
+        .map(each -> FileNameCodec.of(each.toByteArray()))
         .collect(Collectors.joining("/", "/", ""));
   }
 
-  static String shown(String path) {
-    return shown(bytes(path));
+  static String displayPath(String path) {
+    return displayPath(bytes(path));
   }
 
   @CanIgnoreReturnValue
@@ -62,9 +62,9 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
       throw new IllegalArgumentException("PATH is empty: use / for the whole file system");
     }
     try {
-      return new DirectoryPaths(namespace(meta)).find(bytes(path));
-    } catch (RefusedException e) {
-      if (!List.of(Refusal.ENOENT, Refusal.ENOTDIR, Refusal.EINVAL).contains(e.refusal())) {
+      return new DirectoryPathResolver(namespace(meta)).find(bytes(path));
+    } catch (StatusException e) {
+      if (!List.of(ErrorCode.ENOENT, ErrorCode.ENOTDIR, ErrorCode.EINVAL).contains(e.errorCode())) {
         throw e;
       }
       throw new IOException(
@@ -76,7 +76,7 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
   }
 
   @CanIgnoreReturnValue
-  QuotaUse present(@Nullable QuotaUse use, String path) throws IOException {
+  QuotaUse requireQuota(@Nullable QuotaUse use, String path) throws IOException {
     if (use == null) {
       throw new IOException(
           "%s has no quota of its own: 'curvefs quota list %s' shows which directories have one"
@@ -85,18 +85,18 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
     return use;
   }
 
-  static QuotaClient.Counted look(MetaClient meta) throws RefusedException {
-    return meta.quotas().count(List.of(), AdminClient.BOUND);
+  static QuotaClient.QuotaUsageReport fetchUsage(MetaClient meta) throws StatusException {
+    return meta.quotas().count(List.of(), AdminClient.DEFAULT_TIMEOUT);
   }
 
   /**
    * Waits until counting has finished and returns the usage of all quotas. Shows the usage of
    * {@code watched} as progress.
    */
-  static Map<InodeId, QuotaUse> settled(MetaClient meta, InodeId watched) throws IOException {
-    try (LiveProgress progress = new LiveProgress()) {
-      return Counting.await(
-          () -> look(meta),
+  static Map<InodeId, QuotaUse> awaitUsage(MetaClient meta, InodeId watched) throws IOException {
+    try (ProgressLine progress = new ProgressLine()) {
+      return QuotaCountWaiter.await(
+          () -> fetchUsage(meta),
           uses -> {
             QuotaUse use = uses.get(watched);
             progress.show(
@@ -104,7 +104,8 @@ abstract class QuotaAdminCommand extends FileSystemCommand {
                     ? "the metaservers are counting"
                     : "counted %d inodes, %s"
                         .formatted(use.getInodes(), ByteSize.text((double) use.getBytes())));
-            Interruptible.pause(System.nanoTime() + Counting.BETWEEN_LOOKS.toNanos());
+            InterruptibleRunner.sleepUntil(
+                System.nanoTime() + QuotaCountWaiter.POLL_INTERVAL.toNanos());
           });
     }
   }

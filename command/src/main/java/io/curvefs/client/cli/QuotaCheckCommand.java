@@ -2,13 +2,13 @@ package io.curvefs.client.cli;
 
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.quota.QuotaCheck;
-import io.curvefs.client.quota.QuotaCheck.Compared;
-import io.curvefs.client.quota.QuotaCheck.Findings;
-import io.curvefs.client.quota.QuotaCheck.Miscounted;
-import io.curvefs.client.terminal.LiveProgress;
-import io.curvefs.client.text.Printable;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.quota.QuotaCheck.MischargedDirectory;
+import io.curvefs.client.quota.QuotaCheck.QuotaCheckResult;
+import io.curvefs.client.quota.QuotaCheck.QuotaComparison;
+import io.curvefs.client.terminal.ProgressLine;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.List;
@@ -44,20 +44,20 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
 
   @Override
   public Integer call() throws IOException {
-    Findings findings;
-    List<Miscounted> recounted = List.of();
+    QuotaCheckResult findings;
+    List<MischargedDirectory> recounted = List.of();
     try (MetaClient meta = open("check");
-        LiveProgress progress = new LiveProgress()) {
+        ProgressLine progress = new ProgressLine()) {
       InodeId top = directory(meta, path);
       QuotaCheck check =
           new QuotaCheck(
               meta,
-              () -> settled(meta, top),
+              () -> awaitUsage(meta, top),
               names -> progress.show("checked " + names + " entries"));
       findings = check.check(top, bytes(path));
       if (repair && !findings.directories().isEmpty()) {
         recounted = findings.directories();
-        for (Miscounted one : recounted) {
+        for (MischargedDirectory one : recounted) {
           recount(meta, one.directory());
         }
         findings = check.check(top, bytes(path));
@@ -65,32 +65,34 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
     }
 
     if (json) {
-      Json.print(
+      JsonOutput.print(
           new JsonObject()
               .with("ok", !findings.hasDifference())
               .with("names", findings.names())
-              .with("quotas", findings.quotas().stream().map(QuotaCheckCommand::described).toList())
-              .with("miscounted", described(findings.directories()))
-              .with("recounted", described(recounted)));
+              .with("quotas", findings.quotas().stream().map(QuotaCheckCommand::toJson).toList())
+              .with("miscounted", toJson(findings.directories()))
+              .with("recounted", toJson(recounted)));
     } else {
-      recounted.forEach(one -> System.out.println(Printable.of(shown(one.path())) + ": recounted"));
+      recounted.forEach(
+          one ->
+              System.out.println(TerminalEscaper.escape(displayPath(one.path())) + ": recounted"));
       print(findings);
     }
     return findings.hasDifference() ? 1 : 0;
   }
 
-  private static void recount(MetaClient meta, InodeId directory) throws RefusedException {
+  private static void recount(MetaClient meta, InodeId directory) throws StatusException {
     try {
       meta.quotas().recount(directory);
-    } catch (RefusedException e) {
-      if (e.refusal() != Refusal.ENOENT) { // ENOENT: the directory was removed concurrently
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) { // ENOENT: the directory was removed concurrently
         throw e;
       }
     }
   }
 
-  private void print(Findings findings) {
-    for (Compared one : findings.quotas()) {
+  private void print(QuotaCheckResult findings) {
+    for (QuotaComparison one : findings.quotas()) {
       String found = "%d bytes in %d inodes".formatted(one.bytes(), one.inodes());
       String said =
           switch (one.outcome()) {
@@ -100,23 +102,23 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
                 "%s, but %d bytes in %d inodes are counted"
                     .formatted(found, one.counted().getBytes(), one.counted().getInodes());
           };
-      System.out.println(Printable.of(shown(one.path())) + ": " + said);
+      System.out.println(TerminalEscaper.escape(displayPath(one.path())) + ": " + said);
     }
-    for (Miscounted one : findings.directories()) {
+    for (MischargedDirectory one : findings.directories()) {
       System.out.printf(
           "%s: %d of its entries are charged to the wrong quotas%n",
-          Printable.of(shown(one.path())), one.inodes());
+          TerminalEscaper.escape(displayPath(one.path())), one.inodes());
     }
     System.out.printf(
         "checked %d entries and %d quotas: %s%n",
         findings.names(), findings.quotas().size(), verdict(findings));
   }
 
-  private String verdict(Findings findings) {
+  private String verdict(QuotaCheckResult findings) {
     if (!findings.hasDifference()) {
       return "no difference";
     }
-    if (findings.directories().isEmpty() && !shown(path).equals("/")) {
+    if (findings.directories().isEmpty() && !displayPath(path).equals("/")) {
       return ("files elsewhere may be charged to this quota: 'curvefs quota check %s /"
               + " --repair' finds them")
           .formatted(name);
@@ -126,9 +128,9 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
         : "--repair recounts them";
   }
 
-  private static JsonObject described(Compared one) {
+  private static JsonObject toJson(QuotaComparison one) {
     return new JsonObject()
-        .with("path", shown(one.path()))
+        .with("path", displayPath(one.path()))
         .with("outcome", one.outcome().name().toLowerCase(Locale.ROOT))
         .with("bytes_found", one.bytes())
         .with("bytes_counted", one.counted().getBytes())
@@ -136,9 +138,13 @@ final class QuotaCheckCommand extends QuotaAdminCommand {
         .with("inodes_counted", one.counted().getInodes());
   }
 
-  private static List<JsonObject> described(List<Miscounted> directories) {
+  private static List<JsonObject> toJson(List<MischargedDirectory> directories) {
     return directories.stream()
-        .map(one -> new JsonObject().with("path", shown(one.path())).with("entries", one.inodes()))
+        .map(
+            one ->
+                new JsonObject()
+                    .with("path", displayPath(one.path()))
+                    .with("entries", one.inodes()))
         .toList();
   }
 }

@@ -3,10 +3,10 @@ package io.curvefs.client.cli;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.QuotaClient;
-import io.curvefs.client.paths.DirectoryPaths;
+import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
@@ -30,10 +30,10 @@ import picocli.CommandLine.Parameters;
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
-      QuotaCommand.Set.class,
-      QuotaCommand.Get.class,
-      QuotaCommand.ListAll.class,
-      QuotaCommand.Remove.class,
+      QuotaCommand.SetQuotaCommand.class,
+      QuotaCommand.GetQuotaCommand.class,
+      QuotaCommand.ListQuotasCommand.class,
+      QuotaCommand.RemoveQuotaCommand.class,
       QuotaCheckCommand.class
     })
 final class QuotaCommand {
@@ -64,7 +64,7 @@ final class QuotaCommand {
     }
   }
 
-  private static JsonObject described(String path, QuotaUse use, boolean isCounting) {
+  private static JsonObject toJson(String path, QuotaUse use, boolean isCounting) {
     return new JsonObject()
         .with("path", path)
         .with("inode", use.getDirectory())
@@ -88,7 +88,7 @@ final class QuotaCommand {
         "  curvefs quota set train /users/ann --bytes 10G --inodes 100000 --meta HOST1:6700",
         "  curvefs quota set train / --bytes 50T --meta HOST1:6700    the whole file system"
       })
-  static final class Set extends QuotaAdminCommand {
+  static final class SetQuotaCommand extends QuotaAdminCommand {
     @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
     private String path;
 
@@ -126,11 +126,11 @@ final class QuotaCommand {
         }
         meta.quotas().set(directory, quota.build());
 
-        QuotaUse use = present(settled(meta, directory).get(directory), path);
-        print(Map.of(shown(path), use), false);
+        QuotaUse use = requireQuota(awaitUsage(meta, directory).get(directory), path);
+        print(Map.of(displayPath(path), use), false);
         if (isOver(use)) {
           System.out.println(
-              Printable.of(shown(path))
+              TerminalEscaper.escape(displayPath(path))
                   + " is already over its quota: existing files are kept, but it cannot grow");
         }
       }
@@ -139,7 +139,7 @@ final class QuotaCommand {
   }
 
   @Command(name = "get", description = "Show a directory's quota and usage.")
-  static final class Get extends QuotaAdminCommand {
+  static final class GetQuotaCommand extends QuotaAdminCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -155,12 +155,12 @@ final class QuotaCommand {
     public Integer call() throws IOException {
       try (MetaClient meta = open("get")) {
         InodeId directory = directory(meta, path);
-        QuotaClient.Counted counted = look(meta);
-        QuotaUse use = present(counted.uses().get(directory), path);
+        QuotaClient.QuotaUsageReport counted = fetchUsage(meta);
+        QuotaUse use = requireQuota(counted.uses().get(directory), path);
         if (json) {
-          Json.print(described(shown(path), use, counted.isRecounting()));
+          JsonOutput.print(toJson(displayPath(path), use, counted.isRecounting()));
         } else {
-          print(Map.of(shown(path), use), counted.isRecounting());
+          print(Map.of(displayPath(path), use), counted.isRecounting());
         }
       }
       return 0;
@@ -168,7 +168,7 @@ final class QuotaCommand {
   }
 
   @Command(name = "list", description = "List all quotas at or below a path.")
-  static final class ListAll extends QuotaAdminCommand {
+  static final class ListQuotasCommand extends QuotaAdminCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -184,24 +184,25 @@ final class QuotaCommand {
     public Integer call() throws IOException {
       try (MetaClient meta = open("list")) {
         directory(meta, path);
-        String top = shown(path);
-        QuotaClient.Counted counted = look(meta);
-        DirectoryPaths paths = new DirectoryPaths(namespace(meta));
+        String top = displayPath(path);
+        QuotaClient.QuotaUsageReport counted = fetchUsage(meta);
+        DirectoryPathResolver paths = new DirectoryPathResolver(namespace(meta));
         Map<String, QuotaUse> uses = new TreeMap<>();
         for (Map.Entry<InodeId, QuotaUse> each : counted.uses().entrySet()) {
           ByteString found = paths.of(each.getKey());
-          if (found != null && (top.equals("/") || (shown(found) + "/").startsWith(top + "/"))) {
-            uses.put(shown(found), each.getValue());
+          if (found != null
+              && (top.equals("/") || (displayPath(found) + "/").startsWith(top + "/"))) {
+            uses.put(displayPath(found), each.getValue());
           }
         }
 
         if (json) {
-          Json.print(
+          JsonOutput.print(
               uses.entrySet().stream()
-                  .map(each -> described(each.getKey(), each.getValue(), counted.isRecounting()))
+                  .map(each -> toJson(each.getKey(), each.getValue(), counted.isRecounting()))
                   .toList());
         } else if (uses.isEmpty()) {
-          System.out.println("no quotas at or below " + Printable.of(top));
+          System.out.println("no quotas at or below " + TerminalEscaper.escape(top));
         } else {
           print(uses, counted.isRecounting());
         }
@@ -213,7 +214,7 @@ final class QuotaCommand {
   @Command(
       name = "remove",
       description = "Remove a directory's quota. Quotas above and below it are kept.")
-  static final class Remove extends QuotaAdminCommand {
+  static final class RemoveQuotaCommand extends QuotaAdminCommand {
     @Parameters(index = "1", paramLabel = "PATH", description = "Path within the file system.")
     private String path;
 
@@ -221,10 +222,10 @@ final class QuotaCommand {
     public Integer call() throws IOException {
       try (MetaClient meta = open("remove")) {
         InodeId directory = directory(meta, path);
-        present(look(meta).uses().get(directory), path);
+        requireQuota(fetchUsage(meta).uses().get(directory), path);
         meta.quotas().set(directory, null);
       }
-      System.out.println(Printable.of(shown(path)) + " no longer has a quota");
+      System.out.println(TerminalEscaper.escape(displayPath(path)) + " no longer has a quota");
       return 0;
     }
   }

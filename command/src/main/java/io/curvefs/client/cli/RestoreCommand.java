@@ -1,6 +1,6 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.terminal.TerminalProgressBar;
 import io.curvefs.metaserver.backup.BackupReader;
 import io.curvefs.metaserver.backup.RestoredDirectory;
 import java.io.BufferedInputStream;
@@ -49,7 +49,7 @@ final class RestoreCommand implements Callable<Integer> {
     JsonObject result = new JsonObject();
     long size = Files.size(file);
     try (InputStream in = new BufferedInputStream(Files.newInputStream(file), BUFFER_BYTES);
-        LiveBar bar = LiveBar.ofBytes("restore", size)) {
+        TerminalProgressBar bar = TerminalProgressBar.ofBytes("restore", size)) {
       BackupReader backup = new BackupReader(in, file.toString());
       RestoredDirectory.write(backup, directory, bytes -> bar.show(bytes, backup.rows() + " rows"));
       result.put("data_dir", directory.toString());
@@ -58,7 +58,7 @@ final class RestoreCommand implements Callable<Integer> {
       result.put("rows", backup.rows());
     }
     if (json) {
-      Json.print(result);
+      JsonOutput.print(result);
     } else {
       System.out.printf(
           """

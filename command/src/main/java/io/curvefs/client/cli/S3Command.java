@@ -76,7 +76,8 @@ final class S3Command implements Callable<Integer> {
     EmbeddedS3Options options =
         EmbeddedS3Options.in(data, buckets.toArray(String[]::new))
             .listeningOn(address.host(), address.port())
-            .withLine(Duration.ofMillis(latencyMillis), ByteSize.parse("--bandwidth", bandwidth));
+            .withSimulatedLink(
+                Duration.ofMillis(latencyMillis), ByteSize.parse("--bandwidth", bandwidth));
     if (accessKey != null && secretKey != null) {
       options = options.withKeys(S3Credentials.of(accessKey, secretKey));
     } else if (accessKey != null || secretKey != null) {

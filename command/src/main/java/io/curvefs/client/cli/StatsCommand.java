@@ -1,9 +1,9 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.mount.MountHandle;
-import io.curvefs.client.stats.Interval;
-import io.curvefs.client.stats.LiveTable;
-import io.curvefs.client.terminal.Terminal;
+import io.curvefs.client.stats.CounterInterval;
+import io.curvefs.client.stats.LiveStatsTable;
+import io.curvefs.client.terminal.TerminalDetector;
 import io.curvefs.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -56,13 +56,13 @@ final class StatsCommand implements Callable<Integer> {
     }
     MountHandle mount = MountHandle.containing(directory);
     if (json) {
-      Json.print(mount.statistics());
+      JsonOutput.print(mount.statistics());
       return 0;
     }
-    if (!once && (interval != null || count != null || Terminal.isOutput())) {
+    if (!once && (interval != null || count != null || TerminalDetector.isStdoutTerminal())) {
       int seconds = interval == null ? 1 : interval;
       int lines = count == null ? Integer.MAX_VALUE : count;
-      Interruptible.run(() -> live(mount, seconds, lines));
+      InterruptibleRunner.run(() -> live(mount, seconds, lines));
       return 0;
     }
     Map<String, Double> values = mount.statistics();
@@ -71,23 +71,23 @@ final class StatsCommand implements Callable<Integer> {
             System.out.printf(
                 value == Math.rint(value) ? "%-60s %.0f%n" : "%-60s %.6f%n", name, value));
     if (values.getOrDefault("curvefs.writeback.damaged", 0.0) > 0) {
-      mount.staged().ifPresent(UmountCommand::tellOfDamage);
+      mount.backlog().ifPresent(UmountCommand::reportDamage);
     }
     return 0;
   }
 
   private static void live(MountHandle mount, int seconds, int lines) throws IOException {
-    try (RaftCounters raft = new RaftCounters(mount.spec().servers())) {
-      Optional<MountHandle.Staged> staged = mount.staged();
-      staged.ifPresent(UmountCommand::tellOfDamage);
-      LiveTable table = new LiveTable(staged.isPresent());
+    try (RaftStatsClient raft = new RaftStatsClient(mount.spec().servers())) {
+      Optional<MountHandle.BacklogStatus> staged = mount.backlog();
+      staged.ifPresent(UmountCommand::reportDamage);
+      LiveStatsTable table = new LiveStatsTable(staged.isPresent());
       String header = "";
-      Reading before = Reading.of(mount, raft);
+      CounterSample before = CounterSample.of(mount, raft);
       // stop when the pipe closes, as with head(1)
       for (int line = 0; line < lines && !System.out.checkError(); line++) {
-        Interruptible.pause(before.nanos + TimeUnit.SECONDS.toNanos(seconds));
-        Reading after = Reading.of(mount, raft);
-        Interval interval = after.since(before);
+        InterruptibleRunner.sleepUntil(before.nanos + TimeUnit.SECONDS.toNanos(seconds));
+        CounterSample after = CounterSample.of(mount, raft);
+        CounterInterval interval = after.since(before);
         before = after;
         String wanted = table.header(interval);
         if (line % SCREEN_LINES == 0 || !wanted.equals(header)) {
@@ -107,21 +107,21 @@ final class StatsCommand implements Callable<Integer> {
    *
    * @param nanos that time, from {@link System#nanoTime}
    */
-  private record Reading(
+  private record CounterSample(
       long nanos, Map<String, Double> mount, Map<HostPort, Map<String, Double>> raft) {
-    static Reading of(MountHandle mount, RaftCounters raft) throws IOException {
+    static CounterSample of(MountHandle mount, RaftStatsClient raft) throws IOException {
       try {
-        return new Reading(System.nanoTime(), mount.statistics(), raft.read());
+        return new CounterSample(System.nanoTime(), mount.statistics(), raft.read());
       } catch (IOException e) {
         mount.requirePresent();
         throw e;
       }
     }
 
-    Interval since(Reading before) {
+    CounterInterval since(CounterSample before) {
       Set<HostPort> both = new HashSet<>(raft.keySet());
       both.retainAll(before.raft.keySet());
-      return new Interval(before.values(both), values(both), (nanos - before.nanos) / 1e9);
+      return new CounterInterval(before.values(both), values(both), (nanos - before.nanos) / 1e9);
     }
 
     /**

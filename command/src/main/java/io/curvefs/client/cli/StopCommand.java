@@ -1,8 +1,8 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.installation.Home;
+import io.curvefs.client.installation.CurvefsHome;
 import io.curvefs.client.quickstart.QuickstartPaths;
-import io.curvefs.client.quickstart.Teardown;
+import io.curvefs.client.quickstart.QuickstartTeardown;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
@@ -32,8 +32,8 @@ final class StopCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    new Teardown(QuickstartPaths.of(data, mount), StopCommand::unmount, System.out)
-        .run(purge, Home.ofThisProcess());
+    new QuickstartTeardown(QuickstartPaths.of(data, mount), StopCommand::unmount, System.out)
+        .run(purge, CurvefsHome.ofThisProcess());
     return 0;
   }
 

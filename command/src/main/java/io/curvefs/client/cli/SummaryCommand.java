@@ -1,8 +1,8 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.client.inspect.InodeReads;
-import io.curvefs.client.inspect.TreeSums;
-import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.inspect.TreeUsage;
+import io.curvefs.client.inspect.UncachedMetadataReader;
+import io.curvefs.client.terminal.ProgressLine;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import java.io.IOException;
@@ -22,7 +22,7 @@ import picocli.CommandLine.Parameters;
     })
 final class SummaryCommand extends PathCommand {
   private static final int DEPTH_MAX = 100;
-  private static final int TOP_FOR_PEOPLE = 20;
+  private static final int TOP_DEFAULT = 20;
 
   @Parameters(
       index = "1",
@@ -49,26 +49,27 @@ final class SummaryCommand extends PathCommand {
     if (depth < 0 || depth > DEPTH_MAX) {
       throw new IllegalArgumentException("option --depth=" + depth + " must be 0 to " + DEPTH_MAX);
     }
-    int shownMax = top != null ? top : json ? Integer.MAX_VALUE : TOP_FOR_PEOPLE;
+    int shownMax = top != null ? top : json ? Integer.MAX_VALUE : TOP_DEFAULT;
     if (shownMax < 1) {
       throw new IllegalArgumentException("option --top=" + top + " must be 1 or more");
     }
     if (path == null) {
-      lookForMount(true);
+      detectMount(true);
     }
-    TreeSums sums;
+    TreeUsage sums;
     try (AdminClient client = connect();
-        LiveProgress bars = new LiveProgress()) {
-      InodeReads reads = new InodeReads(new AskedFileSystem(client, fileSystem()));
-      sums = TreeSums.of(reads, find(reads, path), depth, bars::showTask);
+        ProgressLine bars = new ProgressLine()) {
+      UncachedMetadataReader reads =
+          new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
+      sums = TreeUsage.of(reads, find(reads, path), depth, bars::showTask);
     }
     if (json) {
       JsonObject described = new JsonObject().with("file_system", fileSystem());
-      described.putAll(described(sums, shown(path), shownMax));
-      Json.print(described);
+      described.putAll(toJson(sums, displayPath(path), shownMax));
+      JsonOutput.print(described);
     } else {
       TextTable table = new TextTable("SIZE", "ALLOCATED", "FILES", "DIRECTORIES", "PATH");
-      addRows(table, sums, shown(path), shownMax);
+      addRows(table, sums, displayPath(path), shownMax);
       System.out.print(table);
     }
     return 0;
@@ -78,7 +79,7 @@ final class SummaryCommand extends PathCommand {
     return directory.endsWith("/") ? directory + name : directory + "/" + name;
   }
 
-  private static JsonObject described(TreeSums sums, String path, int shownMax) {
+  private static JsonObject toJson(TreeUsage sums, String path, int shownMax) {
     return new JsonObject()
         .with("path", path)
         .with("size_bytes", sums.bytes())
@@ -89,13 +90,13 @@ final class SummaryCommand extends PathCommand {
             "subdirectories",
             sums.subdirectories().stream()
                 .limit(shownMax)
-                .map(each -> described(each, below(path, each.name()), shownMax))
+                .map(each -> toJson(each, below(path, each.name()), shownMax))
                 .toList());
   }
 
-  private static void addRows(TextTable table, TreeSums sums, String path, int shownMax) {
+  private static void addRows(TextTable table, TreeUsage sums, String path, int shownMax) {
     addRow(table, List.of(sums), path);
-    List<TreeSums> all = sums.subdirectories();
+    List<TreeUsage> all = sums.subdirectories();
     all.stream()
         .limit(shownMax)
         .forEach(each -> addRows(table, each, below(path, each.name()), shownMax));
@@ -107,12 +108,12 @@ final class SummaryCommand extends PathCommand {
     }
   }
 
-  private static void addRow(TextTable table, List<TreeSums> some, String path) {
+  private static void addRow(TextTable table, List<TreeUsage> some, String path) {
     table.row(
-        ByteSize.text(some.stream().mapToDouble(TreeSums::bytes).sum()),
-        ByteSize.text(some.stream().mapToDouble(TreeSums::allocatedBytes).sum()),
-        some.stream().mapToLong(TreeSums::files).sum(),
-        some.stream().mapToLong(TreeSums::directories).sum(),
+        ByteSize.text(some.stream().mapToDouble(TreeUsage::bytes).sum()),
+        ByteSize.text(some.stream().mapToDouble(TreeUsage::allocatedBytes).sum()),
+        some.stream().mapToLong(TreeUsage::files).sum(),
+        some.stream().mapToLong(TreeUsage::directories).sum(),
         path);
   }
 }

@@ -54,7 +54,7 @@ public final class TimeSpan {
    * Formats a duration, rounded down, in the largest unit that gives at least 2: {@code 90s},
    * {@code 15m}, {@code 47h}, {@code 3d}.
    */
-  public static String about(Duration time) {
+  public static String approximate(Duration time) {
     int unit = SECONDS.length - 1;
     while (unit > 0 && time.toSeconds() / 2 < SECONDS[unit]) {
       unit--;
@@ -63,7 +63,7 @@ public final class TimeSpan {
   }
 
   /** Formats a running time: {@code 45 s}, {@code 2:05 min}. */
-  static String ofWork(long seconds) {
+  static String formatRunTime(long seconds) {
     return seconds < 60 ? seconds + " s" : "%d:%02d min".formatted(seconds / 60, seconds % 60);
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.access.Grants;
-import io.curvefs.access.Token;
+import io.curvefs.access.AccessToken;
+import io.curvefs.access.GrantChecks;
 import io.curvefs.client.terminal.TextTable;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
@@ -21,24 +21,30 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "token",
     description = "Create, list and revoke the tokens that mounts and commands authenticate with.",
-    subcommands = {TokenCommand.Create.class, TokenCommand.Show.class, TokenCommand.Revoke.class})
+    subcommands = {
+      TokenCommand.CreateToken.class,
+      TokenCommand.ListTokens.class,
+      TokenCommand.RevokeToken.class
+    })
 final class TokenCommand {
   private static final String UPGRADE =
       "upgrade all of them, then run 'curvefs cluster enable-auth'";
 
   /** Requests a new token from the cluster. */
-  static Token create(AdminClient client, Grant.Builder grant, String note) throws IOException {
-    grant.setId(Token.drawId(new SecureRandom()));
+  static AccessToken create(AdminClient client, Grant.Builder grant, String note)
+      throws IOException {
+    grant.setId(AccessToken.randomId(new SecureRandom()));
     IssuedToken.Builder wanted = IssuedToken.newBuilder().setGrant(grant).setNote(note);
-    return Token.parse(
+    return AccessToken.parse(
         client
-            .askRecent(CoordinateRequest.newBuilder().setCreateToken(wanted), UPGRADE)
+            .callCoordinatorIfSupported(
+                CoordinateRequest.newBuilder().setCreateToken(wanted), UPGRADE)
             .getToken());
   }
 
-  private static JsonObject described(Grant grant) {
+  private static JsonObject toJson(Grant grant) {
     return new JsonObject()
-        .with("id", Token.idText(grant.getId()))
+        .with("id", AccessToken.idText(grant.getId()))
         .withIf(grant.getFileSystem() != 0, "file_system", grant.getFileSystemName())
         .with("read_only", grant.getReadOnly())
         .withIf(grant.getExpires() != 0, "expires", time(grant.getExpires()));
@@ -56,7 +62,7 @@ final class TokenCommand {
             + " option token_file, or in $CURVEFS_TOKEN.",
         "Without --fs and --read-only, it is an admin token."
       })
-  static final class Create extends AdminCommand {
+  static final class CreateToken extends AdminCommand {
     @Option(
         names = "--fs",
         paramLabel = "NAME",
@@ -97,9 +103,9 @@ final class TokenCommand {
         grant.setExpires(Instant.now().getEpochSecond() + TimeSpan.seconds("--expires", expires));
       }
       try (AdminClient client = connect()) {
-        Token token = create(client, grant, note);
+        AccessToken token = create(client, grant, note);
         if (json) {
-          Json.print(described(token.grant()).with("token", token.text()));
+          JsonOutput.print(toJson(token.grant()).with("token", token.text()));
         } else {
           System.out.println(token.text());
         }
@@ -109,7 +115,7 @@ final class TokenCommand {
   }
 
   @Command(name = "list", description = "List the tokens, without their secrets.")
-  static final class Show extends AdminCommand {
+  static final class ListTokens extends AdminCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
@@ -120,16 +126,16 @@ final class TokenCommand {
         CoordinateRequest.Builder list =
             CoordinateRequest.newBuilder().setListTokens(ListTokensRequest.getDefaultInstance());
         tokens =
-            client.askRecent(list, UPGRADE).getTokensList().stream()
+            client.callCoordinatorIfSupported(list, UPGRADE).getTokensList().stream()
                 .sorted(Comparator.comparing(IssuedToken::getCreated))
                 .toList();
       }
       if (json) {
-        Json.print(
+        JsonOutput.print(
             tokens.stream()
                 .map(
                     token ->
-                        described(token.getGrant())
+                        toJson(token.getGrant())
                             .with("state", state(token))
                             .with("created", time(token.getCreated()))
                             .with("note", token.getNote()))
@@ -140,7 +146,7 @@ final class TokenCommand {
       for (IssuedToken token : tokens) {
         Grant grant = token.getGrant();
         table.row(
-            Token.idText(grant.getId()),
+            AccessToken.idText(grant.getId()),
             grant.getFileSystem() == 0 ? "(cluster)" : grant.getFileSystemName(),
             grant.getReadOnly() ? "read" : "write",
             state(token),
@@ -156,7 +162,7 @@ final class TokenCommand {
       if (token.getRevoked()) {
         return "revoked";
       }
-      return Grants.hasExpired(token.getGrant(), Instant.now().getEpochSecond())
+      return GrantChecks.hasExpired(token.getGrant(), Instant.now().getEpochSecond())
           ? "expired"
           : "valid";
     }
@@ -168,7 +174,7 @@ final class TokenCommand {
         "Revoke a token. Takes effect within two seconds, including for running mounts.",
         "Its holder may still have a bucket's keys: rotate them too, with 'curvefs fs set'."
       })
-  static final class Revoke extends AdminCommand {
+  static final class RevokeToken extends AdminCommand {
     @Parameters(
         index = "0",
         paramLabel = "ID",
@@ -179,9 +185,10 @@ final class TokenCommand {
     public Integer call() throws IOException {
       long id = id();
       try (AdminClient client = connect()) {
-        client.askRecent(CoordinateRequest.newBuilder().setRevokeToken(id), UPGRADE);
+        client.callCoordinatorIfSupported(
+            CoordinateRequest.newBuilder().setRevokeToken(id), UPGRADE);
       }
-      System.out.println("token " + Token.idText(id) + " is revoked");
+      System.out.println("token " + AccessToken.idText(id) + " is revoked");
       return 0;
     }
 
@@ -189,7 +196,7 @@ final class TokenCommand {
       try {
         return named.matches("\\p{XDigit}{1,15}")
             ? Long.parseLong(named, 16)
-            : Token.parse(named).grant().getId();
+            : AccessToken.parse(named).grant().getId();
       } catch (IllegalArgumentException e) {
         throw new IllegalArgumentException(
             "not a token or a token ID: 'curvefs cluster token list' shows the IDs", e);

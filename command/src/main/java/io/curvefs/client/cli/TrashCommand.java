@@ -5,15 +5,15 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.text.RawText;
-import io.curvefs.client.trash.Emptier;
-import io.curvefs.client.trash.Removed;
-import io.curvefs.client.trash.RemovedTotals;
-import io.curvefs.client.trash.Restorer;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.trash.TrashEntry;
+import io.curvefs.client.trash.TrashPurger;
+import io.curvefs.client.trash.TrashRestorer;
+import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.client.trash.TrashTree;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Instant;
@@ -38,15 +38,15 @@ import picocli.CommandLine.Parameters;
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
-      TrashCommand.ListAll.class,
-      TrashCommand.Restore.class,
-      TrashCommand.Empty.class
+      TrashCommand.ListTrashCommand.class,
+      TrashCommand.RestoreTrashCommand.class,
+      TrashCommand.EmptyTrashCommand.class
     })
 final class TrashCommand {
   private TrashCommand() {}
 
   private static ByteString bytes(String path) {
-    return ByteString.copyFrom(RawText.bytes(path));
+    return ByteString.copyFrom(FileNameCodec.bytes(path));
   }
 
   private static TrashTree tree(MetaClient meta) throws IOException {
@@ -59,7 +59,7 @@ final class TrashCommand {
     return new TrashTree(new NamespaceClient(meta, MetaOptions.DEFAULTS));
   }
 
-  private static String said(RemovedTotals totals) {
+  private static String formatTotals(TrashTotals totals) {
     return "%d files (%s) and %d directories"
         .formatted(totals.files(), ByteSize.text((double) totals.bytes()), totals.directories());
   }
@@ -71,7 +71,7 @@ final class TrashCommand {
         "A deleted directory's size includes everything deleted inside it; list its path"
             + " to see those entries."
       })
-  static final class ListAll extends FileSystemCommand {
+  static final class ListTrashCommand extends FileSystemCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -88,37 +88,38 @@ final class TrashCommand {
     @Override
     public Integer call() throws IOException {
       try (MetaClient meta = connect(name, "curvefs trash list")) {
-        long kept = 1000L * meta.fileSystem().getTrashSeconds();
+        long retentionMillis = 1000L * meta.fileSystem().getTrashSeconds();
         TrashTree tree = tree(meta);
         if (!json) {
           System.out.printf(
               "%-19s  %-19s %11s %9s  %s%n", "REMOVED", "KEPT UNTIL", "SIZE", "FILES", "PATH");
         }
 
-        for (Removed removed : tree.at(bytes(path))) {
-          show(tree, removed, kept);
+        for (TrashEntry removed : tree.at(bytes(path))) {
+          show(tree, removed, retentionMillis);
           if (removed.isDirectory()) {
-            tree.inside(removed, same -> showAll(tree, same, kept));
+            tree.visitChildren(removed, same -> showAll(tree, same, retentionMillis));
           }
         }
-        tree.below(bytes(path), same -> showAll(tree, same, kept));
+        tree.visitBelow(bytes(path), same -> showAll(tree, same, retentionMillis));
       }
       if (json) {
-        Json.print(described);
+        JsonOutput.print(described);
       }
       return 0;
     }
 
-    private void showAll(TrashTree tree, List<Removed> same, long kept) throws IOException {
-      for (Removed removed : same) {
-        show(tree, removed, kept);
+    private void showAll(TrashTree tree, List<TrashEntry> same, long retentionMillis)
+        throws IOException {
+      for (TrashEntry removed : same) {
+        show(tree, removed, retentionMillis);
       }
     }
 
-    private void show(TrashTree tree, Removed removed, long kept) throws IOException {
-      RemovedTotals totals = tree.totals(removed);
+    private void show(TrashTree tree, TrashEntry removed, long retentionMillis) throws IOException {
+      TrashTotals totals = tree.totals(removed);
       Instant time = Instant.ofEpochMilli(removed.inode().getTrashed().getTime());
-      Instant until = time.plusMillis(kept);
+      Instant until = time.plusMillis(retentionMillis);
       if (!json) {
         System.out.printf(
             "%-19s  %-19s %11s %9d  %s%s%n",
@@ -126,12 +127,12 @@ final class TrashCommand {
             TimeFormat.LOCAL.format(until),
             ByteSize.text((double) totals.bytes()),
             totals.files(),
-            Printable.of(removed.text()),
+            TerminalEscaper.escape(removed.text()),
             removed.isDirectory() ? "/" : "");
         return;
       }
       JsonObject entry = new JsonObject();
-      entry.put("path", RawText.of(removed.path().toByteArray()));
+      entry.put("path", FileNameCodec.of(removed.path().toByteArray()));
       entry.put("type", removed.inode().getType().name().toLowerCase(Locale.ROOT));
       entry.put("inode", removed.inode().getId());
       entry.put("removed", time.toString());
@@ -157,7 +158,7 @@ final class TrashCommand {
         "  curvefs trash restore train /notes --to /old --meta HOST1:6700    if a new"
             + " /notes exists"
       })
-  static final class Restore extends FileSystemCommand {
+  static final class RestoreTrashCommand extends FileSystemCommand {
     @Parameters(
         index = "1",
         arity = "1..*",
@@ -178,35 +179,35 @@ final class TrashCommand {
             "Choose among entries with the same name; 'list --json' shows their inode numbers.")
     private @Nullable Long inode;
 
-    private int left;
+    private int failures;
 
     @Override
     public Integer call() throws IOException {
       try (MetaClient meta = connect(name, "curvefs trash restore")) {
         TrashTree tree = tree(meta);
-        Restorer restorer = new Restorer(meta.trash(), this::left);
+        TrashRestorer restorer = new TrashRestorer(meta.trash(), this::reportFailure);
         for (String path : paths) {
           restore(tree, restorer, path);
         }
-        System.out.println("restored " + said(restorer.restored()));
+        System.out.println("restored " + formatTotals(restorer.restored()));
       }
-      return left == 0 ? 0 : 1;
+      return failures == 0 ? 0 : 1;
     }
 
-    private void restore(TrashTree tree, Restorer restorer, String path) throws IOException {
+    private void restore(TrashTree tree, TrashRestorer restorer, String path) throws IOException {
       InodeId directory = to == null ? null : directory(tree, to);
-      List<Removed> had =
+      List<TrashEntry> had =
           tree.at(bytes(path)).stream()
               .filter(removed -> inode == null || removed.inode().getId() == inode)
               .toList();
       if (!had.isEmpty()) {
-        Removed last = had.get(0);
+        TrashEntry last = had.get(0);
         restorer.restore(last, directory == null ? last.parent() : directory);
         return;
       }
       int[] found = {0};
       if (to == null && inode == null) {
-        tree.below(
+        tree.visitBelow(
             bytes(path),
             same -> {
               found[0]++;
@@ -214,7 +215,7 @@ final class TrashCommand {
             });
       }
       if (found[0] == 0) {
-        left++;
+        failures++;
         System.err.println(
             "curvefs: %s is not in the trash: see 'curvefs trash list %s'".formatted(path, name));
       }
@@ -223,17 +224,17 @@ final class TrashCommand {
     private static InodeId directory(TrashTree tree, String path) throws IOException {
       try {
         return tree.directory(bytes(path));
-      } catch (RefusedException e) {
+      } catch (StatusException e) {
         throw new IOException("--to " + path + ": " + e.getMessage(), e);
       }
     }
 
-    private void left(Removed removed, RefusedException reason) {
-      left++;
+    private void reportFailure(TrashEntry removed, StatusException reason) {
+      failures++;
       System.err.println(
           "curvefs: "
-              + Printable.of(removed.text())
-              + (reason.refusal() == Refusal.EEXIST
+              + TerminalEscaper.escape(removed.text())
+              + (reason.errorCode() == ErrorCode.EEXIST
                   ? " already exists: use --to DIR to restore the deleted one into another directory"
                   : " cannot be restored: its directory was deleted too, or its retention period has"
                       + " expired; restore that directory first, or choose another with --to DIR"));
@@ -241,7 +242,7 @@ final class TrashCommand {
   }
 
   @Command(name = "empty", description = "Permanently delete the trash at or below a path.")
-  static final class Empty extends FileSystemCommand {
+  static final class EmptyTrashCommand extends FileSystemCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -261,19 +262,19 @@ final class TrashCommand {
       long age = olderThan == null ? 0 : 1000L * TimeSpan.seconds("--older-than", olderThan);
       try (MetaClient meta = connect(name, "curvefs trash empty")) {
         TrashTree tree = tree(meta);
-        Emptier emptier =
-            new Emptier(
+        TrashPurger emptier =
+            new TrashPurger(
                 meta.trash(),
                 olderThan == null ? Long.MAX_VALUE : Instant.now().toEpochMilli() - age);
-        TrashTree.NameVisitor letGo =
+        TrashTree.SameNameVisitor purge =
             same -> {
-              for (Removed removed : same) {
-                tree.whole(removed, emptier::add);
+              for (TrashEntry removed : same) {
+                tree.visitRecursively(removed, emptier::add);
               }
             };
-        letGo.visit(tree.at(bytes(path)));
-        tree.below(bytes(path), letGo);
-        System.out.println("permanently deleted: " + said(emptier.end()));
+        purge.visit(tree.at(bytes(path)));
+        tree.visitBelow(bytes(path), purge);
+        System.out.println("permanently deleted: " + formatTotals(emptier.finish()));
       }
       return 0;
     }

@@ -1,13 +1,13 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.cache.queue.OwnThread;
-import io.curvefs.client.installation.ProcessEnd;
+import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.client.installation.ProcessExitWaiter;
 import io.curvefs.client.mount.DeadMountException;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.MountPoint;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.staging.SegmentDirectory;
-import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.TerminalEscaper;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -35,9 +35,9 @@ final class UmountCommand implements Callable<Integer> {
   private static final int NOTICE_SECONDS = 5;
 
   /** How long a mount with no dirty data takes to exit. */
-  private static final Duration END_MAX = Duration.ofSeconds(3);
+  private static final Duration EXIT_TIMEOUT = Duration.ofSeconds(3);
 
-  private static final Duration LOOK = Duration.ofMillis(200);
+  private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
 
   @Parameters(index = "0", paramLabel = "DIR", description = "Mount point.")
   private Path directory;
@@ -61,13 +61,13 @@ final class UmountCommand implements Callable<Integer> {
   private int waitSecondsMax = SECONDS_MAX;
 
   /** Whether the mount responds to control requests. It does not during a metaserver outage. */
-  private boolean answering;
+  private boolean isResponsive;
 
   @Override
   public Integer call() throws Exception {
-    MountTable.Entry mounted =
+    MountTable.MountEntry mounted =
         MountTable.at(directory)
-            .filter(MountTable.Entry::isCurveFs)
+            .filter(MountTable.MountEntry::isCurveFs)
             .orElseThrow(() -> new IOException(directory + " is not a CurveFS mount point"));
     Path absolute = mounted.point();
     Optional<ProcessHandle> process;
@@ -75,20 +75,20 @@ final class UmountCommand implements Callable<Integer> {
       process = process(absolute);
     } catch (DeadMountException e) {
       System.err.println("curvefs: the mount process is dead; detaching the mount");
-      takeOut(absolute);
+      requireDetach(absolute);
       return 0;
     }
-    Optional<MountHandle.Staged> staged = staged(absolute);
+    Optional<MountHandle.BacklogStatus> staged = journalStatus(absolute);
     Optional<Path> journal =
         staged.isPresent()
             ? staged.map(known -> Path.of(known.directory()))
-            : process.flatMap(MountingProcess::journal);
+            : process.flatMap(MountProcessFinder::journal);
     if (staged.isPresent()) {
       if (noWait) {
-        MountHandle.containing(absolute).leaveStaged();
-        tellOfDamage(staged.get());
+        MountHandle.containing(absolute).leaveBacklog();
+        reportDamage(staged.get());
       } else {
-        tellOfDamage(upload(absolute, staged.get()));
+        reportDamage(awaitUpload(absolute, staged.get()));
       }
     }
     if (lazy) {
@@ -107,17 +107,17 @@ final class UmountCommand implements Callable<Integer> {
               + " writing to the object store");
     }
     if (journal.isPresent() && staged.isEmpty()) {
-      goOnWithoutAnswer(mounted, process.get(), journal.get());
+      awaitUnresponsiveProcess(mounted, process.get(), journal.get());
     } else {
       await(mounted, process.get(), SECONDS_MAX);
     }
     if (journal.isPresent()) {
-      tellWhatIsLeft(absolute, journal.get());
+      reportRemainingData(absolute, journal.get());
     }
     return 0;
   }
 
-  private static void takeOut(Path mountPoint) throws IOException, InterruptedException {
+  private static void requireDetach(Path mountPoint) throws IOException, InterruptedException {
     if (!MountPoint.detach(mountPoint)) {
       throw new IOException(
           mountPoint + " cannot be unmounted: check that this user has permission");
@@ -131,19 +131,19 @@ final class UmountCommand implements Callable<Integer> {
    */
   private boolean detach(Path mountPoint, Optional<ProcessHandle> process)
       throws IOException, InterruptedException {
-    Optional<MountHandle.Held> held =
-        answering ? Optional.of(MountHandle.containing(mountPoint).hold()) : Optional.empty();
+    Optional<MountHandle.MountReference> held =
+        isResponsive ? Optional.of(MountHandle.containing(mountPoint).hold()) : Optional.empty();
     try {
-      takeOut(mountPoint);
+      requireDetach(mountPoint);
       if (held.isEmpty()
           || process.isEmpty()
           || !(noWait || awaitWritten(held.get(), process.get()))) {
         return false;
       }
     } finally {
-      held.ifPresent(MountHandle.Held::close);
+      held.ifPresent(MountHandle.MountReference::close);
     }
-    if (ProcessEnd.await(process.get(), END_MAX)) {
+    if (ProcessExitWaiter.await(process.get(), EXIT_TIMEOUT)) {
       return false;
     }
     System.err.println(
@@ -158,7 +158,7 @@ final class UmountCommand implements Callable<Integer> {
    *
    * @return false if the mount did not confirm that in time
    */
-  private static boolean awaitWritten(MountHandle.Held mount, ProcessHandle process)
+  private static boolean awaitWritten(MountHandle.MountReference mount, ProcessHandle process)
       throws InterruptedException {
     long begun = System.nanoTime();
     long notice = begun + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
@@ -170,9 +170,9 @@ final class UmountCommand implements Callable<Integer> {
         }
         if (now > notice) {
           notice = now + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
-          tellItWrites(process);
+          reportStillWriting(process);
         }
-        TimeUnit.MILLISECONDS.sleep(LOOK.toMillis());
+        TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL.toMillis());
       }
       return true;
     } catch (IOException e) {
@@ -180,7 +180,7 @@ final class UmountCommand implements Callable<Integer> {
     }
   }
 
-  private static void tellItWrites(ProcessHandle process) {
+  private static void reportStillWriting(ProcessHandle process) {
     System.err.println(
         "curvefs: unmounted; process " + process.pid() + " is still writing to the object store");
   }
@@ -189,7 +189,8 @@ final class UmountCommand implements Callable<Integer> {
    * Waits for an unmounted process that was unresponsive, so its journal could not be queried and
    * it could not be told to skip the upload.
    */
-  private void goOnWithoutAnswer(MountTable.Entry mounted, ProcessHandle process, Path journal)
+  private void awaitUnresponsiveProcess(
+      MountTable.MountEntry mounted, ProcessHandle process, Path journal)
       throws IOException, InterruptedException, ExecutionException {
     if (noWait) {
       process.destroy(); // SIGTERM: the data stays in the journal
@@ -207,20 +208,22 @@ final class UmountCommand implements Callable<Integer> {
    * Returns the journal's status. Also empty if the mount does not respond; the data then stays
    * safely in the journal.
    */
-  private Optional<MountHandle.Staged> staged(Path mountPoint) {
-    if (!answering) {
+  private Optional<MountHandle.BacklogStatus> journalStatus(Path mountPoint) {
+    if (!isResponsive) {
       return Optional.empty();
     }
     try {
-      return MountHandle.containing(mountPoint).staged();
+      return MountHandle.containing(mountPoint).backlog();
     } catch (IOException e) {
       return Optional.empty();
     }
   }
 
   /** Reports data that the journal's disk has lost and that no mount can upload. */
-  static void tellOfDamage(MountHandle.Staged staged) {
-    staged.damaged().forEach(damaged -> System.err.println("curvefs: " + Printable.of(damaged)));
+  static void reportDamage(MountHandle.BacklogStatus staged) {
+    staged
+        .damaged()
+        .forEach(damaged -> System.err.println("curvefs: " + TerminalEscaper.escape(damaged)));
   }
 
   /**
@@ -228,11 +231,11 @@ final class UmountCommand implements Callable<Integer> {
    *
    * @return the last status that the mount reported
    */
-  private MountHandle.Staged upload(Path mountPoint, MountHandle.Staged first)
+  private MountHandle.BacklogStatus awaitUpload(Path mountPoint, MountHandle.BacklogStatus first)
       throws IOException, InterruptedException {
     long begun = System.nanoTime();
     long notice = begun + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
-    MountHandle.Staged left = first;
+    MountHandle.BacklogStatus left = first;
     while (left.bytes() > 0) {
       long now = System.nanoTime();
       if (now - begun > TimeUnit.SECONDS.toNanos(waitSecondsMax)) {
@@ -250,8 +253,8 @@ final class UmountCommand implements Callable<Integer> {
         notice = now + TimeUnit.SECONDS.toNanos(NOTICE_SECONDS);
         System.err.println("curvefs: uploading, " + describe(left) + " remain");
       }
-      TimeUnit.MILLISECONDS.sleep(LOOK.toMillis());
-      left = now(mountPoint, left);
+      TimeUnit.MILLISECONDS.sleep(POLL_INTERVAL.toMillis());
+      left = refreshStatus(mountPoint, left);
     }
     return left;
   }
@@ -263,10 +266,10 @@ final class UmountCommand implements Callable<Integer> {
    * @throws IOException if the mount has stopped responding; the one-line message includes the
    *     previous status
    */
-  private static MountHandle.Staged now(Path mountPoint, MountHandle.Staged before)
-      throws IOException {
+  private static MountHandle.BacklogStatus refreshStatus(
+      Path mountPoint, MountHandle.BacklogStatus before) throws IOException {
     try {
-      return MountHandle.containing(mountPoint).staged().orElse(before);
+      return MountHandle.containing(mountPoint).backlog().orElse(before);
     } catch (DeadMountException e) {
       throw e;
     } catch (IOException e) {
@@ -278,7 +281,7 @@ final class UmountCommand implements Callable<Integer> {
     }
   }
 
-  private static String describe(MountHandle.Staged staged) {
+  private static String describe(MountHandle.BacklogStatus staged) {
     return staged.files() + " files with " + staged.bytes() + " bytes";
   }
 
@@ -288,10 +291,10 @@ final class UmountCommand implements Callable<Integer> {
    * @throws IOException also if its disk is unresponsive
    */
   private static long bytesIn(Path journal) throws IOException {
-    return OwnThread.await(
+    return DaemonThreads.await(
         "the disk of write-back journal " + journal,
-        OwnThread.begin("writeback-look", () -> SegmentDirectory.bytesIn(journal)),
-        OwnThread.ANSWER_MAX);
+        DaemonThreads.start("writeback-look", () -> SegmentDirectory.bytesIn(journal)),
+        DaemonThreads.RESPONSE_TIMEOUT);
   }
 
   /**
@@ -299,7 +302,7 @@ final class UmountCommand implements Callable<Integer> {
    *
    * @throws IOException if data is left and {@code --no-wait} was not given
    */
-  private void tellWhatIsLeft(Path mountPoint, Path journal) throws IOException {
+  private void reportRemainingData(Path mountPoint, Path journal) throws IOException {
     long bytes = bytesIn(journal);
     if (bytes == 0) {
       return;
@@ -323,17 +326,17 @@ final class UmountCommand implements Callable<Integer> {
   private Optional<ProcessHandle> process(Path mountPoint) throws DeadMountException {
     try {
       long pid = MountHandle.containing(mountPoint).pid();
-      answering = true;
+      isResponsive = true;
       return ProcessHandle.of(pid);
     } catch (DeadMountException e) {
       throw e;
     } catch (IOException e) {
       System.err.println("curvefs: " + e.getMessage() + "; unmounting anyway");
-      return MountingProcess.of(mountPoint);
+      return MountProcessFinder.of(mountPoint);
     }
   }
 
-  private static void await(MountTable.Entry mounted, ProcessHandle process, int secondsMax)
+  private static void await(MountTable.MountEntry mounted, ProcessHandle process, int secondsMax)
       throws IOException, InterruptedException, ExecutionException {
     CompletableFuture<ProcessHandle> end = process.onExit();
     for (int waited = 0; waited < secondsMax; waited += NOTICE_SECONDS) {
@@ -341,10 +344,10 @@ final class UmountCommand implements Callable<Integer> {
         end.get(Math.min(NOTICE_SECONDS, secondsMax - waited), TimeUnit.SECONDS);
         return;
       } catch (TimeoutException e) {
-        if (MountingProcess.hasExited(process)) {
+        if (MountProcessFinder.hasExited(process)) {
           return;
         }
-        MountTable.Other other = MountTable.elsewhere(mounted).orElse(null);
+        MountTable.RemainingMount other = MountTable.elsewhere(mounted).orElse(null);
         if (other != null) {
           throw new IOException(
               ("%s is unmounted, but it is still mounted on %s for process %s, perhaps in a"
@@ -352,7 +355,7 @@ final class UmountCommand implements Callable<Integer> {
                   .formatted(mounted.point(), other.point(), other.process().pid(), process.pid()),
               e);
         }
-        tellItWrites(process);
+        reportStillWriting(process);
       }
     }
     throw new IOException(

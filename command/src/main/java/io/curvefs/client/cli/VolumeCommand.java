@@ -16,38 +16,42 @@ import picocli.CommandLine.Parameters;
     description = "Manage a file system's block volumes.",
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
-      VolumeCommand.ListAll.class,
-      VolumeCommand.Add.class,
-      VolumeCommand.Expand.class,
-      VolumeCommand.Settings.class,
+      VolumeCommand.ListVolumes.class,
+      VolumeCommand.AddVolumes.class,
+      VolumeCommand.ExpandVolumes.class,
+      VolumeCommand.SetVolumeUri.class,
       VolumeUsageCommand.class,
       VolumeDefragCommand.class
     })
 final class VolumeCommand {
-  /** Help text for the URIs that {@code BlockDevices} can open, escaped as a format string. */
-  static final String URIS =
+  /**
+   * Help text for the URIs that {@code BlockDeviceFactory} can open, escaped as a format string.
+   */
+  static final String URI_HELP =
       "Volume URIs that every host can open: file:///path, block:///dev/name,"
           + " nbd://host[:port]/export, nbd+unix:///export?socket=/path,"
           + " iscsi://[user%%password@]host[:port]/target/lun. Append '?nodiscard' to"
           + " disable discard (TRIM)";
 
   /** The hint shown when a volume command is used on a file system in a bucket. */
-  static final String BUCKET = "see 'curvefs fs info' for its settings";
+  static final String BUCKET_HINT = "see 'curvefs fs info' for its settings";
 
   private VolumeCommand() {}
 
   @Command(name = "list", description = "List the volumes of a file system.")
-  static final class ListAll extends FileSystemCommand {
+  static final class ListVolumes extends FileSystemCommand {
     @Option(names = "--json", description = "Print JSON.")
     private boolean json;
 
     @Override
     public Integer call() throws IOException {
       FileSystem fileSystem =
-          FileSystemStatuses.ask(this, name, AdminClient.BOUND).get(0).getFileSystem();
-      VolumeStorage storage = VolumeFileSystems.require(fileSystem, BUCKET).getVolumeStorage();
+          FileSystemStatusReport.fetch(this, name, AdminClient.DEFAULT_TIMEOUT)
+              .get(0)
+              .getFileSystem();
+      VolumeStorage storage = VolumeProvisioner.require(fileSystem, BUCKET_HINT).getVolumeStorage();
       if (json) {
-        Json.print(storage.getVolumesList().stream().map(ListAll::describe).toList());
+        JsonOutput.print(storage.getVolumesList().stream().map(ListVolumes::describe).toList());
         return 0;
       }
       System.out.printf("%6s  %-16s %12s  %s%n", "NUMBER", "POOL SET", "SIZE", "URI");
@@ -56,7 +60,7 @@ final class VolumeCommand {
             "%6d  %-16s %12s  %s%n",
             volume.getNumber(),
             volume.getPoolSet(),
-            SpaceSums.text(volume.getBlocks()),
+            PoolSetUsage.text(volume.getBlocks()),
             volume.getUri());
       }
       return 0;
@@ -68,7 +72,7 @@ final class VolumeCommand {
           .with("uri", volume.getUri())
           .with("uuid", volume.getUuid())
           .with("pool_set", volume.getPoolSet())
-          .with("bytes", SpaceSums.bytes(volume.getBlocks()));
+          .with("bytes", PoolSetUsage.bytes(volume.getBlocks()));
     }
   }
 
@@ -80,8 +84,8 @@ final class VolumeCommand {
             + " an unreachable volume is lost, with EIO.",
         "A volume cannot be removed again, except by deleting the file system."
       })
-  static final class Add extends FileSystemCommand {
-    @Parameters(index = "1", paramLabel = "URI[,URI...]", split = ",", description = URIS)
+  static final class AddVolumes extends FileSystemCommand {
+    @Parameters(index = "1", paramLabel = "URI[,URI...]", split = ",", description = URI_HELP)
     private List<String> uris;
 
     @Option(
@@ -99,7 +103,7 @@ final class VolumeCommand {
     @Override
     public Integer call() throws IOException {
       try (AdminClient client = connect()) {
-        System.out.println(VolumeFileSystems.add(client, name, uris, poolSet, force));
+        System.out.println(VolumeProvisioner.add(client, name, uris, poolSet, force));
       }
       return 0;
     }
@@ -114,7 +118,7 @@ final class VolumeCommand {
         "Mounts use the new space within seconds; data written past the end that a host"
             + " sees is lost, with EIO."
       })
-  static final class Expand extends FileSystemCommand {
+  static final class ExpandVolumes extends FileSystemCommand {
     @Parameters(
         index = "1",
         arity = "0..1",
@@ -125,7 +129,7 @@ final class VolumeCommand {
     @Override
     public Integer call() throws IOException {
       try (AdminClient client = connect()) {
-        return VolumeFileSystems.expand(client, name, which) ? 0 : 1;
+        return VolumeProvisioner.expand(client, name, which) ? 0 : 1;
       }
     }
   }
@@ -136,7 +140,7 @@ final class VolumeCommand {
         "Change a volume's URI after its server's address or password has changed.",
         "No data is copied; the volume must already be at the new URI."
       })
-  static final class Settings extends FileSystemCommand {
+  static final class SetVolumeUri extends FileSystemCommand {
     @Parameters(
         index = "1",
         paramLabel = "NUMBER",
@@ -149,7 +153,7 @@ final class VolumeCommand {
     @Override
     public Integer call() throws IOException {
       try (AdminClient client = connect()) {
-        System.out.println(VolumeFileSystems.move(client, name, which, uri));
+        System.out.println(VolumeProvisioner.move(client, name, which, uri));
       }
       return 0;
     }

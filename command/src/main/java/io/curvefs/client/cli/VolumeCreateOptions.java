@@ -11,13 +11,13 @@ final class VolumeCreateOptions {
       required = true,
       split = ",",
       paramLabel = "URI",
-      description = VolumeCommand.URIS)
+      description = VolumeCommand.URI_HELP)
   List<String> uris;
 
   @Option(
       names = "--poolset",
       paramLabel = "NAME",
-      defaultValue = VolumeFileSystems.POOL_SET,
+      defaultValue = VolumeProvisioner.DEFAULT_POOL_SET,
       description = "Pool set (storage class) of these volumes. Default: ${DEFAULT-VALUE}")
   String poolSet;
 

@@ -1,18 +1,18 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.defrag.DefragListener;
+import io.curvefs.client.defrag.DefragResult;
 import io.curvefs.client.defrag.Defragmenter;
-import io.curvefs.client.defrag.FileEnd;
-import io.curvefs.client.defrag.Totals;
+import io.curvefs.client.defrag.FragmentationTotals;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.pace.Bandwidth;
-import io.curvefs.client.terminal.LiveBar;
-import io.curvefs.client.terminal.LiveProgress;
+import io.curvefs.client.pace.ByteRateLimiter;
+import io.curvefs.client.terminal.ProgressLine;
+import io.curvefs.client.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.volume.KnownVolumes;
-import io.curvefs.client.volume.Mover;
+import io.curvefs.client.volume.RegisteredVolumeOpener;
+import io.curvefs.client.volume.VolumeDefragmenter;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -55,11 +55,11 @@ final class VolumeDefragCommand extends FileSystemCommand {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    Bandwidth limit =
-        Bandwidth.of(bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth));
+    ByteRateLimiter limit =
+        ByteRateLimiter.of(bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth));
     try (AdminClient client = connect()) {
-      VolumeFileSystems.require(
-          client.route(name, AdminClient.BOUND).getFileSystem(),
+      VolumeProvisioner.require(
+          client.route(name, AdminClient.DEFAULT_TIMEOUT).getFileSystem(),
           "use 'curvefs compact' for files in a bucket");
     }
     try (MetaClient meta = connect(name, "curvefs volume defrag")) {
@@ -69,30 +69,34 @@ final class VolumeDefragCommand extends FileSystemCommand {
         new DefragReport(name, defragmenter.survey()).print(json);
         return 0;
       }
-      KnownVolumes volumes = new KnownVolumes(meta);
-      try (Mover mover = Mover.open(namespace, volumes.forWriting(), volumes.numbers(), limit)) {
+      RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
+      try (VolumeDefragmenter mover =
+          VolumeDefragmenter.open(namespace, volumes.forWriting(), volumes.numbers(), limit)) {
         DefragReport report = new DefragReport(name, defragmenter.survey());
         report.ended(defragment(defragmenter, mover, report));
         report.print(json);
-        return report.exit();
+        return report.exitStatus();
       }
     }
   }
 
   /** Runs the defragmenter and, unless the output is JSON, shows its progress. */
-  private Totals defragment(Defragmenter defragmenter, Mover mover, DefragReport report)
+  private FragmentationTotals defragment(
+      Defragmenter defragmenter, VolumeDefragmenter mover, DefragReport report)
       throws IOException, InterruptedException {
     if (!json) {
       System.err.println(DefragReport.text(report.before()));
     }
-    LiveProgress lines = new LiveProgress(); // unused on a terminal, so there is nothing to clear
-    try (LiveBar bar =
-        json ? LiveBar.NONE : LiveBar.ofBytes("defrag", report.before().bytesToMove())) {
+    ProgressLine lines = new ProgressLine(); // unused on a terminal, so there is nothing to clear
+    try (TerminalProgressBar bar =
+        json
+            ? TerminalProgressBar.NONE
+            : TerminalProgressBar.ofBytes("defrag", report.before().bytesToMove())) {
       return defragmenter.run(
           mover,
           new DefragListener() {
             @Override
-            public void ended(FileEnd end) {
+            public void fileFinished(DefragResult end) {
               report.ended(end);
               show();
             }
@@ -105,7 +109,8 @@ final class VolumeDefragCommand extends FileSystemCommand {
 
             private void show() {
               if (bar.isShown()) {
-                bar.show(report.bytesCopied(), report.filesEnded() + " files, " + report.rate());
+                bar.show(
+                    report.bytesCopied(), report.filesProcessed() + " files, " + report.rate());
               } else if (!json) {
                 lines.show(report.progress());
               }

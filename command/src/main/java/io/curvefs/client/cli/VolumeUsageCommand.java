@@ -1,6 +1,6 @@
 package io.curvefs.client.cli;
 
-import static io.curvefs.client.cli.SpaceSums.text;
+import static io.curvefs.client.cli.PoolSetUsage.text;
 
 import io.curvefs.proto.Volume;
 import io.curvefs.space.BlockRange;
@@ -37,21 +37,23 @@ final class VolumeUsageCommand extends FileSystemCommand {
   @Override
   public Integer call() throws IOException {
     List<Volume> volumes;
-    List<SpaceSums> sums;
-    SortedMap<Long, BlockGroupLine> lines = new TreeMap<>();
+    List<PoolSetUsage> sums;
+    SortedMap<Long, BlockGroupUsageRow> lines = new TreeMap<>();
     try (AdminClient client = connect()) {
-      VolumeSpace space = VolumeSpace.of(client, name);
+      VolumeSpaceClient space = VolumeSpaceClient.of(client, name);
       volumes = space.volumes();
       sums = space.sums();
       if (groups || map) {
         space.blockGroups(
             (group, usage) ->
                 lines.merge(
-                    usage.getAddress(), BlockGroupLine.of(group, usage), BlockGroupLine::and));
+                    usage.getAddress(),
+                    BlockGroupUsageRow.of(group, usage),
+                    BlockGroupUsageRow::merge));
       }
     }
     if (json) {
-      Json.print(described(sums, lines));
+      JsonOutput.print(toJson(sums, lines));
       return 0;
     }
     print(sums);
@@ -66,11 +68,11 @@ final class VolumeUsageCommand extends FileSystemCommand {
     return 0;
   }
 
-  private static void print(List<SpaceSums> sums) {
+  private static void print(List<PoolSetUsage> sums) {
     System.out.printf(
         "%-16s %11s %11s %11s %11s %11s %12s%n",
         "POOL SET", "TOTAL", "USED", "RESERVED", "QUARANTINE", "FREE", "LARGEST FREE");
-    for (SpaceSums sum : sums) {
+    for (PoolSetUsage sum : sums) {
       System.out.printf(
           "%-16s %11s %11s %11s %11s %11s %12s%n",
           sum.poolSet(),
@@ -81,7 +83,7 @@ final class VolumeUsageCommand extends FileSystemCommand {
           text(sum.free()),
           text(sum.largestFree()));
     }
-    for (SpaceSums sum : sums) {
+    for (PoolSetUsage sum : sums) {
       if (sum.trashed() > 0) {
         System.out.printf(
             "of the used space in %s, %s is in the trash: it is purged when no other space"
@@ -89,14 +91,14 @@ final class VolumeUsageCommand extends FileSystemCommand {
             sum.poolSet(), text(sum.trashed()));
       }
     }
-    for (SpaceSums sum : sums) {
+    for (PoolSetUsage sum : sums) {
       System.out.printf(
           "of the free space in %s, %s is in block groups not yet assigned to a Raft group%n",
-          sum.poolSet(), text(sum.notGiven()));
+          sum.poolSet(), text(sum.unassigned()));
     }
   }
 
-  private static void printGroups(SortedMap<Long, BlockGroupLine> lines) {
+  private static void printGroups(SortedMap<Long, BlockGroupUsageRow> lines) {
     System.out.printf(
         "%n%-12s %10s %11s %11s %11s %11s %11s %12s%n",
         "VOLUME/GROUP",
@@ -107,10 +109,10 @@ final class VolumeUsageCommand extends FileSystemCommand {
         "QUARANTINE",
         "FREE",
         "LARGEST FREE");
-    for (BlockGroupLine line : lines.values()) {
+    for (BlockGroupUsageRow line : lines.values()) {
       System.out.printf(
           "%-12s %10d %11s %11s %11s %11s %11s %12s%n",
-          line.place(),
+          line.location(),
           line.group(),
           text(line.map().blocks()),
           text(line.used()),
@@ -122,17 +124,17 @@ final class VolumeUsageCommand extends FileSystemCommand {
   }
 
   /** Renders the block groups in address order, with one line for each run of unassigned ones. */
-  static List<String> printMap(List<Volume> volumes, SortedMap<Long, BlockGroupLine> lines) {
-    List<String> picture = new ArrayList<>(List.of("", SpaceMap.LEGEND));
+  static List<String> printMap(List<Volume> volumes, SortedMap<Long, BlockGroupUsageRow> lines) {
+    List<String> picture = new ArrayList<>(List.of("", BlockGroupUsageMap.LEGEND));
     for (Volume volume : volumes) {
       long groups =
           (volume.getBlocks() + VolumeLayout.GROUP_BLOCKS - 1) / VolumeLayout.GROUP_BLOCKS;
       long free = 0;
       for (long group = 0; group <= groups; group++) {
-        BlockGroupLine line =
+        BlockGroupUsageRow line =
             group == groups
                 ? null
-                : lines.get(SpaceSums.address(volume, group * VolumeLayout.GROUP_BLOCKS));
+                : lines.get(PoolSetUsage.address(volume, group * VolumeLayout.GROUP_BLOCKS));
         if (line == null && group < groups) {
           free++;
           continue;
@@ -144,32 +146,31 @@ final class VolumeUsageCommand extends FileSystemCommand {
           free = 0;
         }
         if (line != null) {
-          picture.add("%-12s %s".formatted(line.place(), line.map().line()));
+          picture.add("%-12s %s".formatted(line.location(), line.map().line()));
         }
       }
     }
     return picture;
   }
 
-  private JsonObject described(List<SpaceSums> sums, SortedMap<Long, BlockGroupLine> lines) {
+  private JsonObject toJson(List<PoolSetUsage> sums, SortedMap<Long, BlockGroupUsageRow> lines) {
     return new JsonObject()
-        .with("pool_sets", sums.stream().map(SpaceSums::described).toList())
-        .withIf(
-            groups || map, "block_groups", lines.values().stream().map(this::described).toList());
+        .with("pool_sets", sums.stream().map(PoolSetUsage::toJson).toList())
+        .withIf(groups || map, "block_groups", lines.values().stream().map(this::toJson).toList());
   }
 
-  private JsonObject described(BlockGroupLine line) {
+  private JsonObject toJson(BlockGroupUsageRow line) {
     BlockRange first = new BlockRange(line.address(), 1);
     return new JsonObject()
         .with("volume", first.volume().value())
         .with("index", first.group().index())
         .with("raft_group", line.group())
-        .with("total_bytes", SpaceSums.bytes(line.map().blocks()))
-        .with("used_bytes", SpaceSums.bytes(line.used()))
-        .with("reserved_bytes", SpaceSums.bytes(line.reserved()))
-        .with("quarantined_bytes", SpaceSums.bytes(line.quarantined()))
-        .with("free_bytes", SpaceSums.bytes(line.map().free()))
-        .with("largest_free_bytes", SpaceSums.bytes(line.largestFree()))
+        .with("total_bytes", PoolSetUsage.bytes(line.map().blocks()))
+        .with("used_bytes", PoolSetUsage.bytes(line.used()))
+        .with("reserved_bytes", PoolSetUsage.bytes(line.reserved()))
+        .with("quarantined_bytes", PoolSetUsage.bytes(line.quarantined()))
+        .with("free_bytes", PoolSetUsage.bytes(line.map().free()))
+        .with("largest_free_bytes", PoolSetUsage.bytes(line.largestFree()))
         .withIf(map, "percent_used_of_64ths", line.map().percents());
   }
 }

@@ -3,12 +3,12 @@ package io.curvefs.client.cli;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.WarmupHandle;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.RawText;
-import io.curvefs.client.warmup.JobKind;
-import io.curvefs.client.warmup.JobRequest;
-import io.curvefs.client.warmup.JobStatus;
-import io.curvefs.client.warmup.Share;
-import io.curvefs.client.warmup.Storage;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobRequest;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupShare;
+import io.curvefs.client.warmup.WarmupTarget;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -54,14 +54,14 @@ final class WarmupAddCommand implements Callable<Integer> {
       paramLabel = "WHERE",
       description =
           "Target cache: disk, memcached or both. Default: disk; memcached with --distribute")
-  private @Nullable Storage storage;
+  private @Nullable WarmupTarget storage;
 
   @Option(
       names = "--threads",
       paramLabel = "N",
       description =
           "Number of download threads (1 to 1024); the mount uses as many as the link needs. Default: ${DEFAULT-VALUE}")
-  private int threads = JobRequest.THREADS_DEFAULT;
+  private int threads = WarmupJobRequest.THREADS_DEFAULT;
 
   @Option(
       names = "--bandwidth",
@@ -83,7 +83,7 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(names = "--force", description = "Start even if the data does not fit in the cache.")
   private boolean force;
 
-  @Mixin private FailedList failed;
+  @Mixin private FailedListOptions failed;
 
   @Option(
       names = "--distribute",
@@ -111,31 +111,31 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(names = "--json", description = "Print JSON at the end.")
   private boolean json;
 
-  private GivenList given(String list) throws IOException {
-    return failed.separator() == '\n' ? GivenList.ofLines(list) : GivenList.open(list);
+  private RereadableList openList(String list) throws IOException {
+    return failed.separator() == '\n' ? RereadableList.ofLines(list) : RereadableList.open(list);
   }
 
   @Override
   public Integer call() throws IOException, InterruptedException {
     String list = list();
-    Share share = distribute == null ? Share.ALL : Share.parse(distribute);
-    Storage usual = distribute == null ? Storage.DISK : Storage.MEMCACHED;
+    WarmupShare share = distribute == null ? WarmupShare.ALL : WarmupShare.parse(distribute);
+    WarmupTarget usual = distribute == null ? WarmupTarget.DISK : WarmupTarget.MEMCACHED;
     long windowBytes = windowBytes();
     WarmupHandle warmups;
     int id;
-    try (GivenList given = list == null ? null : given(list)) {
+    try (RereadableList given = list == null ? null : openList(list)) {
       if (given != null && given.isEmpty() && paths.isEmpty()) {
         System.err.println("curvefs: the list is empty: nothing to warm");
         return 0;
       }
       MountHandle mount =
-          WarmupPaths.mountOf(
-              paths, given == null ? null : given.fromTheBeginning(), failed.separator());
+          WarmupPathTranslator.mountOf(
+              paths, given == null ? null : given.newStream(), failed.separator());
       warmups = new WarmupHandle(mount);
-      WarmupHandle.Request request =
+      WarmupHandle.JobSubmission request =
           warmups.request(
-              new JobRequest(
-                  JobKind.ADD,
+              new WarmupJobRequest(
+                  WarmupJobKind.ADD,
                   paths.isEmpty() ? String.valueOf(list) : String.join(" ", paths),
                   storage == null ? usual : storage,
                   threads,
@@ -144,14 +144,14 @@ final class WarmupAddCommand implements Callable<Integer> {
                   force,
                   share,
                   windowBytes));
-      WarmupPaths translate = new WarmupPaths(mount.root());
-      translate.arguments(paths, request);
+      WarmupPathTranslator translate = new WarmupPathTranslator(mount.root());
+      translate.addArguments(paths, request);
       if (given != null) {
-        translate.list(given.fromTheBeginning(), failed.separator(), request);
+        translate.addList(given.newStream(), failed.separator(), request);
       }
       id = request.begin();
     }
-    return detached ? told(warmups, id) : watched(warmups, id);
+    return detached ? printJobId(warmups, id) : watch(warmups, id);
   }
 
   private @Nullable String list() {
@@ -162,7 +162,7 @@ final class WarmupAddCommand implements Callable<Integer> {
       throw new IllegalArgumentException(
           "option --order already lists the files: pass no other paths or lists");
     }
-    if (detached && failed.isWanted()) {
+    if (detached && failed.isRequested()) {
       throw new IllegalArgumentException(
           "option --failed-to needs to wait for the job: use 'curvefs warmup status JOB"
               + " --failed-to'");
@@ -181,17 +181,17 @@ final class WarmupAddCommand implements Callable<Integer> {
     return bytes;
   }
 
-  private int told(WarmupHandle warmups, int id) {
+  private int printJobId(WarmupHandle warmups, int id) {
     if (json) {
-      Json.print(Map.of("mount", RawText.of(warmups.mount().root()), "id", id));
+      JsonOutput.print(Map.of("mount", FileNameCodec.of(warmups.mount().root()), "id", id));
     } else {
       System.out.println(id);
     }
     return 0;
   }
 
-  private int watched(WarmupHandle warmups, int id) throws IOException, InterruptedException {
-    String call = " " + id + " --mount " + RawText.of(warmups.mount().root());
+  private int watch(WarmupHandle warmups, int id) throws IOException, InterruptedException {
+    String call = " " + id + " --mount " + FileNameCodec.of(warmups.mount().root());
     Thread leaving =
         new Thread(
             () ->
@@ -200,7 +200,7 @@ final class WarmupAddCommand implements Callable<Integer> {
                             + " --watch' or 'curvefs warmup cancel%s'")
                         .formatted(call, call)));
     Runtime.getRuntime().addShutdownHook(leaving);
-    JobStatus job;
+    WarmupJobStatus job;
     try {
       job = WarmupProgress.await(warmups, id, json);
     } finally {
@@ -208,10 +208,10 @@ final class WarmupAddCommand implements Callable<Integer> {
     }
     failed.write(warmups, job);
     if (json) {
-      Json.print(WarmupReport.json(warmups, job));
+      JsonOutput.print(WarmupReport.json(warmups, job));
     } else {
-      WarmupReport.end(warmups, job);
+      WarmupReport.printResult(warmups, job);
     }
-    return WarmupReport.exit(job);
+    return WarmupReport.exitStatus(job);
   }
 }

@@ -1,10 +1,10 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.warmup.JobKind;
-import io.curvefs.client.warmup.JobStatus;
-import io.curvefs.client.warmup.Storage;
 import io.curvefs.client.warmup.TierCount;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupTarget;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,10 +32,11 @@ final class WarmupCheckCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.Found done = WarmupLook.at(paths, JobKind.CHECK, Storage.BOTH);
-    JobStatus job = done.job();
+    WarmupCommand.MountJob done =
+        BlockingWarmupJob.run(paths, WarmupJobKind.CHECK, WarmupTarget.BOTH);
+    WarmupJobStatus job = done.job();
     if (json) {
-      Json.print(values(job));
+      JsonOutput.print(values(job));
     } else {
       System.out.printf(
           "%d files, %s%n", job.filesCached(), ByteSize.text((double) job.bytesDone()));
@@ -51,20 +52,20 @@ final class WarmupCheckCommand implements Callable<Integer> {
         }
       }
       if (job.filesFailed() > 0) {
-        WarmupReport.end(done.mount(), job);
+        WarmupReport.printResult(done.mount(), job);
       }
     }
     boolean isKnown = job.tiers().stream().allMatch(count -> count.problem().isEmpty());
-    return isKnown ? WarmupReport.exit(job) : 1;
+    return isKnown ? WarmupReport.exitStatus(job) : 1;
   }
 
-  private static double percent(JobStatus job, TierCount count) {
+  private static double percent(WarmupJobStatus job, TierCount count) {
     return job.bytesDone() > 0
         ? PERCENT * count.bytes() / job.bytesDone()
         : PERCENT * count.files() / Math.max(1, job.filesCached());
   }
 
-  private static JsonObject values(JobStatus job) {
+  private static JsonObject values(WarmupJobStatus job) {
     JsonObject tiers = new JsonObject();
     for (TierCount count : job.tiers()) {
       tiers.put(

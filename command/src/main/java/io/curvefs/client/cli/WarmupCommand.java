@@ -1,9 +1,9 @@
 package io.curvefs.client.cli;
 
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.WarmupHandle;
-import io.curvefs.client.warmup.JobStatus;
+import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -39,23 +39,25 @@ final class WarmupCommand {
   private WarmupCommand() {}
 
   /** A job and the mount it belongs to. */
-  record Found(WarmupHandle mount, JobStatus job) {}
+  record MountJob(WarmupHandle mount, WarmupJobStatus job) {}
 
   /**
    * Finds a job by its number.
    *
    * @param directory any path in the job's mount; null searches all mounts on this host
    */
-  static Found find(int id, @Nullable Path directory) throws IOException {
-    List<Found> found = new ArrayList<>();
+  static MountJob find(int id, @Nullable Path directory) throws IOException {
+    List<MountJob> found = new ArrayList<>();
     boolean isComplete = true;
     if (directory != null) {
       WarmupHandle handle = new WarmupHandle(MountHandle.containing(directory.toAbsolutePath()));
-      handle.job(id).ifPresent(job -> found.add(new Found(handle, job)));
+      handle.job(id).ifPresent(job -> found.add(new MountJob(handle, job)));
     } else {
       List<MountHandle> mounts = MountHandle.all();
-      Map<WarmupHandle, Optional<JobStatus>> answers = ofEach(mounts, handle -> handle.job(id));
-      answers.forEach((handle, job) -> job.ifPresent(there -> found.add(new Found(handle, there))));
+      Map<WarmupHandle, Optional<WarmupJobStatus>> answers =
+          queryAll(mounts, handle -> handle.job(id));
+      answers.forEach(
+          (handle, job) -> job.ifPresent(there -> found.add(new MountJob(handle, there))));
       isComplete = answers.size() == mounts.size();
     }
     if (found.isEmpty() && !isComplete) {
@@ -76,8 +78,8 @@ final class WarmupCommand {
 
   /** A query to one mount. */
   @FunctionalInterface
-  interface Question<T> {
-    T ask(WarmupHandle mount) throws IOException;
+  interface MountQuery<T> {
+    T query(WarmupHandle mount) throws IOException;
   }
 
   /**
@@ -85,18 +87,18 @@ final class WarmupCommand {
    *
    * @return the responses in the order of the mounts; failures are printed to standard error
    */
-  static <T> Map<WarmupHandle, T> ofEach(List<MountHandle> mounts, Question<T> question) {
+  static <T> Map<WarmupHandle, T> queryAll(List<MountHandle> mounts, MountQuery<T> question) {
     Map<WarmupHandle, CompletableFuture<T>> asked = new LinkedHashMap<>();
     for (MountHandle mount : mounts) {
       WarmupHandle handle = new WarmupHandle(mount);
-      asked.put(handle, OwnThread.begin("warmup-ask", () -> question.ask(handle)));
+      asked.put(handle, DaemonThreads.start("warmup-ask", () -> question.query(handle)));
     }
     Map<WarmupHandle, T> answers = new LinkedHashMap<>();
     asked.forEach(
         (handle, answer) -> {
           String name = "the mount at " + handle.mount().root();
           try {
-            answers.put(handle, OwnThread.await(name, answer, OwnThread.ANSWER_MAX));
+            answers.put(handle, DaemonThreads.await(name, answer, DaemonThreads.RESPONSE_TIMEOUT));
           } catch (IOException e) {
             System.err.println("curvefs: " + e.getMessage());
           }

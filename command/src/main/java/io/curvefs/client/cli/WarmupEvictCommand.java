@@ -1,10 +1,10 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.warmup.JobKind;
-import io.curvefs.client.warmup.JobStatus;
-import io.curvefs.client.warmup.Storage;
 import io.curvefs.client.warmup.TierCount;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupTarget;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,18 +24,18 @@ final class WarmupEvictCommand implements Callable<Integer> {
       names = "--storage",
       paramLabel = "WHERE",
       description = "Cache to evict from: disk, memcached or both. Default: ${DEFAULT-VALUE}")
-  private Storage storage = Storage.DISK;
+  private WarmupTarget storage = WarmupTarget.DISK;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.Found done = WarmupLook.at(paths, JobKind.EVICT, storage);
-    JobStatus job = done.job();
+    WarmupCommand.MountJob done = BlockingWarmupJob.run(paths, WarmupJobKind.EVICT, storage);
+    WarmupJobStatus job = done.job();
     if (json) {
-      Json.print(WarmupReport.json(done.mount(), job));
-      return WarmupReport.exit(job);
+      JsonOutput.print(WarmupReport.json(done.mount(), job));
+      return WarmupReport.exitStatus(job);
     }
     for (TierCount count : job.tiers()) {
       System.out.printf(
@@ -45,8 +45,8 @@ final class WarmupEvictCommand implements Callable<Integer> {
           ByteSize.text((double) count.bytes()));
     }
     if (job.filesFailed() > 0) {
-      WarmupReport.end(done.mount(), job);
+      WarmupReport.printResult(done.mount(), job);
     }
-    return WarmupReport.exit(job);
+    return WarmupReport.exitStatus(job);
   }
 }

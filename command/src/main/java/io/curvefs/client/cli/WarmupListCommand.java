@@ -2,8 +2,8 @@ package io.curvefs.client.cli;
 
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.WarmupHandle;
-import io.curvefs.client.text.RawText;
-import io.curvefs.client.warmup.JobStatus;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
@@ -34,12 +34,12 @@ final class WarmupListCommand implements Callable<Integer> {
         directory == null
             ? MountHandle.all()
             : List.of(MountHandle.containing(directory.toAbsolutePath()));
-    Map<String, List<JobStatus>> all = new LinkedHashMap<>();
-    WarmupCommand.ofEach(mounts, WarmupHandle::jobs)
-        .forEach((mount, jobs) -> all.put(RawText.of(mount.mount().root()), jobs));
+    Map<String, List<WarmupJobStatus>> all = new LinkedHashMap<>();
+    WarmupCommand.queryAll(mounts, WarmupHandle::jobs)
+        .forEach((mount, jobs) -> all.put(FileNameCodec.of(mount.mount().root()), jobs));
     int exit = all.size() == mounts.size() ? 0 : 1;
     if (json) {
-      Json.print(all);
+      JsonOutput.print(all);
       return exit;
     }
     all.forEach(

@@ -1,11 +1,11 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.mount.WarmupHandle;
-import io.curvefs.client.terminal.LiveBar;
+import io.curvefs.client.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.warmup.JobState;
-import io.curvefs.client.warmup.JobStatus;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.warmup.WarmupJobState;
+import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.flow.ExponentialBackoff;
 import java.io.IOException;
 import java.util.Optional;
@@ -27,31 +27,31 @@ final class WarmupProgress {
    *
    * @param quiet print no progress
    */
-  static JobStatus await(WarmupHandle mount, int id, boolean quiet)
+  static WarmupJobStatus await(WarmupHandle mount, int id, boolean quiet)
       throws IOException, InterruptedException {
     long pause = POLL_MILLIS.first();
-    boolean totalsTold = false;
+    boolean totalsPrinted = false;
     long began = System.nanoTime();
     long silence = SILENCE_NANOS;
-    RecentRate recent = new RecentRate();
-    LiveBar bar = LiveBar.NONE;
+    RecentWarmupRate recent = new RecentWarmupRate();
+    TerminalProgressBar bar = TerminalProgressBar.NONE;
     try {
       while (true) {
-        JobStatus job = job(mount, id);
-        String rate = recent.at(job);
-        if (!quiet && !totalsTold && isCounted(job)) {
-          totalsTold = true;
+        WarmupJobStatus job = job(mount, id);
+        String rate = recent.format(job);
+        if (!quiet && !totalsPrinted && isCounted(job)) {
+          totalsPrinted = true;
           System.err.println(
               "%s files, %s; job %s"
                   .formatted(job.filesTotal(), ByteSize.text((double) job.bytesTotal()), id));
           // otherwise the final report includes it
           if (!job.message().isEmpty() && !job.state().isEnd()) {
-            System.err.println("curvefs: " + Printable.of(job.message()));
+            System.err.println("curvefs: " + TerminalEscaper.escape(job.message()));
           }
           bar =
               job.bytesTotal() > 0
-                  ? LiveBar.ofBytes("warmup", job.bytesTotal())
-                  : LiveBar.ofSteps("warmup", job.filesTotal());
+                  ? TerminalProgressBar.ofBytes("warmup", job.bytesTotal())
+                  : TerminalProgressBar.ofSteps("warmup", job.filesTotal());
         }
         if (job.state().isEnd()) {
           return job;
@@ -62,9 +62,9 @@ final class WarmupProgress {
         } else if (!quiet && System.nanoTime() - began > silence) {
           silence *= 2;
           System.err.println(
-              totalsTold
+              totalsPrinted
                   ? WarmupReport.progress(job) + ", " + rate + WarmupReport.failures(job)
-                  : "curvefs: job " + id + patience(job));
+                  : "curvefs: job " + id + waitingReason(job));
         }
         TimeUnit.MILLISECONDS.sleep(pause);
         pause = POLL_MILLIS.after(pause);
@@ -75,21 +75,21 @@ final class WarmupProgress {
   }
 
   /** Explains why the job has no progress to show yet. */
-  private static String patience(JobStatus job) {
-    return job.state() == JobState.WAITING
+  private static String waitingReason(WarmupJobStatus job) {
+    return job.state() == WarmupJobState.WAITING
         ? " is waiting for other jobs to finish: 'curvefs warmup list' shows them"
         : " is scanning: " + job.filesTotal() + " files so far";
   }
 
-  private static boolean isCounted(JobStatus job) {
+  private static boolean isCounted(WarmupJobStatus job) {
     return switch (job.state()) {
       case WAITING, COUNTING, CANCELLED, BROKEN -> false;
       case RUNNING, RETRYING, DONE, REFUSED -> true;
     };
   }
 
-  private static JobStatus job(WarmupHandle mount, int id) throws IOException {
-    Optional<JobStatus> job;
+  private static WarmupJobStatus job(WarmupHandle mount, int id) throws IOException {
+    Optional<WarmupJobStatus> job;
     try {
       job = mount.job(id);
     } catch (IOException e) {

@@ -2,12 +2,12 @@ package io.curvefs.client.cli;
 
 import io.curvefs.client.mount.WarmupHandle;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.text.RawText;
-import io.curvefs.client.warmup.JobState;
-import io.curvefs.client.warmup.JobStatus;
-import io.curvefs.client.warmup.WarmupJobs;
-import io.curvefs.client.warmup.WarmupJobs.RecordSource;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
+import io.curvefs.client.warmup.WarmupJobState;
+import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -33,7 +33,7 @@ final class WarmupReport {
   private WarmupReport() {}
 
   /** Formats the progress, such as {@code 3 of 12 files, 1.2 MiB of 4.0 MiB}. */
-  static String progress(JobStatus job) {
+  static String progress(WarmupJobStatus job) {
     String done = ByteSize.text((double) job.bytesDone());
     String all = ByteSize.text((double) job.bytesTotal());
     return "%s of %s files, %s of %s"
@@ -41,12 +41,12 @@ final class WarmupReport {
   }
 
   /** Formats the rate since the job started, and the remaining time at that rate. */
-  static String rate(JobStatus job) {
+  static String rate(WarmupJobStatus job) {
     return rate(job.runningMillis(), job.bytesDone(), job.filesEnded(), job);
   }
 
   /** Formats the rate since an earlier status, and the remaining time at that rate. */
-  static String rate(JobStatus before, JobStatus job) {
+  static String rate(WarmupJobStatus before, WarmupJobStatus job) {
     return rate(
         job.runningMillis() - before.runningMillis(),
         // can decrease, because failed files are recounted on retry
@@ -55,7 +55,7 @@ final class WarmupReport {
         job);
   }
 
-  private static String rate(long millis, long bytesDone, long filesEnded, JobStatus job) {
+  private static String rate(long millis, long bytesDone, long filesEnded, WarmupJobStatus job) {
     double seconds = Math.max(1, millis) / MILLIS;
     double rate = bytesDone / seconds;
     double files = filesEnded / seconds;
@@ -63,19 +63,19 @@ final class WarmupReport {
     long bytesLeft = job.bytesTotal() - job.bytesDone();
     long filesLeft = job.filesTotal() - job.filesEndedOfTotal();
     if (bytesLeft > 0 && rate > 0) {
-      left = ", " + TimeSpan.ofWork((long) (bytesLeft / rate)) + " left";
+      left = ", " + TimeSpan.formatRunTime((long) (bytesLeft / rate)) + " left";
     } else if (filesLeft > 0 && files > 0) {
-      left = ", " + TimeSpan.ofWork((long) (filesLeft / files)) + " left";
+      left = ", " + TimeSpan.formatRunTime((long) (filesLeft / files)) + " left";
     }
     return "%s/s, %.0f files/s%s".formatted(ByteSize.text(rate), files, left);
   }
 
-  static String state(JobStatus job) {
+  static String state(WarmupJobStatus job) {
     return job.state().name().toLowerCase(Locale.ROOT);
   }
 
   /** Formats a job as one line. */
-  static String line(JobStatus job) {
+  static String line(WarmupJobStatus job) {
     return "%-5d %-6s %-9s %-9s %s%s  %s"
         .formatted(
             job.id(),
@@ -84,17 +84,17 @@ final class WarmupReport {
             state(job),
             progress(job),
             failures(job),
-            Printable.of(job.request().title()));
+            TerminalEscaper.escape(job.request().title()));
   }
 
   /** Returns the failure count as a suffix for other text; empty if there are no failures. */
-  static String failures(JobStatus job) {
+  static String failures(WarmupJobStatus job) {
     return job.filesFailed() == 0 ? "" : ", " + job.filesFailed() + " failed";
   }
 
   /** Prints a job's result to standard output, and its failures to standard error. */
-  static void end(WarmupHandle mount, JobStatus job) throws IOException {
-    if (job.state() == JobState.DONE) {
+  static void printResult(WarmupHandle mount, WarmupJobStatus job) throws IOException {
+    if (job.state() == WarmupJobState.DONE) {
       System.out.printf(
           "cached %d files (%s; %s transferred), failed %d, skipped %d, in %s%n",
           job.filesCached(),
@@ -102,35 +102,36 @@ final class WarmupReport {
           ByteSize.text((double) job.bytesMoved()),
           job.filesFailed(),
           job.filesSkipped(),
-          TimeSpan.ofWork(job.runningMillis() / (long) MILLIS));
+          TimeSpan.formatRunTime(job.runningMillis() / (long) MILLIS));
     } else {
       System.out.println(
           "job " + job.id() + " is " + state(job) + ": " + progress(job) + " were done");
     }
     if (!job.message().isEmpty()) {
-      System.err.println("curvefs: " + Printable.of(job.message()));
+      System.err.println("curvefs: " + TerminalEscaper.escape(job.message()));
     }
     if (job.filesFailed() > 0) {
-      nameFailures(mount, job);
+      printFailures(mount, job);
     }
   }
 
   /** Receives files by their paths on this host, and returns false to stop. */
   @FunctionalInterface
-  private interface Visitor {
-    boolean goesOn(byte[] path, String reason) throws IOException;
+  private interface FileOutcomeVisitor {
+    boolean accept(byte[] path, String reason) throws IOException;
   }
 
   /** Visits the failed or skipped files. Returns false if the visitor stopped early. */
   private static boolean visit(
-      WarmupHandle mount, JobStatus job, RecordSource source, Visitor visitor) throws IOException {
-    WarmupPaths paths = new WarmupPaths(mount.mount().root());
+      WarmupHandle mount, WarmupJobStatus job, ResultPageSource source, FileOutcomeVisitor visitor)
+      throws IOException {
+    WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
     long offset = 0;
     do {
-      WarmupJobs.Records records = source.read(job.id(), offset);
+      WarmupJobScheduler.ResultPage records = source.read(job.id(), offset);
       for (int i = 0; i < records.paths().size(); i++) {
-        byte[] path = paths.shown(records.paths().get(i).toByteArray());
-        if (!visitor.goesOn(path, records.reasons().get(i))) {
+        byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
+        if (!visitor.accept(path, records.reasons().get(i))) {
           return false;
         }
       }
@@ -139,12 +140,12 @@ final class WarmupReport {
     return true;
   }
 
-  private static void nameFailures(WarmupHandle mount, JobStatus job) throws IOException {
-    WarmupPaths paths = new WarmupPaths(mount.mount().root());
-    WarmupJobs.Records records = mount.failed(job.id(), 0);
+  private static void printFailures(WarmupHandle mount, WarmupJobStatus job) throws IOException {
+    WarmupPathTranslator paths = new WarmupPathTranslator(mount.mount().root());
+    WarmupJobScheduler.ResultPage records = mount.failed(job.id(), 0);
     int named = Math.min(NAMED_MAX, records.paths().size());
     for (int i = 0; i < named; i++) {
-      byte[] path = paths.shown(records.paths().get(i).toByteArray());
+      byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
       System.err.println("failed: " + text(path) + ": " + records.reasons().get(i));
     }
     if (job.filesFailed() > named) {
@@ -155,11 +156,11 @@ final class WarmupReport {
   }
 
   private static String text(byte[] path) {
-    return Printable.of(new String(path, StandardCharsets.UTF_8));
+    return TerminalEscaper.escape(new String(path, StandardCharsets.UTF_8));
   }
 
   /** Prints the skipped files to standard output. */
-  static void skipped(WarmupHandle mount, JobStatus job) throws IOException {
+  static void printSkipped(WarmupHandle mount, WarmupJobStatus job) throws IOException {
     visit(
         mount,
         job,
@@ -175,10 +176,10 @@ final class WarmupReport {
    *
    * @param nulls separate them with NULs instead of newlines
    */
-  static void failedTo(WarmupHandle mount, JobStatus job, Path file, boolean nulls)
+  static void writeFailedList(WarmupHandle mount, WarmupJobStatus job, Path file, boolean nulls)
       throws IOException {
-    Visitor hasNoNewline = (path, reason) -> RawText.of(path).indexOf('\n') < 0;
-    boolean odd = !nulls && !visit(mount, job, mount::failed, hasNoNewline);
+    FileOutcomeVisitor hasNoNewline = (path, reason) -> FileNameCodec.of(path).indexOf('\n') < 0;
+    boolean hasNewlineInName = !nulls && !visit(mount, job, mount::failed, hasNoNewline);
     try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
       visit(
           mount,
@@ -186,11 +187,11 @@ final class WarmupReport {
           mount::failed,
           (path, reason) -> {
             out.write(path);
-            out.write(nulls || odd ? 0 : '\n');
+            out.write(nulls || hasNewlineInName ? 0 : '\n');
             return true;
           });
     }
-    if (odd) {
+    if (hasNewlineInName) {
       System.err.println(
           "curvefs: a name contains a newline, so "
               + file
@@ -199,16 +200,16 @@ final class WarmupReport {
   }
 
   /** Returns the job and its first 10,000 failed and skipped files as JSON. */
-  static JsonObject json(WarmupHandle mount, JobStatus job) throws IOException {
+  static JsonObject json(WarmupHandle mount, WarmupJobStatus job) throws IOException {
     return new JsonObject()
-        .with("mount", RawText.of(mount.mount().root()))
+        .with("mount", FileNameCodec.of(mount.mount().root()))
         .with("job", job)
         .with("failed", names(mount, job, mount::failed))
         .with("skipped", names(mount, job, mount::skipped));
   }
 
   private static List<Map<String, String>> names(
-      WarmupHandle mount, JobStatus job, RecordSource source) throws IOException {
+      WarmupHandle mount, WarmupJobStatus job, ResultPageSource source) throws IOException {
     List<Map<String, String>> all = new ArrayList<>();
     visit(
         mount,
@@ -222,7 +223,7 @@ final class WarmupReport {
   }
 
   /** Returns the command's exit status for a job that has ended. */
-  static int exit(JobStatus job) {
-    return job.state() == JobState.DONE && job.filesFailed() == 0 ? 0 : 1;
+  static int exitStatus(WarmupJobStatus job) {
+    return job.state() == WarmupJobState.DONE && job.filesFailed() == 0 ? 0 : 1;
   }
 }

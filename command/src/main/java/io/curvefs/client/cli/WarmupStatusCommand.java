@@ -1,8 +1,8 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.client.mount.WarmupHandle;
-import io.curvefs.client.text.Printable;
-import io.curvefs.client.warmup.JobStatus;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -36,31 +36,31 @@ final class WarmupStatusCommand implements Callable<Integer> {
   @Option(names = "--skipped", description = "List the skipped files, with reasons.")
   private boolean skipped;
 
-  @Mixin private FailedList failed;
+  @Mixin private FailedListOptions failed;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.Found found = WarmupCommand.find(id, directory);
+    WarmupCommand.MountJob found = WarmupCommand.find(id, directory);
     WarmupHandle mount = found.mount();
-    JobStatus job = watch ? WarmupProgress.await(mount, id, json) : found.job();
+    WarmupJobStatus job = watch ? WarmupProgress.await(mount, id, json) : found.job();
     failed.write(mount, job);
     if (json) {
-      Json.print(WarmupReport.json(mount, job));
+      JsonOutput.print(WarmupReport.json(mount, job));
     } else if (job.state().isEnd()) {
-      WarmupReport.end(mount, job);
+      WarmupReport.printResult(mount, job);
     } else {
       System.out.println(WarmupReport.line(job));
       System.out.println(WarmupReport.rate(job));
       if (!job.message().isEmpty()) {
-        System.out.println(Printable.of(job.message()));
+        System.out.println(TerminalEscaper.escape(job.message()));
       }
     }
     if (skipped && !json) {
-      WarmupReport.skipped(mount, job);
+      WarmupReport.printSkipped(mount, job);
     }
-    return job.state().isEnd() ? WarmupReport.exit(job) : 0;
+    return job.state().isEnd() ? WarmupReport.exitStatus(job) : 0;
   }
 }

@@ -3,10 +3,10 @@ package io.curvefs.client.cli;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.WarmupHandle;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.warmup.JobKind;
-import io.curvefs.client.warmup.JobRequest;
-import io.curvefs.client.warmup.JobStatus;
-import io.curvefs.client.warmup.Storage;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobRequest;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupTarget;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -28,9 +28,10 @@ final class WarmupUnpinCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     WarmupHandle mount = new WarmupHandle(MountHandle.containing(directory.toAbsolutePath()));
-    JobRequest unpin = JobRequest.of(JobKind.UNPIN, directory.toString(), Storage.DISK);
-    JobStatus job = WarmupProgress.await(mount, mount.request(unpin).begin(), true);
-    WarmupLook.requireDone(job);
+    WarmupJobRequest unpin =
+        WarmupJobRequest.of(WarmupJobKind.UNPIN, directory.toString(), WarmupTarget.DISK);
+    WarmupJobStatus job = WarmupProgress.await(mount, mount.request(unpin).begin(), true);
+    BlockingWarmupJob.requireDone(job);
     System.out.println(ByteSize.text((double) job.bytesDone()) + " unpinned");
     return 0;
   }

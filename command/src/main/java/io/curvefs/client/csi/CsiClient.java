@@ -41,13 +41,13 @@ public final class CsiClient implements AutoCloseable {
    *     listening
    */
   @CanIgnoreReturnValue
-  public <Q, A> A call(MethodDescriptor<Q, A> method, Q request, Duration bound) {
+  public <Q, A> A call(MethodDescriptor<Q, A> method, Q request, Duration timeout) {
     if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
       // otherwise calls fail without connecting during a backoff of up to minutes
       channel.enterIdle();
     }
     CallOptions options =
-        CallOptions.DEFAULT.withDeadlineAfter(bound.toMillis(), TimeUnit.MILLISECONDS);
+        CallOptions.DEFAULT.withDeadlineAfter(timeout.toMillis(), TimeUnit.MILLISECONDS);
     return ClientCalls.blockingUnaryCall(channel, method, options, request);
   }
 

@@ -90,14 +90,15 @@ public final class CsiMethods {
 
   private static <Q extends MessageLite, A extends MessageLite> MethodDescriptor<Q, A> unary(
       String name, Q request, A response) {
-    return MethodDescriptor.newBuilder(new Bytes<>(request), new Bytes<>(response))
+    return MethodDescriptor.newBuilder(
+            new ProtobufMarshaller<>(request), new ProtobufMarshaller<>(response))
         .setType(MethodDescriptor.MethodType.UNARY)
         .setFullMethodName("csi.v1." + name)
         .build();
   }
 
   /** Serializes and parses messages of the prototype's class. */
-  private record Bytes<T extends MessageLite>(T prototype)
+  private record ProtobufMarshaller<T extends MessageLite>(T prototype)
       implements MethodDescriptor.Marshaller<T> {
     @Override
     public InputStream stream(T message) {

@@ -27,9 +27,9 @@ import java.util.concurrent.TimeUnit;
  */
 public final class CsiServer implements AutoCloseable {
   /** The shutdown grace period. Callers retry calls that are aborted. */
-  private static final Duration END_MAX = Duration.ofSeconds(10);
+  private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
 
-  private static final Duration WARM_UP_MAX = Duration.ofMinutes(1);
+  private static final Duration WARM_UP_TIMEOUT = Duration.ofMinutes(1);
 
   private final EventLoopGroup loop =
       new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
@@ -62,10 +62,10 @@ public final class CsiServer implements AutoCloseable {
   public static void warmUp() throws IOException {
     Path directory = Files.createTempDirectory("csi");
     Path socket = directory.resolve("s");
-    CsiServer own = new CsiServer(socket, List.of(IdentityService.of("warm-up", "")));
+    CsiServer own = new CsiServer(socket, List.of(CsiIdentityService.of("warm-up", "")));
     try (own;
         CsiClient client = new CsiClient(socket)) {
-      client.call(CsiMethods.PROBE, CsiMethods.NOTHING, WARM_UP_MAX);
+      client.call(CsiMethods.PROBE, CsiMethods.NOTHING, WARM_UP_TIMEOUT);
     } finally {
       Files.deleteIfExists(socket);
       Files.delete(directory);
@@ -97,7 +97,7 @@ public final class CsiServer implements AutoCloseable {
   @Override
   public void close() {
     try {
-      server.shutdown().awaitTermination(END_MAX.toMillis(), TimeUnit.MILLISECONDS);
+      server.shutdown().awaitTermination(SHUTDOWN_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

@@ -15,10 +15,10 @@ import org.jspecify.annotations.Nullable;
 final class NodeMounts {
   private NodeMounts() {}
 
-  static Path path(String text, String field) throws CsiRefusal {
-    CsiRefusal.require(!text.isEmpty(), field);
+  static Path path(String text, String field) throws CsiException {
+    CsiException.require(!text.isEmpty(), field);
     if (!text.startsWith("/") || text.indexOf(0) >= 0) {
-      throw CsiRefusal.invalid(field + " must be an absolute path");
+      throw CsiException.invalid(field + " must be an absolute path");
     }
     return Path.of(text).normalize();
   }
@@ -29,12 +29,12 @@ final class NodeMounts {
    * @param otherwise the status code to fail with if something else is mounted; that mount is never
    *     touched
    */
-  static MountTable.@Nullable Entry at(Path path, VolumeHandle handle, Status.Code otherwise)
-      throws IOException {
-    MountTable.Entry entry = MountTable.at(path).orElse(null);
+  static MountTable.@Nullable MountEntry at(
+      Path path, CsiVolumeHandle handle, Status.Code otherwise) throws IOException {
+    MountTable.MountEntry entry = MountTable.at(path).orElse(null);
     if (entry != null
         && !(entry.isCurveFs() && entry.source().endsWith("/" + handle.fileSystem()))) {
-      throw new CsiRefusal(
+      throw new CsiException(
           otherwise, "%s is mounted on %s, not volume %s".formatted(entry.source(), path, handle));
     }
     return entry;
@@ -44,7 +44,7 @@ final class NodeMounts {
    * Returns whether the mount's process is gone. A mount that responds with an error is alive and
    * may have dirty data.
    */
-  static boolean isDead(MountTable.Entry mount) {
+  static boolean isDead(MountTable.MountEntry mount) {
     try {
       MountHandle.containing(mount.point()).pid();
       return false;
@@ -54,14 +54,14 @@ final class NodeMounts {
   }
 
   /** Lazily unmounts a dead mount, even if files are still open in it. */
-  static void detach(MountTable.Entry mount) throws IOException {
-    NodePrograms.run("umount", "-i", "-c", "-l", mount.point());
+  static void detach(MountTable.MountEntry mount) throws IOException {
+    NodeCommandRunner.run("umount", "-i", "-c", "-l", mount.point());
   }
 
   /** Bind-mounts a mount at another path, with all its flags. */
   static void bind(Path source, Path target, boolean readOnly) throws IOException {
     if (!readOnly) {
-      NodePrograms.run("mount", "-i", "--bind", source, target);
+      NodeCommandRunner.run("mount", "-i", "--bind", source, target);
       return;
     }
     // Remount at a temporary path first: a remount does not propagate to other mount namespaces, so
@@ -70,18 +70,18 @@ final class NodeMounts {
     try {
       bind(source, between, false);
       try {
-        NodePrograms.run("mount", "-i", "-o", "remount,bind,ro", between);
+        NodeCommandRunner.run("mount", "-i", "-o", "remount,bind,ro", between);
         bind(between, target, false);
       } finally {
-        NodePrograms.run("umount", "-i", "-c", "-l", between);
+        NodeCommandRunner.run("umount", "-i", "-c", "-l", between);
       }
     } finally {
       Files.delete(between);
     }
   }
 
-  static boolean isReadOnly(MountTable.Entry mount) throws IOException {
-    return NodePrograms.run("findmnt", "-fno", "VFS-OPTIONS", "--mountpoint", mount.point())
+  static boolean isReadOnly(MountTable.MountEntry mount) throws IOException {
+    return NodeCommandRunner.run("findmnt", "-fno", "VFS-OPTIONS", "--mountpoint", mount.point())
         .startsWith("ro");
   }
 }

@@ -5,11 +5,11 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.PagedTreeWalker;
 import io.curvefs.client.meta.PagedTreeWalker.Cursor;
-import io.curvefs.client.text.RawText;
-import io.curvefs.client.volume.FileMover;
-import io.curvefs.client.volume.Mover;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.volume.FileDefragmenter;
+import io.curvefs.client.volume.VolumeDefragmenter;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -48,8 +48,8 @@ public final class Defragmenter {
    *
    * @throws IOException if some files could not be examined
    */
-  public Totals survey() throws IOException, InterruptedException {
-    return new Survey().run();
+  public FragmentationTotals survey() throws IOException, InterruptedException {
+    return new SurveyPass().run();
   }
 
   /**
@@ -58,17 +58,18 @@ public final class Defragmenter {
    * @return the fragmentation afterwards
    * @throws IOException if the run was aborted after repeated failures
    */
-  public Totals run(Mover mover, DefragListener listener) throws IOException, InterruptedException {
-    return new Moving(mover, listener).run();
+  public FragmentationTotals run(VolumeDefragmenter mover, DefragListener listener)
+      throws IOException, InterruptedException {
+    return new DefragPass(mover, listener).run();
   }
 
   /** One walk of the tree that sums up the file layouts. */
-  private class Survey {
+  private class SurveyPass {
     private final Map<InodeId, ByteString> waiting = new LinkedHashMap<>();
     private final Set<InodeId> linked = new HashSet<>();
-    private Totals totals = Totals.NONE;
+    private FragmentationTotals totals = FragmentationTotals.NONE;
 
-    Totals run() throws IOException, InterruptedException {
+    FragmentationTotals run() throws IOException, InterruptedException {
       PagedTreeWalker<Directory> walker =
           new PagedTreeWalker<>(new Directory(ByteString.EMPTY, InodeId.ROOT), ByteString.EMPTY);
       while (walker.hasNext()) {
@@ -81,17 +82,17 @@ public final class Defragmenter {
     private void list(PagedTreeWalker<Directory> walker, Cursor<Directory> cursor)
         throws IOException, InterruptedException {
       Directory directory = cursor.directory();
-      NamespaceClient.WholePage page;
+      NamespaceClient.PageWithAttributes page;
       try {
-        page = namespace.listWhole(directory.id, cursor.after());
-      } catch (RefusedException e) {
-        if (e.refusal() != Refusal.ENOENT) {
+        page = namespace.listWithAttributes(directory.id, cursor.after());
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.ENOENT) {
           failed(directory.path.isEmpty() ? SLASH : directory.path, e);
         }
         return;
       }
       List<Directory> subdirectories = new ArrayList<>();
-      for (NamespaceClient.WholeEntry entry : page.entries()) {
+      for (NamespaceClient.EntryWithAttributes entry : page.entries()) {
         Attributes child = entry.attributes();
         ByteString path = directory.path.concat(SLASH).concat(entry.name());
         if (child != null && child.isDirectory()) {
@@ -120,17 +121,17 @@ public final class Defragmenter {
     }
 
     /** Processes a file, and returns its layout afterwards. */
-    FileLayout treat(ByteString path, InodeId inode, FileLayout layout)
+    FileLayout process(ByteString path, InodeId inode, FileLayout layout)
         throws IOException, InterruptedException {
       return layout;
     }
 
     private void flush() throws IOException, InterruptedException {
-      namespace.forgetAll(); // each file is visited once, so caching does not help
+      namespace.invalidateAll(); // each file is visited once, so caching does not help
       Map<InodeId, FileLayout> layouts;
       try {
         layouts = FileLayout.of(namespace, waiting.keySet());
-      } catch (RefusedException e) {
+      } catch (StatusException e) {
         for (ByteString path : waiting.values()) {
           failed(path, e);
         }
@@ -140,7 +141,7 @@ public final class Defragmenter {
       for (Map.Entry<InodeId, ByteString> file : waiting.entrySet()) {
         FileLayout layout = layouts.get(file.getKey());
         if (layout != null) {
-          totals = totals.plus(treat(file.getValue(), file.getKey(), layout));
+          totals = totals.plus(process(file.getValue(), file.getKey(), layout));
         }
       }
       waiting.clear();
@@ -148,26 +149,26 @@ public final class Defragmenter {
   }
 
   /** A walk that also moves fragmented files. */
-  private final class Moving extends Survey {
-    private final Mover mover;
+  private final class DefragPass extends SurveyPass {
+    private final VolumeDefragmenter mover;
     private final DefragListener listener;
     private int failures;
 
-    Moving(Mover mover, DefragListener listener) {
+    DefragPass(VolumeDefragmenter mover, DefragListener listener) {
       this.mover = mover;
       this.listener = listener;
     }
 
     @Override
-    FileLayout treat(ByteString path, InodeId inode, FileLayout layout)
+    FileLayout process(ByteString path, InodeId inode, FileLayout layout)
         throws IOException, InterruptedException {
       if (layout.fragmented().isEmpty()) {
         return layout;
       }
       try {
-        FileEnd end = moved(path, inode, layout);
+        DefragResult end = moveFile(path, inode, layout);
         FileLayout after = FileLayout.of(namespace, List.of(inode)).get(inode);
-        listener.ended(end);
+        listener.fileFinished(end);
         failures = 0;
         return after == null ? FileLayout.NOTHING : after;
       } catch (IOException e) {
@@ -176,27 +177,30 @@ public final class Defragmenter {
       }
     }
 
-    private FileEnd moved(ByteString path, InodeId inode, FileLayout layout)
+    private DefragResult moveFile(ByteString path, InodeId inode, FileLayout layout)
         throws IOException, InterruptedException {
-      FileMover file = mover.file(inode);
+      FileDefragmenter file = mover.file(inode);
       String left = "";
       for (int chunk : layout.fragmented()) {
-        FileMover.Moved moved = file.move(chunk, listener::copied);
+        FileDefragmenter.ChunkMoveResult moved = file.move(chunk, listener::copied);
         String reason = reason(moved);
         left = reason.isEmpty() ? left : reason;
-        if (!mayGoOn(moved)) {
+        if (!shouldContinue(moved)) {
           break;
         }
       }
-      return new FileEnd(
-          text(path), left.isEmpty() ? FileEnd.Kind.MOVED : FileEnd.Kind.SKIPPED, left);
+      return new DefragResult(
+          text(path),
+          left.isEmpty() ? DefragResult.DefragOutcome.MOVED : DefragResult.DefragOutcome.SKIPPED,
+          left);
     }
 
     @Override
     void failed(ByteString path, IOException reason) throws IOException {
 
       String message = String.valueOf(reason.getMessage()).replace('\n', ' ');
-      listener.ended(new FileEnd(text(path), FileEnd.Kind.FAILED, message));
+      listener.fileFinished(
+          new DefragResult(text(path), DefragResult.DefragOutcome.FAILED, message));
       if (++failures == FAILURES_MAX) {
         throw new IOException(
             failures + " files failed in a row, giving up; the last error: " + message, reason);
@@ -205,7 +209,7 @@ public final class Defragmenter {
   }
 
   /** Returns whether the file's remaining chunks are worth trying. */
-  private static boolean mayGoOn(FileMover.Moved moved) {
+  private static boolean shouldContinue(FileDefragmenter.ChunkMoveResult moved) {
     return switch (moved) {
       case DONE, WHOLE, NO_ROOM, ROOM_RESTS -> true;
       case OPEN, CHANGED, GONE -> false;
@@ -213,7 +217,7 @@ public final class Defragmenter {
   }
 
   /** Returns why a chunk was skipped; empty if it was not. */
-  private static String reason(FileMover.Moved moved) {
+  private static String reason(FileDefragmenter.ChunkMoveResult moved) {
     return switch (moved) {
       case DONE, WHOLE -> "";
       case OPEN -> "it is open, or was a moment ago";
@@ -225,6 +229,6 @@ public final class Defragmenter {
   }
 
   private static String text(ByteString path) {
-    return RawText.of(path.toByteArray()).replace("\n", "\\n");
+    return FileNameCodec.of(path.toByteArray()).replace("\n", "\\n");
   }
 }

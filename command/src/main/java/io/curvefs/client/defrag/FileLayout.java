@@ -1,13 +1,13 @@
 package io.curvefs.client.defrag;
 
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.volume.Pieces;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.volume.FragmentCounter;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -39,13 +39,13 @@ record FileLayout(long blocks, long pieces, List<Integer> fragmented, long block
    * files.
    */
   static Map<InodeId, FileLayout> of(NamespaceClient namespace, Collection<InodeId> inodes)
-      throws RefusedException {
+      throws StatusException {
     Map<InodeId, FileLayout> layouts = new HashMap<>();
     for (FileChunks file : namespace.files(inodes, FIRST_CHUNKS)) {
       InodeId inode = new InodeId(file.getInode().getId());
-      Sum sum = new Sum();
+      LayoutAccumulator sum = new LayoutAccumulator();
       file.getChunksList().forEach(sum::add);
-      long chunks = Layout.chunkCount(file.getInode().getLength());
+      long chunks = ChunkLayout.chunkCount(file.getInode().getLength());
       for (int next = file.getChunksKnown(); next < chunks; next += CHUNKS_PER_REQUEST) {
         ReadReply more = namespace.meta().chunks(inode, next, CHUNKS_PER_REQUEST);
         more.getChunksList().forEach(sum::add);
@@ -55,13 +55,13 @@ record FileLayout(long blocks, long pieces, List<Integer> fragmented, long block
     return layouts;
   }
 
-  private static final class Sum {
-    private final Pieces all = new Pieces();
+  private static final class LayoutAccumulator {
+    private final FragmentCounter all = new FragmentCounter();
     private final List<Integer> fragmented = new ArrayList<>();
     private long blocksToMove;
 
     void add(IndexedChunk chunk) {
-      Pieces pieces = new Pieces();
+      FragmentCounter pieces = new FragmentCounter();
       pieces.add(chunk.getChunk().getBlocksList());
       all.add(chunk.getChunk().getBlocksList());
       if (pieces.count() > 1) {

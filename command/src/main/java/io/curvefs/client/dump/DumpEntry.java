@@ -3,7 +3,7 @@ package io.curvefs.client.dump;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.util.List;
 
 /**
@@ -17,36 +17,36 @@ public sealed interface DumpEntry {
   ByteString path();
 
   /** An inode under its first path. Its ID, versions and usage totals are not dumped. */
-  record Node(ByteString path, Inode inode) implements DumpEntry {}
+  record InodeEntry(ByteString path, Inode inode) implements DumpEntry {}
 
   /**
    * An additional hard link to an inode.
    *
    * @param target the inode's first path
    */
-  record Link(ByteString path, ByteString target) implements DumpEntry {}
+  record HardLinkEntry(ByteString path, ByteString target) implements DumpEntry {}
 
   /** Extents of the preceding inode, in file order. Ranges without an extent are holes. */
-  record Extents(ByteString path, List<Piece> pieces) implements DumpEntry {
+  record ExtentsEntry(ByteString path, List<ChunkExtent> pieces) implements DumpEntry {
     public static final int PIECES_MAX = 1000;
 
-    public Extents {
+    public ExtentsEntry {
       pieces = List.copyOf(pieces);
     }
   }
 
   /** An extended attribute of the preceding inode. */
-  record Xattr(ByteString path, ByteString name, ByteString value) implements DumpEntry {}
+  record XattrEntry(ByteString path, ByteString name, ByteString value) implements DumpEntry {}
 
   /** A visible extent and the index of its chunk. */
-  record Piece(int chunk, Extent extent) {
+  record ChunkExtent(int chunk, Extent extent) {
     /** Returns the extent's offset in the file. */
     long offset() {
-      return (long) chunk * Layout.CHUNK_BYTES + extent.getChunkOffset();
+      return (long) chunk * ChunkLayout.CHUNK_BYTES + extent.getChunkOffset();
     }
   }
 
-  static ByteString below(ByteString directory, ByteString name) {
+  static ByteString childPath(ByteString directory, ByteString name) {
     return (directory.equals(ROOT) ? ROOT : directory.concat(ROOT)).concat(name);
   }
 

@@ -16,8 +16,8 @@ public final class DumpFile {
 
   /** Receives each entry of a dump. */
   @FunctionalInterface
-  public interface Entries {
-    void take(DumpEntry entry) throws IOException;
+  public interface EntryConsumer {
+    void accept(DumpEntry entry) throws IOException;
   }
 
   private DumpFile(String source, Path file, DumpReader read, DumpedObjects objects) {
@@ -36,18 +36,18 @@ public final class DumpFile {
    * @throws IOException as for {@link DumpReader}
    */
   public static DumpFile check(String source, Path file, LongConsumer progress) throws IOException {
-    DumpedObjects.Gatherer objects = new DumpedObjects.Gatherer();
+    DumpedObjects.ObjectCollector objects = new DumpedObjects.ObjectCollector();
     DumpReader read = read(source, file, objects::add, progress);
     return new DumpFile(source, file, read, objects.end(read.header().nextSession()));
   }
 
-  private static DumpReader read(String source, Path file, Entries entries, LongConsumer progress)
-      throws IOException {
+  private static DumpReader read(
+      String source, Path file, EntryConsumer entries, LongConsumer progress) throws IOException {
     try (InputStream in = Files.newInputStream(file)) {
       DumpReader reader = new DumpReader(source, in);
       long lines = 1;
       for (DumpEntry entry = reader.next(); entry != null; entry = reader.next()) {
-        entries.take(entry);
+        entries.accept(entry);
         progress.accept(++lines);
       }
       return reader;
@@ -59,7 +59,7 @@ public final class DumpFile {
    *
    * @param progress receives the number of lines read
    */
-  public void read(Entries entries, LongConsumer progress) throws IOException {
+  public void read(EntryConsumer entries, LongConsumer progress) throws IOException {
     if (!read(source, file, entries, progress).totals().equals(totals)) {
       throw new IOException(source + " was replaced while it was read: load it again");
     }

@@ -18,7 +18,7 @@ public record DumpHeader(
     String uuid,
     String cluster,
     Timestamp time,
-    @Nullable Bucket bucket,
+    @Nullable DumpedBucket bucket,
     int trashSeconds,
     int nextSession,
     @Nullable String release) {
@@ -26,5 +26,5 @@ public record DumpHeader(
   static final int VERSION = 1;
 
   /** The location of the objects. It never includes access keys. */
-  public record Bucket(String name, String endpoint, String region, boolean virtualHost) {}
+  public record DumpedBucket(String name, String endpoint, String region, boolean virtualHost) {}
 }

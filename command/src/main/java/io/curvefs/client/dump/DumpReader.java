@@ -36,8 +36,8 @@ public final class DumpReader {
   private final InputStream in;
   private final byte[] buffer = new byte[BUFFER_BYTES];
   private final CharsetDecoder decoder = StandardCharsets.UTF_8.newDecoder();
-  private final DumpTotals.Counter counter = new DumpTotals.Counter();
-  private final DumpOrder order = new DumpOrder();
+  private final DumpTotals.TotalsAccumulator counter = new DumpTotals.TotalsAccumulator();
+  private final DumpOrderValidator order = new DumpOrderValidator();
   private final DumpHeader header;
   private int position;
   private int limit;
@@ -56,11 +56,11 @@ public final class DumpReader {
    */
   public DumpReader(String source, InputStream bytes) throws IOException {
     this.source = source;
-    this.in = plain(new BufferedInputStream(bytes, BUFFER_BYTES));
+    this.in = decompressed(new BufferedInputStream(bytes, BUFFER_BYTES));
     this.header = readHeader();
   }
 
-  private InputStream plain(BufferedInputStream bytes) throws IOException {
+  private InputStream decompressed(BufferedInputStream bytes) throws IOException {
     if (beginsWith(bytes, BACKUP)) {
       throw new IOException(source + " is a backup, not a dump: use 'curvefs restore'");
     }
@@ -84,18 +84,18 @@ public final class DumpReader {
 
   private DumpHeader readHeader() throws IOException {
     String text;
-    DumpLine line;
+    DumpLineParser line;
     try {
       text = readLine();
       if (text == null) {
         throw new IOException(source + " is empty: check whether 'curvefs dump' failed");
       }
-      line = new DumpLine(text);
+      line = new DumpLineParser(text);
     } catch (IllegalArgumentException e) {
-      throw noDump(e);
+      throw notADump(e);
     }
     if (!line.is("curvefs_dump")) {
-      throw noDump(null);
+      throw notADump(null);
     }
     try {
       if (line.version() != DumpHeader.VERSION) {
@@ -122,9 +122,9 @@ public final class DumpReader {
     try {
       String text = readLine();
       if (text == null) {
-        throw cutOff(null);
+        throw truncated(null);
       }
-      DumpLine line = new DumpLine(text);
+      DumpLineParser line = new DumpLineParser(text);
       if (line.is("end")) {
         end(line.totals());
         return null;
@@ -135,22 +135,22 @@ public final class DumpReader {
       counter.add(entry);
       return entry;
     } catch (IllegalArgumentException e) {
-      throw isExhausted ? cutOff(e) : damaged(e);
+      throw isExhausted ? truncated(e) : damaged(e);
     }
   }
 
-  private void end(DumpTotals said) throws IOException {
+  private void end(DumpTotals declared) throws IOException {
     order.end();
     DumpTotals found = counter.totals();
-    if (!found.equals(said)) {
+    if (!found.equals(declared)) {
       throw new IOException(
           "%s was changed or is damaged: %s; use another copy, or dump again"
               .formatted(
                   source,
-                  found.lines() == said.lines()
+                  found.lines() == declared.lines()
                       ? "checksum or counts differ from those in its last line"
                       : "it has %d lines before its last, not %d"
-                          .formatted(found.lines(), said.lines())));
+                          .formatted(found.lines(), declared.lines())));
     }
     if (readLine() != null) {
       throw damaged(new IllegalArgumentException("it follows the end marker"));
@@ -213,7 +213,7 @@ public final class DumpReader {
     return !isExhausted;
   }
 
-  private IOException noDump(@Nullable Throwable cause) {
+  private IOException notADump(@Nullable Throwable cause) {
     return new IOException(
         source + " is not a dump: pass a file written by 'curvefs dump', plain or gzip-compressed",
         cause);
@@ -221,12 +221,12 @@ public final class DumpReader {
 
   private IOException badlyCompressed(IOException cause) {
     return cause instanceof EOFException
-        ? cutOff(cause)
+        ? truncated(cause)
         : new IOException(
             source + " is damaged, gzip cannot unpack it: use another copy, or dump again", cause);
   }
 
-  private IOException cutOff(@Nullable Throwable cause) {
+  private IOException truncated(@Nullable Throwable cause) {
     return new IOException(
         "%s is truncated at line %d: use another copy, or dump again"
             .formatted(source, Math.max(1, lineNumber)),

@@ -19,7 +19,7 @@ public record DumpTotals(
     long lines, long inodes, long directories, long files, long lengthBytes, String sha256) {
 
   /** Accumulates the totals of the lines written or read. Not thread-safe. */
-  static final class Counter {
+  static final class TotalsAccumulator {
     private final MessageDigest digest = newDigest();
     private long lines;
     private long inodes;
@@ -39,7 +39,7 @@ public record DumpTotals(
     }
 
     void add(DumpEntry entry) {
-      if (entry instanceof DumpEntry.Node node) {
+      if (entry instanceof DumpEntry.InodeEntry node) {
         inodes++;
         if (node.inode().getType() == FileType.DIRECTORY) {
           directories++;

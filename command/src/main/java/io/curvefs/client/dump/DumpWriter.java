@@ -25,7 +25,7 @@ public final class DumpWriter {
   private static final HexFormat HEX = HexFormat.of();
 
   private final OutputStream out;
-  private final DumpTotals.Counter counter = new DumpTotals.Counter();
+  private final DumpTotals.TotalsAccumulator counter = new DumpTotals.TotalsAccumulator();
 
   /**
    * Writes the header line.
@@ -34,21 +34,21 @@ public final class DumpWriter {
    */
   public DumpWriter(OutputStream out, DumpHeader header) throws IOException {
     this.out = new BufferedOutputStream(out, BUFFER_BYTES);
-    Line line =
-        new Line("curvefs_dump")
-            .plain("version", DumpHeader.VERSION)
+    JsonLineBuilder line =
+        new JsonLineBuilder("curvefs_dump")
+            .raw("version", DumpHeader.VERSION)
             .text("name", header.name())
             .text("uuid", header.uuid())
             .text("cluster", header.cluster())
-            .text("time", DumpText.of(header.time()));
-    DumpHeader.Bucket bucket = header.bucket();
+            .text("time", DumpTextCodec.of(header.time()));
+    DumpHeader.DumpedBucket bucket = header.bucket();
     if (bucket != null) {
       line.text("bucket", bucket.name())
           .text("endpoint", bucket.endpoint())
           .text("region", bucket.region())
           .text("addressing_style", bucket.virtualHost() ? "virtual" : "path");
     }
-    line.plain("trash_seconds", header.trashSeconds()).plain("next_session", header.nextSession());
+    line.raw("trash_seconds", header.trashSeconds()).raw("next_session", header.nextSession());
     if (header.release() != null) {
       line.text("release", header.release());
     }
@@ -64,71 +64,71 @@ public final class DumpWriter {
   public DumpTotals end() throws IOException {
     DumpTotals totals = counter.totals();
     write(
-        new Line("end")
-            .plain("lines", totals.lines())
-            .plain("inodes", totals.inodes())
-            .plain("directories", totals.directories())
-            .plain("files", totals.files())
-            .plain("length_bytes", totals.lengthBytes())
+        new JsonLineBuilder("end")
+            .raw("lines", totals.lines())
+            .raw("inodes", totals.inodes())
+            .raw("directories", totals.directories())
+            .raw("files", totals.files())
+            .raw("length_bytes", totals.lengthBytes())
             .text("sha256", totals.sha256()));
     out.flush();
     return totals;
   }
 
   @CanIgnoreReturnValue
-  private String write(Line line) throws IOException {
+  private String write(JsonLineBuilder line) throws IOException {
     String text = line.json + "}";
     out.write(text.getBytes(StandardCharsets.UTF_8));
     out.write('\n');
     return text;
   }
 
-  private static Line line(DumpEntry entry) {
-    if (entry instanceof DumpEntry.Node node) {
+  private static JsonLineBuilder line(DumpEntry entry) {
+    if (entry instanceof DumpEntry.InodeEntry node) {
       return node(node.path(), node.inode());
     }
-    if (entry instanceof DumpEntry.Link link) {
-      return new Line("link").bytes("path", link.path()).bytes("target", link.target());
+    if (entry instanceof DumpEntry.HardLinkEntry link) {
+      return new JsonLineBuilder("link").bytes("path", link.path()).bytes("target", link.target());
     }
-    if (entry instanceof DumpEntry.Xattr xattr) {
-      return new Line("xattr")
+    if (entry instanceof DumpEntry.XattrEntry xattr) {
+      return new JsonLineBuilder("xattr")
           .bytes("path", xattr.path())
           .bytes("name", xattr.name())
           .bytes("value", xattr.value());
     }
-    return new Line("extents")
+    return new JsonLineBuilder("extents")
         .bytes("path", entry.path())
-        .plain("extents", pieces(((DumpEntry.Extents) entry).pieces()));
+        .raw("extents", pieces(((DumpEntry.ExtentsEntry) entry).pieces()));
   }
 
-  private static Line node(ByteString path, Inode inode) {
+  private static JsonLineBuilder node(ByteString path, Inode inode) {
     String octal = Integer.toOctalString(inode.getMode());
-    Line line =
-        new Line(DumpText.of(inode.getType()))
+    JsonLineBuilder line =
+        new JsonLineBuilder(DumpTextCodec.of(inode.getType()))
             .bytes("path", path)
             .text("mode", "0".repeat(Math.max(0, 4 - octal.length())) + octal)
-            .plain("uid", Integer.toUnsignedLong(inode.getUid()))
-            .plain("gid", Integer.toUnsignedLong(inode.getGid()))
-            .text("atime", DumpText.of(inode.getAtime()))
-            .text("mtime", DumpText.of(inode.getMtime()))
-            .text("ctime", DumpText.of(inode.getCtime()));
+            .raw("uid", Integer.toUnsignedLong(inode.getUid()))
+            .raw("gid", Integer.toUnsignedLong(inode.getGid()))
+            .text("atime", DumpTextCodec.of(inode.getAtime()))
+            .text("mtime", DumpTextCodec.of(inode.getMtime()))
+            .text("ctime", DumpTextCodec.of(inode.getCtime()));
     if (inode.getType() != FileType.DIRECTORY && inode.getNlink() > 1) {
-      line.plain("links", inode.getNlink());
+      line.raw("links", inode.getNlink());
     }
     if (inode.getType() == FileType.REGULAR) {
-      line.plain("length_bytes", inode.getLength());
+      line.raw("length_bytes", inode.getLength());
     }
     if (inode.getType() == FileType.SYMLINK) {
       line.bytes("target", inode.getSymlinkTarget());
     }
     if (inode.getRdev() != 0) {
-      line.plain("rdev", Integer.toUnsignedLong(inode.getRdev()));
+      line.raw("rdev", Integer.toUnsignedLong(inode.getRdev()));
     }
     addExtras(line, inode.getExtras(), inode.getMode());
     return line;
   }
 
-  private static void addExtras(Line line, InodeExtras extras, int mode) {
+  private static void addExtras(JsonLineBuilder line, InodeExtras extras, int mode) {
     if (!extras.getAcl().isEmpty()) {
       line.base64("acl", new Acl(extras.getAcl()).withMode(mode).bytes());
     }
@@ -139,8 +139,8 @@ public final class DumpWriter {
       line.base64("capability", extras.getCapability());
     }
     if (extras.hasQuota()) {
-      line.plain("quota_bytes", extras.getQuota().getBytesMax())
-          .plain("quota_inodes", extras.getQuota().getInodesMax());
+      line.raw("quota_bytes", extras.getQuota().getBytesMax())
+          .raw("quota_inodes", extras.getQuota().getInodesMax());
     }
     if (extras.getPromisedCount() > 0) {
       StringJoiner spans = new StringJoiner(",", "[", "]");
@@ -149,13 +149,13 @@ public final class DumpWriter {
           .forEach(
               span ->
                   spans.add("[" + span.getBegin() + "," + (span.getEnd() - span.getBegin()) + "]"));
-      line.plain("promised", spans);
+      line.raw("promised", spans);
     }
   }
 
-  private static StringJoiner pieces(List<DumpEntry.Piece> pieces) {
+  private static StringJoiner pieces(List<DumpEntry.ChunkExtent> pieces) {
     StringJoiner all = new StringJoiner(",", "[", "]");
-    for (DumpEntry.Piece piece : pieces) {
+    for (DumpEntry.ChunkExtent piece : pieces) {
       Extent extent = piece.extent();
       all.add(
           new StringJoiner(",", "[", "]")
@@ -170,10 +170,10 @@ public final class DumpWriter {
   }
 
   /** A JSON object without its closing brace. */
-  private static final class Line {
+  private static final class JsonLineBuilder {
     final StringBuilder json = new StringBuilder(256);
 
-    Line(String type) {
+    JsonLineBuilder(String type) {
       json.append("{\"type\":\"").append(type).append('"');
     }
 
@@ -183,14 +183,14 @@ public final class DumpWriter {
      * @param value an object whose string form is valid JSON
      */
     @CanIgnoreReturnValue
-    Line plain(String key, Object value) {
+    JsonLineBuilder raw(String key, Object value) {
       json.append(",\"").append(key).append("\":").append(value);
       return this;
     }
 
     @CanIgnoreReturnValue
-    Line bytes(String key, ByteString value) {
-      return text(key, DumpText.of(value));
+    JsonLineBuilder bytes(String key, ByteString value) {
+      return text(key, DumpTextCodec.of(value));
     }
 
     void base64(String key, ByteString value) {
@@ -198,8 +198,8 @@ public final class DumpWriter {
     }
 
     @CanIgnoreReturnValue
-    Line text(String key, String value) {
-      plain(key, '"');
+    JsonLineBuilder text(String key, String value) {
+      raw(key, '"');
       for (int i = 0; i < value.length(); ) {
         int point = value.codePointAt(i);
         i += Character.charCount(point);

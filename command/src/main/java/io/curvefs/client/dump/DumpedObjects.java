@@ -1,8 +1,8 @@
 package io.curvefs.client.dump;
 
 import io.curvefs.objectstore.BlockKey;
-import io.curvefs.objectstore.ListPage;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
@@ -60,7 +60,7 @@ public final class DumpedObjects {
   }
 
   /** Collects the objects from a dump's entries, which must arrive in order. */
-  static final class Gatherer {
+  static final class ObjectCollector {
     private final LongStream.Builder blocks = LongStream.builder();
 
     /** Each slice ID, once per chunk that references it. */
@@ -70,10 +70,10 @@ public final class DumpedObjects {
     private int chunk;
 
     void add(DumpEntry entry) {
-      if (entry instanceof DumpEntry.Node) {
+      if (entry instanceof DumpEntry.InodeEntry) {
         slicesOfChunk.clear();
-      } else if (entry instanceof DumpEntry.Extents extents) {
-        for (DumpEntry.Piece piece : extents.pieces()) {
+      } else if (entry instanceof DumpEntry.ExtentsEntry extents) {
+        for (DumpEntry.ChunkExtent piece : extents.pieces()) {
           if (piece.chunk() != chunk) {
             chunk = piece.chunk();
             slicesOfChunk.clear();
@@ -94,7 +94,7 @@ public final class DumpedObjects {
               .mapToLong(i -> all[i])
               .toArray();
       DumpedObjects objects = new DumpedObjects(distinct(sorted(blocks)), twice, nextSession - 1);
-      Arrays.stream(all).forEach(objects::noteId);
+      Arrays.stream(all).forEach(objects::updateHighestIds);
       return objects;
     }
 
@@ -132,7 +132,7 @@ public final class DumpedObjects {
     return (mixed ^ (mixed >>> 31)) + ((long) index << Integer.SIZE) + length;
   }
 
-  private void noteId(long slice) {
+  private void updateHighestIds(long slice) {
     if ((slice & BY_LEADER) == 0) {
       sessionMax = Math.max(sessionMax, (int) (slice >>> Integer.SIZE));
     } else {
@@ -150,23 +150,24 @@ public final class DumpedObjects {
   public void findIn(ObjectStore store, String uuid, LongConsumer progress) throws IOException {
     ExecutorService threads = Executors.newFixedThreadPool(LISTINGS_AT_ONCE);
     try {
-      Queue<Listing> listings = new ArrayDeque<>();
+      Queue<PendingListing> listings = new ArrayDeque<>();
       int begun = 0;
       while (begun < PREFIXES || !listings.isEmpty()) {
         while (begun < PREFIXES && listings.size() < LISTINGS_AT_ONCE) {
           String prefix = ObjectKeys.data(uuid) + "%02x/".formatted(begun++);
           listings.add(
-              new Listing(prefix, threads.submit(() -> store.list(prefix, null, KEYS_PER_PAGE))));
+              new PendingListing(
+                  prefix, threads.submit(() -> store.list(prefix, null, KEYS_PER_PAGE))));
         }
-        Listing listing = listings.remove();
-        ListPage page = listing.await();
+        PendingListing listing = listings.remove();
+        ObjectListPage page = listing.await();
         if (page.more()) {
           listings.add(
-              new Listing(
+              new PendingListing(
                   listing.prefix,
                   threads.submit(() -> store.list(listing.prefix, page.next(), KEYS_PER_PAGE))));
         }
-        page.objects().forEach(this::note);
+        page.objects().forEach(this::markFound);
         progress.accept(foundCount);
       }
     } finally {
@@ -175,8 +176,8 @@ public final class DumpedObjects {
   }
 
   /** A list request in flight. */
-  private record Listing(String prefix, Future<ListPage> page) {
-    ListPage await() throws IOException {
+  private record PendingListing(String prefix, Future<ObjectListPage> page) {
+    ObjectListPage await() throws IOException {
       try {
         return page.get();
       } catch (InterruptedException e) {
@@ -188,12 +189,12 @@ public final class DumpedObjects {
     }
   }
 
-  private void note(ListPage.Item item) {
+  private void markFound(ObjectListPage.ListedObject item) {
     BlockKey block = ObjectKeys.parseBlock(item.key()).orElse(null);
     if (block == null) {
       return;
     }
-    noteId(block.sliceId());
+    updateHighestIds(block.sliceId());
     long print = fingerprint(block.sliceId(), block.blockIndex(), block.blockLength());
     int at = Arrays.binarySearch(needed, print);
     if (at >= 0 && item.bytes() == block.blockLength() && !found.get(at)) {
@@ -214,7 +215,7 @@ public final class DumpedObjects {
   }
 
   /** Returns whether these extents reference a missing object. */
-  public boolean lacks(DumpEntry.Extents extents) {
+  public boolean lacks(DumpEntry.ExtentsEntry extents) {
     LongStream.Builder prints = LongStream.builder();
     extents.pieces().forEach(piece -> forEachBlock(piece.extent(), prints));
     return prints
@@ -224,7 +225,7 @@ public final class DumpedObjects {
   }
 
   /** Returns whether another file also references a slice of these extents. */
-  boolean areShared(DumpEntry.Extents extents) {
+  boolean areShared(DumpEntry.ExtentsEntry extents) {
     return extents.pieces().stream()
         .anyMatch(piece -> Arrays.binarySearch(shared, piece.extent().getSlice()) >= 0);
   }

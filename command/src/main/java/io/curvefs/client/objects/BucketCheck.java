@@ -1,12 +1,11 @@
 package io.curvefs.client.objects;
 
-import io.curvefs.client.inspect.InodeReads;
-import io.curvefs.client.inspect.WorkProgress;
-import io.curvefs.client.profile.AccessProfile.Line;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedMetadataReader;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.BlockKey;
-import io.curvefs.objectstore.ListPage;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.ScanChunks;
@@ -41,10 +40,10 @@ public final class BucketCheck {
   private static final int SUSPECTS_MAX = 1000;
 
   /** A clone is rolled back within this time if its source lost its objects concurrently. */
-  private static final Duration CLONE_TAKEN_BACK = Duration.ofSeconds(1);
+  private static final Duration CLONE_ROLLBACK_TIME = Duration.ofSeconds(1);
 
   /** The kind of damage to an object. */
-  public enum Problem {
+  public enum DamageKind {
     MISSING,
     /** Its length differs from the one in its key. */
     WRONG_LENGTH,
@@ -59,8 +58,13 @@ public final class BucketCheck {
    * @param length the length of the file range up to the last such byte
    * @param foundBytes the object's actual length
    */
-  public record Damage(
-      InodeId file, BlockKey object, Problem problem, long offset, long length, long foundBytes) {}
+  public record DamagedObject(
+      InodeId file,
+      BlockKey object,
+      DamageKind problem,
+      long offset,
+      long length,
+      long foundBytes) {}
 
   /**
    * The result of the check.
@@ -70,17 +74,22 @@ public final class BucketCheck {
    * @param damaged the damaged objects, counted once per referencing chunk
    * @param damages the first {@link #DAMAGES_MAX} of them
    */
-  public record Findings(
-      long files, long objects, long bytes, long bytesRead, long damaged, List<Damage> damages) {}
+  public record BucketCheckResult(
+      long files,
+      long objects,
+      long bytes,
+      long bytesRead,
+      long damaged,
+      List<DamagedObject> damages) {}
 
-  private enum State {
+  private enum ObjectCheckState {
     LISTED,
     NEEDED,
     GONE,
     CORRUPT
   }
 
-  private record Suspect(
+  private record SuspectObject(
       InodeId file, int index, boolean shared, BlockKey object, boolean corrupt) {}
 
   /**
@@ -88,17 +97,18 @@ public final class BucketCheck {
    *
    * @param problem null if there is none
    */
-  private record Looked(Suspect suspect, @Nullable Problem problem, long foundBytes) {}
+  private record RecheckResult(
+      SuspectObject suspect, @Nullable DamageKind problem, long foundBytes) {}
 
-  private record Read(int at, State state) {}
+  private record ObjectReadResult(int at, ObjectCheckState state) {}
 
-  private final InodeReads reads;
+  private final UncachedMetadataReader reads;
   private final ObjectStore store;
   private final String fsUuid;
   private final boolean readsBytes;
-  private final WorkProgress progress;
-  private final List<Suspect> suspects = new ArrayList<>();
-  private final List<Damage> damages = new ArrayList<>();
+  private final TaskProgressListener progress;
+  private final List<SuspectObject> suspects = new ArrayList<>();
+  private final List<DamagedObject> damages = new ArrayList<>();
   private long files;
   private long objects;
   private long bytes;
@@ -111,7 +121,10 @@ public final class BucketCheck {
    * @param readsBytes whether to read the objects and verify their checksums
    */
   public BucketCheck(
-      InodeReads reads, ObjectStore store, boolean readsBytes, WorkProgress progress) {
+      UncachedMetadataReader reads,
+      ObjectStore store,
+      boolean readsBytes,
+      TaskProgressListener progress) {
     this.reads = reads;
     this.store = store;
     this.fsUuid = reads.fileSystem().getUuid();
@@ -119,23 +132,24 @@ public final class BucketCheck {
     this.progress = progress;
   }
 
-  public Findings run() throws IOException {
-    return run(BucketRuns.OBJECTS_MAX);
+  public BucketCheckResult run() throws IOException {
+    return run(BucketBatchLister.OBJECTS_MAX);
   }
 
-  Findings run(int objectsMax) throws IOException {
-    try (StoreThreads threads = new StoreThreads(THREADS)) {
-      BucketRuns runs = new BucketRuns(store, fsUuid, threads, objectsMax, progress);
+  BucketCheckResult run(int objectsMax) throws IOException {
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
+      BucketBatchLister runs = new BucketBatchLister(store, fsUuid, threads, objectsMax, progress);
       while (runs.hasNext()) {
         String after = runs.lastKey();
-        ListedObjects<State> run = runs.next(State.class, item -> State.LISTED);
+        ListedObjects<ObjectCheckState> run =
+            runs.next(ObjectCheckState.class, item -> ObjectCheckState.LISTED);
         compare(run, after, runs.hasNext() ? runs.lastKey() : null, threads);
         if (readsBytes && !readAll(run, threads)) {
           findOwners(run, threads);
         }
       }
     }
-    return new Findings(files, objects, bytes, bytesRead, damaged, List.copyOf(damages));
+    return new BucketCheckResult(files, objects, bytes, bytesRead, damaged, List.copyOf(damages));
   }
 
   /**
@@ -145,7 +159,10 @@ public final class BucketCheck {
    * @param last up to and including this one; null for all remaining keys
    */
   private void compare(
-      ListedObjects<State> run, String after, @Nullable String last, StoreThreads threads)
+      ListedObjects<ObjectCheckState> run,
+      String after,
+      @Nullable String last,
+      ObjectStoreCallPool threads)
       throws IOException {
     scan(
         threads,
@@ -160,20 +177,23 @@ public final class BucketCheck {
           } else if (run.bytes(at) != object.blockLength()) {
             count(object);
             suspect(chunk, object, false);
-          } else if (run.mark(at) == State.LISTED) {
+          } else if (run.mark(at) == ObjectCheckState.LISTED) {
             count(object);
-            run.mark(at, State.NEEDED);
+            run.mark(at, ObjectCheckState.NEEDED);
           }
         });
   }
 
-  private void findOwners(ListedObjects<State> run, StoreThreads threads) throws IOException {
+  private void findOwners(ListedObjects<ObjectCheckState> run, ObjectStoreCallPool threads)
+      throws IOException {
     scan(
         threads,
         (chunk, object) -> {
           int at = run.find(object);
-          if (at >= 0 && (run.mark(at) == State.GONE || run.mark(at) == State.CORRUPT)) {
-            suspect(chunk, object, run.mark(at) == State.CORRUPT);
+          if (at >= 0
+              && (run.mark(at) == ObjectCheckState.GONE
+                  || run.mark(at) == ObjectCheckState.CORRUPT)) {
+            suspect(chunk, object, run.mark(at) == ObjectCheckState.CORRUPT);
           }
         });
   }
@@ -185,7 +205,7 @@ public final class BucketCheck {
 
   private void suspect(ScannedChunk chunk, BlockKey object, boolean corrupt) {
     suspects.add(
-        new Suspect(
+        new SuspectObject(
             new InodeId(chunk.getInode()),
             chunk.getIndex(),
             chunk.getChunk().getShared(),
@@ -194,7 +214,7 @@ public final class BucketCheck {
   }
 
   /** Visits each object that is needed to read a chunk. */
-  private void scan(StoreThreads threads, BiConsumer<ScannedChunk, BlockKey> visitor)
+  private void scan(ObjectStoreCallPool threads, BiConsumer<ScannedChunk, BlockKey> visitor)
       throws IOException {
     reads.reader().latestRouting();
     long total = reads.count();
@@ -209,91 +229,94 @@ public final class BucketCheck {
               Long last =
                   lastFiles.put(new InodeId(chunk.getInode()).partition(), chunk.getInode());
               files += last != null && last == chunk.getInode() ? 0 : 1;
-              ObjectPiece.of(fsUuid, chunk.getIndex(), chunk.getChunk()).stream()
-                  .map(ObjectPiece::object)
+              FileObjectRange.of(fsUuid, chunk.getIndex(), chunk.getChunk()).stream()
+                  .map(FileObjectRange::object)
                   .distinct()
                   .forEach(object -> visitor.accept(chunk, object));
             }
             if (suspects.size() >= SUSPECTS_MAX) {
-              examine(threads);
+              confirmSuspects(threads);
             }
           }
           seen[0] += page.getRowsScanned();
           progress.show("reading metadata", seen[0], total);
         });
-    examine(threads);
+    confirmSuspects(threads);
   }
 
   /** Rechecks each suspect object in the bucket, and then whether its file still references it. */
-  private void examine(StoreThreads threads) throws IOException {
-    List<Looked> bad = new ArrayList<>();
-    StoreThreads.Line<Looked> looks = threads.new Line<>(bad::add);
-    for (Suspect suspect : suspects) {
-      looks.add(() -> look(suspect));
+  private void confirmSuspects(ObjectStoreCallPool threads) throws IOException {
+    List<RecheckResult> bad = new ArrayList<>();
+    ObjectStoreCallPool.OrderedPipeline<RecheckResult> rechecks =
+        threads.new OrderedPipeline<>(bad::add);
+    for (SuspectObject suspect : suspects) {
+      rechecks.add(() -> recheck(suspect));
     }
-    looks.finish();
+    rechecks.finish();
     suspects.clear();
-    bad.removeIf(looked -> looked.problem == null);
-    if (bad.stream().anyMatch(looked -> looked.suspect.shared)) {
-      LockSupport.parkNanos(CLONE_TAKEN_BACK.toNanos());
+    bad.removeIf(rechecked -> rechecked.problem == null);
+    if (bad.stream().anyMatch(rechecked -> rechecked.suspect.shared)) {
+      LockSupport.parkNanos(CLONE_ROLLBACK_TIME.toNanos());
     }
-    StoreThreads.Line<Optional<Damage>> owners =
-        threads.new Line<>(found -> found.ifPresent(this::note));
-    for (Looked looked : bad) {
-      owners.add(() -> stillNeeded(looked));
+    ObjectStoreCallPool.OrderedPipeline<Optional<DamagedObject>> owners =
+        threads.new OrderedPipeline<>(found -> found.ifPresent(this::recordDamage));
+    for (RecheckResult rechecked : bad) {
+      owners.add(() -> stillNeeded(rechecked));
     }
     owners.finish();
   }
 
-  private Looked look(Suspect suspect) throws IOException {
-    Optional<ListPage.Item> found = BucketRuns.look(store, suspect.object);
+  private RecheckResult recheck(SuspectObject suspect) throws IOException {
+    Optional<ObjectListPage.ListedObject> found = BucketBatchLister.stat(store, suspect.object);
     if (found.isEmpty()) {
-      return new Looked(suspect, Problem.MISSING, 0);
+      return new RecheckResult(suspect, DamageKind.MISSING, 0);
     }
     long length = found.get().bytes();
     if (length != suspect.object.blockLength()) {
-      return new Looked(suspect, Problem.WRONG_LENGTH, length);
+      return new RecheckResult(suspect, DamageKind.WRONG_LENGTH, length);
     }
-    return new Looked(suspect, suspect.corrupt ? Problem.CORRUPT : null, length);
+    return new RecheckResult(suspect, suspect.corrupt ? DamageKind.CORRUPT : null, length);
   }
 
-  private Optional<Damage> stillNeeded(Looked looked) throws IOException {
-    Suspect suspect = looked.suspect;
-    List<ObjectPiece> pieces =
+  private Optional<DamagedObject> stillNeeded(RecheckResult rechecked) throws IOException {
+    SuspectObject suspect = rechecked.suspect;
+    List<FileObjectRange> pieces =
         reads.chunks(suspect.file, suspect.index, 1).stream()
-            .flatMap(chunk -> ObjectPiece.of(fsUuid, chunk.getIndex(), chunk.getChunk()).stream())
+            .flatMap(
+                chunk -> FileObjectRange.of(fsUuid, chunk.getIndex(), chunk.getChunk()).stream())
             .filter(piece -> piece.object().equals(suspect.object))
             .toList();
     if (pieces.isEmpty()) {
       return Optional.empty();
     }
     long offset = pieces.get(0).offset();
-    ObjectPiece last = pieces.get(pieces.size() - 1);
+    FileObjectRange last = pieces.get(pieces.size() - 1);
     return Optional.of(
-        new Damage(
+        new DamagedObject(
             suspect.file,
             suspect.object,
-            Objects.requireNonNull(looked.problem),
+            Objects.requireNonNull(rechecked.problem),
             offset,
             last.offset() + last.length() - offset,
-            looked.foundBytes));
+            rechecked.foundBytes));
   }
 
-  private void note(Damage damage) {
+  private void recordDamage(DamagedObject damage) {
     if (damaged++ < DAMAGES_MAX) {
       damages.add(damage);
     }
   }
 
   /** Reads all referenced objects, and returns whether they are intact. */
-  private boolean readAll(ListedObjects<State> run, StoreThreads threads) throws IOException {
-    int[] needed = run.marked(State.NEEDED);
+  private boolean readAll(ListedObjects<ObjectCheckState> run, ObjectStoreCallPool threads)
+      throws IOException {
+    int[] needed = run.marked(ObjectCheckState.NEEDED);
     long before = bytesRead;
     long total = Arrays.stream(needed).mapToLong(run::bytes).sum();
     BlockingQueue<ByteBuffer> buffers = new LinkedBlockingQueue<>();
-    StoreThreads.Line<Read> line =
+    ObjectStoreCallPool.OrderedPipeline<ObjectReadResult> line =
         threads
-        .new Line<>(
+        .new OrderedPipeline<>(
             read -> {
               run.mark(read.at, read.state);
               bytesRead += run.bytes(read.at);
@@ -301,10 +324,10 @@ public final class BucketCheck {
             });
     for (int at : needed) {
       BlockKey object = run.block(at);
-      line.add(() -> new Read(at, read(object, buffers)));
+      line.add(() -> new ObjectReadResult(at, read(object, buffers)));
     }
     line.finish();
-    return run.marked(State.NEEDED).length == needed.length;
+    return run.marked(ObjectCheckState.NEEDED).length == needed.length;
   }
 
   /**
@@ -312,7 +335,8 @@ public final class BucketCheck {
    *
    * @param buffers the pool of idle buffers, which grows to one per thread
    */
-  private State read(BlockKey object, BlockingQueue<ByteBuffer> buffers) throws IOException {
+  private ObjectCheckState read(BlockKey object, BlockingQueue<ByteBuffer> buffers)
+      throws IOException {
     int length = object.blockLength();
     ByteBuffer buffer = buffers.poll();
     if (buffer == null || buffer.capacity() < length) {
@@ -320,11 +344,11 @@ public final class BucketCheck {
     }
     try {
       store.get(ObjectKeys.block(object), length, 0, length, List.of(buffer.slice(0, length)));
-      return State.NEEDED;
+      return ObjectCheckState.NEEDED;
     } catch (ObjectStoreException e) {
       return switch (e.kind()) {
-        case NOT_FOUND -> State.GONE;
-        case CORRUPT -> State.CORRUPT;
+        case NOT_FOUND -> ObjectCheckState.GONE;
+        case CORRUPT -> ObjectCheckState.CORRUPT;
         case NO_SUCH_BUCKET, ACCESS_DENIED, UNREACHABLE, OVERLOADED, REJECTED -> throw e;
       };
     } finally {

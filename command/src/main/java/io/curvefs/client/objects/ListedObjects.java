@@ -1,7 +1,7 @@
 package io.curvefs.client.objects;
 
 import io.curvefs.objectstore.BlockKey;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.util.Arrays;
 import java.util.stream.IntStream;
 
@@ -42,7 +42,7 @@ final class ListedObjects<M extends Enum<M>> {
   static boolean isPossible(BlockKey block) {
     return block.sliceId() != 0
         && block.blockIndex() < 1 << BLOCK_BITS
-        && block.blockLength() <= Layout.BLOCK_BYTES;
+        && block.blockLength() <= ChunkLayout.BLOCK_BYTES;
   }
 
   /**
@@ -62,7 +62,7 @@ final class ListedObjects<M extends Enum<M>> {
     shapes[size] = block.blockLength() << BLOCK_BITS | block.blockIndex();
     bytes[size] = (int) Math.min(found, Integer.MAX_VALUE);
     mark(size, mark);
-    enter(size++);
+    insert(size++);
   }
 
   private void grow() {
@@ -72,11 +72,11 @@ final class ListedObjects<M extends Enum<M>> {
     marks = Arrays.copyOf(marks, 2 * size);
     table = new int[4 * size];
     for (int at = 0; at < size; at++) {
-      enter(at);
+      insert(at);
     }
   }
 
-  private void enter(int at) {
+  private void insert(int at) {
     table[slot(slices[at], shapes[at])] = at + 1;
   }
 

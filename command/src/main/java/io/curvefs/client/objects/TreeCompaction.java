@@ -1,28 +1,27 @@
 package io.curvefs.client.objects;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.inspect.InodeReads;
-import io.curvefs.client.inspect.TreeListing;
-import io.curvefs.client.inspect.WorkProgress;
+import io.curvefs.client.inspect.ParallelTreeLister;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedMetadataReader;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.profile.AccessProfile.Line;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
-import io.curvefs.objectstore.SliceCopy;
+import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.slice.BlockSet;
-import io.curvefs.slice.Layout;
-import io.curvefs.slice.Overlay;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
 import io.curvefs.time.WallClock;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -51,7 +50,7 @@ public final class TreeCompaction {
   private static final long COUNTER_MAX = 0xFFFF_FFFFL;
 
   /** The outcome for a chunk. */
-  public enum Result {
+  public enum ChunkOutcome {
     /** Already compact. */
     COMPACT,
     /** Rewritten, or would be in a dry run. */
@@ -65,8 +64,8 @@ public final class TreeCompaction {
   }
 
   /** A number of objects and their total size. */
-  public record Stored(long objects, long bytes) {
-    static Stored of(List<Extent> extents) {
+  public record ObjectFootprint(long objects, long bytes) {
+    static ObjectFootprint of(List<Extent> extents) {
       long[] sums = {0, 0};
       BlockSet.of(extents)
           .forEach(
@@ -74,36 +73,40 @@ public final class TreeCompaction {
                 sums[0]++;
                 sums[1] += length;
               });
-      return new Stored(sums[0], sums[1]);
+      return new ObjectFootprint(sums[0], sums[1]);
     }
 
-    Stored plus(Stored more) {
-      return new Stored(objects + more.objects, bytes + more.bytes);
+    ObjectFootprint plus(ObjectFootprint more) {
+      return new ObjectFootprint(objects + more.objects, bytes + more.bytes);
     }
   }
 
   /** Why a chunk of a file could not be compacted. */
-  public record Failure(InodeId file, long offset, String reason) {}
+  public record ChunkFailure(InodeId file, long offset, String reason) {}
 
   /**
    * The result for one chunk.
    *
    * @param failure null unless it failed
    */
-  private record Done(
-      Result result, Stored before, Stored after, long copiedBytes, @Nullable Failure failure) {
-    static Done unchanged(Result result, Stored stored) {
-      return new Done(result, stored, stored, 0, null);
+  private record ChunkCompactionResult(
+      ChunkOutcome result,
+      ObjectFootprint before,
+      ObjectFootprint after,
+      long copiedBytes,
+      @Nullable ChunkFailure failure) {
+    static ChunkCompactionResult unchanged(ChunkOutcome result, ObjectFootprint stored) {
+      return new ChunkCompactionResult(result, stored, stored, 0, null);
     }
   }
 
-  private final InodeReads reads;
+  private final UncachedMetadataReader reads;
   private final ObjectStore store;
   private final @Nullable NamespaceClient namespace;
-  private final boolean takesShared;
-  private final WorkProgress progress;
+  private final boolean includesShared;
+  private final TaskProgressListener progress;
   private final String fsUuid;
-  private final Queue<SliceCopy> copies = new ConcurrentLinkedQueue<>();
+  private final Queue<SliceCopier> copies = new ConcurrentLinkedQueue<>();
 
   /**
    * Starts at the current time, as the slice counters of mounts do, because a session ID may be
@@ -111,10 +114,10 @@ public final class TreeCompaction {
    */
   private final AtomicLong counter = new AtomicLong(WallClock.SYSTEM.micros());
 
-  private final Map<Result, Long> chunks = new EnumMap<>(Result.class);
-  private final List<Failure> failures = new ArrayList<>();
-  private Stored before = new Stored(0, 0);
-  private Stored after = new Stored(0, 0);
+  private final Map<ChunkOutcome, Long> chunks = new EnumMap<>(ChunkOutcome.class);
+  private final List<ChunkFailure> failures = new ArrayList<>();
+  private ObjectFootprint before = new ObjectFootprint(0, 0);
+  private ObjectFootprint after = new ObjectFootprint(0, 0);
   private long files;
   private long copiedBytes;
   private long total;
@@ -123,18 +126,18 @@ public final class TreeCompaction {
    * Creates a compaction.
    *
    * @param namespace a client with a session; null for a dry run
-   * @param takesShared whether to also rewrite the chunks of clones and their originals
+   * @param includesShared whether to also rewrite the chunks of clones and their originals
    */
   public TreeCompaction(
-      InodeReads reads,
+      UncachedMetadataReader reads,
       ObjectStore store,
       @Nullable NamespaceClient namespace,
-      boolean takesShared,
-      WorkProgress progress) {
+      boolean includesShared,
+      TaskProgressListener progress) {
     this.reads = reads;
     this.store = store;
     this.namespace = namespace;
-    this.takesShared = takesShared;
+    this.includesShared = includesShared;
     this.progress = progress;
     this.fsUuid = reads.fileSystem().getUuid();
   }
@@ -144,16 +147,16 @@ public final class TreeCompaction {
     return files;
   }
 
-  public long chunks(Result result) {
+  public long chunks(ChunkOutcome result) {
     return chunks.getOrDefault(result, 0L);
   }
 
   /** Returns the objects that all chunks referenced before the compaction. */
-  public Stored before() {
+  public ObjectFootprint before() {
     return before;
   }
 
-  public Stored after() {
+  public ObjectFootprint after() {
     return after;
   }
 
@@ -162,7 +165,7 @@ public final class TreeCompaction {
   }
 
   /** Returns the first {@link #FAILURES_MAX} failures. */
-  public List<Failure> failures() {
+  public List<ChunkFailure> failures() {
     return Collections.unmodifiableList(failures);
   }
 
@@ -172,15 +175,16 @@ public final class TreeCompaction {
    * @param top a directory or a single file
    */
   public void run(Inode top) throws IOException {
-    try (StoreThreads threads = new StoreThreads(THREADS)) {
-      StoreThreads.Line<Done> line = threads.new Line<>(this::count);
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
+      ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line =
+          threads.new OrderedPipeline<>(this::count);
       if (top.getType() != FileType.DIRECTORY) {
-        total = Layout.chunkCount(top.getAllocated());
+        total = ChunkLayout.chunkCount(top.getAllocated());
         compact(List.of(top), line);
       } else {
         total = top.getId() == InodeId.ROOT.value() ? reads.count() : 0;
-        TreeListing.Visitor<Inode> visitor =
-            new TreeListing.Visitor<>() {
+        ParallelTreeLister.TreeVisitor<Inode> visitor =
+            new ParallelTreeLister.TreeVisitor<>() {
               @Override
               public Inode directory(Inode parent, ByteString name) {
                 return parent;
@@ -191,45 +195,53 @@ public final class TreeCompaction {
                 compact(some, line);
               }
             };
-        new TreeListing<>(reads, visitor, WorkProgress.NONE).walk(new InodeId(top.getId()), top);
+        new ParallelTreeLister<>(reads, visitor, TaskProgressListener.NONE)
+            .walk(new InodeId(top.getId()), top);
       }
       line.finish();
     }
   }
 
-  private void compact(List<Inode> some, StoreThreads.Line<Done> line) throws IOException {
+  private void compact(
+      List<Inode> some, ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line)
+      throws IOException {
     List<Inode> regular = some.stream().filter(file -> file.getType() == FileType.REGULAR).toList();
     files += regular.size();
     reads.chunks(regular, (file, chunk) -> consider(file, chunk, line));
   }
 
-  private void consider(InodeId file, IndexedChunk chunk, StoreThreads.Line<Done> line)
+  private void consider(
+      InodeId file,
+      IndexedChunk chunk,
+      ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line)
       throws IOException {
     List<Extent> extents = chunk.getChunk().getExtentsList();
-    List<Extent> visible = Overlay.of(extents).flattened();
+    List<Extent> visible = ExtentOverlay.of(extents).flattened();
     long bytes = visible.stream().mapToLong(Extent::getLength).sum();
-    Stored now = Stored.of(extents);
-    Stored least = new Stored((bytes + Layout.BLOCK_BYTES - 1) / Layout.BLOCK_BYTES, bytes);
-    boolean needsCopy = !Stored.of(visible).equals(least);
+    ObjectFootprint now = ObjectFootprint.of(extents);
+    ObjectFootprint least =
+        new ObjectFootprint((bytes + ChunkLayout.BLOCK_BYTES - 1) / ChunkLayout.BLOCK_BYTES, bytes);
+    boolean needsCopy = !ObjectFootprint.of(visible).equals(least);
     NamespaceClient changing = namespace;
-    Done hoped = new Done(Result.REWRITTEN, now, least, needsCopy ? bytes : 0, null);
+    ChunkCompactionResult expected =
+        new ChunkCompactionResult(ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, null);
     if (now.equals(least)) {
-      count(Done.unchanged(Result.COMPACT, now));
-    } else if (needsCopy && chunk.getChunk().getShared() && !takesShared) {
-      count(Done.unchanged(Result.SHARED, now));
+      count(ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
+    } else if (needsCopy && chunk.getChunk().getShared() && !includesShared) {
+      count(ChunkCompactionResult.unchanged(ChunkOutcome.SHARED, now));
     } else if (changing == null) {
-      count(hoped);
+      count(expected);
     } else {
       ReplaceExtents.Builder replace =
           ReplaceExtents.newBuilder()
               .setInode(file.value())
               .setIndex(chunk.getIndex())
               .addAllBefore(extents);
-      line.add(() -> rewrite(changing, replace, visible, hoped));
+      line.add(() -> rewrite(changing, replace, visible, expected));
     }
   }
 
-  private void count(Done done) {
+  private void count(ChunkCompactionResult done) {
     chunks.merge(done.result, 1L, Long::sum);
     before = before.plus(done.before);
     after = after.plus(done.after);
@@ -245,40 +257,44 @@ public final class TreeCompaction {
    * Rewrites one chunk, on any thread. New objects are deleted only if they are certainly not
    * committed.
    */
-  private Done rewrite(
-      NamespaceClient changing, ReplaceExtents.Builder replace, List<Extent> visible, Done hoped)
+  private ChunkCompactionResult rewrite(
+      NamespaceClient changing,
+      ReplaceExtents.Builder replace,
+      List<Extent> visible,
+      ChunkCompactionResult expected)
       throws IOException {
     SessionId session = changing.meta().session();
     List<Extent> written = List.of();
     try {
-      if (hoped.copiedBytes > 0) {
+      if (expected.copiedBytes > 0) {
         SliceId slice = SliceId.of(session, 1 + counter.getAndIncrement() % COUNTER_MAX);
-        written = SliceCopy.placed(visible, slice);
+        written = SliceCopier.remap(visible, slice);
         copy(visible, slice);
       }
       changing.compact(replace.addAllAfter(written.isEmpty() ? visible : written), session);
-      return hoped;
+      return expected;
     } catch (ObjectStoreException e) {
       if (e.kind() != ObjectStoreException.Kind.NOT_FOUND
           && e.kind() != ObjectStoreException.Kind.CORRUPT) {
         throw e;
       }
       delete(written);
-      return unreadable(replace, hoped.before, String.valueOf(e.getMessage()));
-    } catch (RefusedException e) {
-      if (!List.of(Refusal.CHANGED, Refusal.ENOENT, Refusal.BAD_REQUEST).contains(e.refusal())) {
+      return unreadable(replace, expected.before, String.valueOf(e.getMessage()));
+    } catch (StatusException e) {
+      if (!List.of(ErrorCode.CHANGED, ErrorCode.ENOENT, ErrorCode.BAD_REQUEST)
+          .contains(e.errorCode())) {
         throw e;
       }
       delete(written);
-      if (e.refusal() == Refusal.BAD_REQUEST) {
-        throw new IOException(InodeReads.UPGRADE, e);
+      if (e.errorCode() == ErrorCode.BAD_REQUEST) {
+        throw new IOException(UncachedMetadataReader.UPGRADE, e);
       }
-      return Done.unchanged(Result.CHANGED, hoped.before);
+      return ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, expected.before);
     }
   }
 
   private void copy(List<Extent> visible, SliceId slice) throws IOException {
-    SliceCopy copy = Objects.requireNonNullElseGet(copies.poll(), SliceCopy::new);
+    SliceCopier copy = Objects.requireNonNullElseGet(copies.poll(), SliceCopier::new);
     copy.write(store, fsUuid, visible, slice, () -> {});
     copies.add(copy); // not reused after a failure: a PUT may still be reading its buffer
   }
@@ -287,20 +303,20 @@ public final class TreeCompaction {
    * Classifies an unreadable object. It is not a failure if the chunk has changed, which deletes
    * its old objects.
    */
-  private Done unreadable(ReplaceExtents.Builder replace, Stored stored, String reason)
-      throws IOException {
+  private ChunkCompactionResult unreadable(
+      ReplaceExtents.Builder replace, ObjectFootprint stored, String reason) throws IOException {
     InodeId file = new InodeId(replace.getInode());
     boolean isSame =
         reads.chunks(file, replace.getIndex(), 1).stream()
             .anyMatch(now -> now.getChunk().getExtentsList().equals(replace.getBeforeList()));
     return isSame
-        ? new Done(
-            Result.FAILED,
+        ? new ChunkCompactionResult(
+            ChunkOutcome.FAILED,
             stored,
             stored,
             0,
-            new Failure(file, (long) replace.getIndex() * Layout.CHUNK_BYTES, reason))
-        : Done.unchanged(Result.CHANGED, stored);
+            new ChunkFailure(file, (long) replace.getIndex() * ChunkLayout.CHUNK_BYTES, reason))
+        : ChunkCompactionResult.unchanged(ChunkOutcome.CHANGED, stored);
   }
 
   private void delete(List<Extent> written) throws IOException {

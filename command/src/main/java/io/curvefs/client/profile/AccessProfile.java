@@ -15,13 +15,13 @@ public final class AccessProfile {
 
   static final String OTHERS = "others";
 
-  private final By by;
-  private final Map<String, Durations> durations = new HashMap<>();
+  private final GroupingField by;
+  private final Map<String, LatencyHistogram> durations = new HashMap<>();
   private long records;
   private long malformed;
 
   /** The field that requests are grouped by. */
-  public enum By {
+  public enum GroupingField {
     OP,
     UID,
     PID,
@@ -45,7 +45,7 @@ public final class AccessProfile {
    * @param totalSeconds the total time of its requests
    * @param sharePercent its share of the time of all requests in the profile
    */
-  public record Line(
+  public record ProfileRow(
       String key,
       long count,
       double averageMicros,
@@ -53,7 +53,7 @@ public final class AccessProfile {
       double totalSeconds,
       double sharePercent) {}
 
-  public AccessProfile(By by) {
+  public AccessProfile(GroupingField by) {
     this.by = by;
   }
 
@@ -72,7 +72,7 @@ public final class AccessProfile {
     if (durations.size() >= KEYS_MAX && !durations.containsKey(key)) {
       key = OTHERS;
     }
-    durations.computeIfAbsent(key, k -> new Durations()).add(access.micros());
+    durations.computeIfAbsent(key, k -> new LatencyHistogram()).add(access.micros());
   }
 
   /** Returns the number of requests added. */
@@ -90,13 +90,14 @@ public final class AccessProfile {
    *
    * @param top the maximum number to return
    */
-  public List<Line> lines(int top) {
-    double total = Math.max(1, durations.values().stream().mapToLong(Durations::total).sum());
+  public List<ProfileRow> lines(int top) {
+    double total =
+        Math.max(1, durations.values().stream().mapToLong(LatencyHistogram::total).sum());
     return durations.entrySet().stream()
         .map(
             entry -> {
-              Durations all = entry.getValue();
-              return new Line(
+              LatencyHistogram all = entry.getValue();
+              return new ProfileRow(
                   entry.getKey(),
                   all.count(),
                   (double) all.total() / all.count(),
@@ -104,7 +105,10 @@ public final class AccessProfile {
                   all.total() / 1e6,
                   all.total() * 100 / total);
             })
-        .sorted(Comparator.comparingDouble(Line::totalSeconds).reversed().thenComparing(Line::key))
+        .sorted(
+            Comparator.comparingDouble(ProfileRow::totalSeconds)
+                .reversed()
+                .thenComparing(ProfileRow::key))
         .limit(top)
         .toList();
   }

@@ -12,50 +12,51 @@ import org.jspecify.annotations.Nullable;
  * still counts in it. Not thread-safe.
  */
 public final class ProfileSeries {
-  private final AccessProfile.By by;
+  private final AccessProfile.GroupingField by;
   private final @Nullable Duration length;
-  private Part part;
+  private IntervalProfile part;
 
   /**
    * The requests of one interval.
    *
    * @param begin the start of the interval; null before the first record
    */
-  public record Part(@Nullable Instant begin, AccessProfile profile) {}
+  public record IntervalProfile(@Nullable Instant begin, AccessProfile profile) {}
 
   /**
    * Creates an empty series.
    *
    * @param length the interval length; null treats the whole log as one interval
    */
-  public ProfileSeries(AccessProfile.By by, @Nullable Duration length) {
+  public ProfileSeries(AccessProfile.GroupingField by, @Nullable Duration length) {
     this.by = by;
     this.length = length;
-    this.part = new Part(null, new AccessProfile(by));
+    this.part = new IntervalProfile(null, new AccessProfile(by));
   }
 
   /** Adds a line, and returns the interval that it ended, if any. */
-  public Optional<Part> add(String line) {
+  public Optional<IntervalProfile> add(String line) {
     Optional<AccessRecord> parsed = AccessRecord.parse(line);
     if (parsed.isEmpty()) {
       part.profile.addMalformed();
       return Optional.empty();
     }
     AccessRecord access = parsed.get();
-    Part ended = null;
+    IntervalProfile ended = null;
     if (part.begin == null) {
-      part = new Part(access.time(), part.profile);
+      part = new IntervalProfile(access.time(), part.profile);
     } else if (length != null && !access.time().isBefore(part.begin.plus(length))) {
       ended = part;
       long passed = Duration.between(part.begin, access.time()).dividedBy(length);
-      part = new Part(part.begin.plus(length.multipliedBy(passed)), new AccessProfile(by));
+      part =
+          new IntervalProfile(part.begin.plus(length.multipliedBy(passed)), new AccessProfile(by));
     }
     part.profile.add(access);
     return Optional.ofNullable(ended);
   }
 
   /** Returns the current, unfinished interval. */
-  public Part rest() {
+  public IntervalProfile current() {
     return part;
   }
 }

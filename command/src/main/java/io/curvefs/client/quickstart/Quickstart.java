@@ -1,11 +1,11 @@
 package io.curvefs.client.quickstart;
 
-import io.curvefs.client.installation.Children;
-import io.curvefs.client.installation.Commands;
-import io.curvefs.client.installation.Home;
-import io.curvefs.client.installation.Ports;
-import io.curvefs.client.installation.ProcessEnd;
-import io.curvefs.client.installation.Trees;
+import io.curvefs.client.installation.ChildProcesses;
+import io.curvefs.client.installation.CurvefsHome;
+import io.curvefs.client.installation.DirectoryTrees;
+import io.curvefs.client.installation.LocalClusterCommands;
+import io.curvefs.client.installation.LoopbackPorts;
+import io.curvefs.client.installation.ProcessExitWaiter;
 import io.curvefs.client.mount.MountHandle;
 import io.curvefs.client.mount.MountPoint;
 import io.curvefs.client.mount.MountTable;
@@ -31,41 +31,42 @@ import java.util.UUID;
 
 /**
  * Starts an S3 store, a metaserver and a mount on this machine and benchmarks them. They keep
- * running until {@link Teardown}. Idempotent: running processes are left as they are, and missing
- * ones are started.
+ * running until {@link QuickstartTeardown}. Idempotent: running processes are left as they are, and
+ * missing ones are started.
  */
 public final class Quickstart {
   private static final int S3_PORT_PREFERRED = 9000;
   private static final int META_PORT_PREFERRED = 6700;
 
-  private static final Duration START_MAX = Duration.ofSeconds(60);
-  private static final Duration COORDINATOR_MAX = Duration.ofSeconds(90);
-  private static final Duration MOUNT_MAX = Duration.ofSeconds(90);
+  private static final Duration START_TIMEOUT = Duration.ofSeconds(60);
+  private static final Duration COORDINATOR_TIMEOUT = Duration.ofSeconds(90);
+  private static final Duration MOUNT_TIMEOUT = Duration.ofSeconds(90);
   private static final long POLL_MILLIS = 100;
 
   /** The store accepts any key, but an S3 client must send one. */
   private static final String KEY = "quickstart";
 
   private final QuickstartPaths paths;
-  private final Home home;
-  private final Asking coordinator;
+  private final CurvefsHome home;
+  private final CoordinatorCaller coordinator;
   private final PrintStream out;
 
   /** The ports reserved by this run. */
-  private final List<Ports.Reserved> reserved = new ArrayList<>();
+  private final List<LoopbackPorts.PortReservation> reserved = new ArrayList<>();
 
   /** Sends requests to a cluster's coordinator. */
   @FunctionalInterface
-  public interface Asking {
+  public interface CoordinatorCaller {
     /**
      * Sends a request and blocks until the response or the timeout. Fails with a one-line message
      * that states the error.
      */
-    CoordinateReply ask(HostPort server, CoordinateRequest.Builder request, Duration bound)
+    CoordinateReply call(HostPort server, CoordinateRequest.Builder request, Duration timeout)
         throws IOException;
   }
 
-  public Quickstart(QuickstartPaths paths, Home home, Asking coordinator, PrintStream out) {
+  public Quickstart(
+      QuickstartPaths paths, CurvefsHome home, CoordinatorCaller coordinator, PrintStream out) {
     this.paths = paths;
     this.home = home;
     this.coordinator = coordinator;
@@ -79,12 +80,12 @@ public final class Quickstart {
    * @throws IOException with a one-line message that names the problem and the fix
    */
   public void run() throws IOException {
-    FileChannel turn = paths.takeTurn();
+    FileChannel lock = paths.lock();
     try {
       start(settings());
-      new Measurement(paths.mount(), out).run();
+      new QuickstartBenchmark(paths.mount(), out).run();
     } finally {
-      turn.close();
+      lock.close();
     }
     out.printf(
         "%nThe file system stays mounted at %s; logs are in %s.%nTo stop it:%n  %s stop%s%n",
@@ -92,20 +93,21 @@ public final class Quickstart {
   }
 
   /** Returns the settings of an earlier run, or chooses new ones. */
-  private Settings settings() throws IOException {
+  private QuickstartSettings settings() throws IOException {
     for (Path directory : List.of(paths.logs(), paths.cache())) {
       Files.createDirectories(directory);
     }
-    Optional<Settings> remembered = Settings.remembered(paths.data());
-    if (remembered.isEmpty()) {
-      Ports.Reserved s3 = Ports.reserve(S3_PORT_PREFERRED, 1);
-      Ports.Reserved meta = Ports.reserve(META_PORT_PREFERRED, Commands.METASERVER_PORTS);
-      Settings chosen = new Settings(s3.first(), meta.first(), paths.mount());
-      chosen.remember(paths);
+    Optional<QuickstartSettings> saved = QuickstartSettings.load(paths.data());
+    if (saved.isEmpty()) {
+      LoopbackPorts.PortReservation s3 = LoopbackPorts.reserve(S3_PORT_PREFERRED, 1);
+      LoopbackPorts.PortReservation meta =
+          LoopbackPorts.reserve(META_PORT_PREFERRED, LocalClusterCommands.METASERVER_PORTS);
+      QuickstartSettings chosen = new QuickstartSettings(s3.first(), meta.first(), paths.mount());
+      chosen.save(paths);
       reserved.addAll(List.of(s3, meta));
       return chosen;
     }
-    Settings known = remembered.get();
+    QuickstartSettings known = saved.get();
     if (!known.mount().equals(paths.mount())) {
       if (known.isMounted(known.mount())) {
         throw new IOException(
@@ -114,26 +116,29 @@ public final class Quickstart {
                 .formatted(known.mount(), paths.data()));
       }
       known = known.mountedAt(paths.mount());
-      known.remember(paths);
+      known.save(paths);
     }
     return known;
   }
 
-  private void start(Settings settings) throws IOException {
+  private void start(QuickstartSettings settings) throws IOException {
     requireMountable(settings);
-    start(Background.s3(paths, settings), settings.s3Port(), 1);
-    start(Background.metaserver(paths, settings), settings.metaPort(), Commands.METASERVER_PORTS);
-    for (Ports.Reserved ports : reserved) {
+    start(BackgroundProcess.s3(paths, settings), settings.s3Port(), 1);
+    start(
+        BackgroundProcess.metaserver(paths, settings),
+        settings.metaPort(),
+        LocalClusterCommands.METASERVER_PORTS);
+    for (LoopbackPorts.PortReservation ports : reserved) {
       ports.close();
     }
     createFileSystem(settings);
     mount(settings);
   }
 
-  private void start(Background server, int port, int ports) throws IOException {
+  private void start(BackgroundProcess server, int port, int ports) throws IOException {
     Optional<ProcessHandle> running = server.running();
     if (running.isEmpty()) {
-      if (!Ports.areFree(port, ports)) {
+      if (!LoopbackPorts.areFree(port, ports)) {
         throw new IOException(
             ("port %s of the %s is in use by another process: stop that process, or delete %s"
                     + " to start over on other ports")
@@ -151,68 +156,70 @@ public final class Quickstart {
         server.running().map(ProcessHandle::pid).orElse(0L));
   }
 
-  private static void await(Background server, int port) throws IOException {
-    Deadline deadline = Deadline.in(START_MAX);
-    while (!Ports.answers(port)) {
+  private static void await(BackgroundProcess server, int port) throws IOException {
+    Deadline deadline = Deadline.in(START_TIMEOUT);
+    while (!LoopbackPorts.isListening(port)) {
       if (server.hasEnded()) {
         throw new IOException(
             "the %s did not start: %s (see %s)"
-                .formatted(server.title(), server.lastWords(), server.log()));
+                .formatted(server.title(), server.lastLogLine(), server.log()));
       }
       if (deadline.hasPassed()) {
         throw new IOException(
             "the %s does not respond on port %s after %s s: see %s"
-                .formatted(server.title(), port, START_MAX.toSeconds(), server.log()));
+                .formatted(server.title(), port, START_TIMEOUT.toSeconds(), server.log()));
       }
-      Children.pause(POLL_MILLIS);
+      ChildProcesses.pause(POLL_MILLIS);
     }
   }
 
-  private void createFileSystem(Settings settings) throws IOException {
+  private void createFileSystem(QuickstartSettings settings) throws IOException {
     HostPort server = new HostPort("127.0.0.1", settings.metaPort());
     CoordinateRequest.Builder list =
         CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance());
     for (FileSystemStatus status :
-        coordinator.ask(server, list, COORDINATOR_MAX).getFileSystemsList()) {
-      if (status.getFileSystem().getName().equals(Settings.FILE_SYSTEM)) {
+        coordinator.call(server, list, COORDINATOR_TIMEOUT).getFileSystemsList()) {
+      if (status.getFileSystem().getName().equals(QuickstartSettings.FILE_SYSTEM)) {
         requireUsable(status.getFileSystem(), settings);
-        out.printf("%-12s '%s' exists%n", "file system", Settings.FILE_SYSTEM);
+        out.printf("%-12s '%s' exists%n", "file system", QuickstartSettings.FILE_SYSTEM);
         return;
       }
     }
-    coordinator.ask(
+    coordinator.call(
         server,
         CoordinateRequest.newBuilder()
             .setCreateFs(
                 CreateFsRequest.newBuilder()
-                    .setName(Settings.FILE_SYSTEM)
+                    .setName(QuickstartSettings.FILE_SYSTEM)
                     .setUuid(UUID.randomUUID().toString())
                     .setObjectStore(
                         ObjectStoreConfig.newBuilder()
-                            .setBucket(Settings.BUCKET)
+                            .setBucket(QuickstartSettings.BUCKET)
                             .setEndpoint(settings.endpoint())
                             .setRegion("us-east-1")
                             .setAccessKey(KEY)
                             .setSecretKey(KEY))),
-        COORDINATOR_MAX);
-    out.printf("%-12s '%s' created%n", "file system", Settings.FILE_SYSTEM);
+        COORDINATOR_TIMEOUT);
+    out.printf("%-12s '%s' created%n", "file system", QuickstartSettings.FILE_SYSTEM);
   }
 
-  private void requireUsable(FileSystem fileSystem, Settings settings) throws IOException {
+  private void requireUsable(FileSystem fileSystem, QuickstartSettings settings)
+      throws IOException {
     if (fileSystem.getState() == FileSystem.State.DELETING) {
       throw new IOException(
-          "file system '" + Settings.FILE_SYSTEM + "' is being deleted: try again later");
+          "file system '" + QuickstartSettings.FILE_SYSTEM + "' is being deleted: try again later");
     }
     String endpoint = fileSystem.getObjectStore().getEndpoint();
     if (!endpoint.equals(settings.endpoint())) {
       throw new IOException(
           "file system '%s' stores its data at %s, not at %s: delete %s to start over"
-              .formatted(Settings.FILE_SYSTEM, endpoint, settings.endpoint(), paths.data()));
+              .formatted(
+                  QuickstartSettings.FILE_SYSTEM, endpoint, settings.endpoint(), paths.data()));
     }
   }
 
   /** Checks the mount point before anything is started. */
-  private void requireMountable(Settings settings) throws IOException {
+  private void requireMountable(QuickstartSettings settings) throws IOException {
     Path point = paths.mount();
     if (MountTable.at(point).isPresent()) {
       if (!settings.isMounted(point)) {
@@ -225,7 +232,7 @@ public final class Quickstart {
     }
     if (!Files.exists(point)) {
       makeMountPoint();
-    } else if (!Trees.entries(point).isEmpty()) {
+    } else if (!DirectoryTrees.entries(point).isEmpty()) {
       throw new IOException(point + " is not empty: choose another directory with --mount");
     }
   }
@@ -237,26 +244,26 @@ public final class Quickstart {
   private void makeMountPoint() throws IOException {
     removeMountPoint(paths); // left by an earlier run at another path
     Files.createDirectories(paths.mount());
-    Files.writeString(paths.madeMountPoint(), paths.mount() + "\n");
+    Files.writeString(paths.mountPointRecord(), paths.mount() + "\n");
     MountPoint.protect(paths.mount());
   }
 
   /** Removes the mount point if quickstart created it. Nothing may be mounted there. */
   static void removeMountPoint(QuickstartPaths paths) throws IOException {
-    if (Files.exists(paths.madeMountPoint())) {
-      MountPoint.remove(Path.of(Files.readString(paths.madeMountPoint()).strip()));
-      Files.delete(paths.madeMountPoint());
+    if (Files.exists(paths.mountPointRecord())) {
+      MountPoint.remove(Path.of(Files.readString(paths.mountPointRecord()).strip()));
+      Files.delete(paths.mountPointRecord());
     }
   }
 
-  private void mount(Settings settings) throws IOException {
+  private void mount(QuickstartSettings settings) throws IOException {
     boolean runs = settings.isMounted(paths.mount()) && isServed(paths.mount());
     if (!runs) {
       // Any existing mount belongs to a dead process, and the new mount replaces it.
       runMount(settings);
     }
     long pid = MountHandle.containing(paths.mount()).pid();
-    Background.mount(paths, settings).remember(pid);
+    BackgroundProcess.mount(paths, settings).writePidFile(pid);
     out.printf(
         "%-12s %s at %s (process %d)%n",
         "mount", runs ? "already running" : "started", paths.mount(), pid);
@@ -271,8 +278,8 @@ public final class Quickstart {
     }
   }
 
-  private void runMount(Settings settings) throws IOException {
-    Path said = paths.run().resolve("mount.out");
+  private void runMount(QuickstartSettings settings) throws IOException {
+    Path output = paths.run().resolve("mount.out");
     Process process =
         new ProcessBuilder(
                 "setsid",
@@ -284,15 +291,18 @@ public final class Quickstart {
                 "cache_dir=" + paths.cache() + ",log_file=" + paths.log("mount"))
             .redirectInput(Path.of("/dev/null").toFile())
             .redirectErrorStream(true)
-            .redirectOutput(said.toFile())
+            .redirectOutput(output.toFile())
             .start();
-    if (!ProcessEnd.awaitStatus(process, MOUNT_MAX)) {
+    if (!ProcessExitWaiter.awaitStatus(process, MOUNT_TIMEOUT)) {
       process.destroy();
       throw new IOException(
-          "mounting timed out after " + MOUNT_MAX.toSeconds() + " s: see " + paths.log("mount"));
+          "mounting timed out after "
+              + MOUNT_TIMEOUT.toSeconds()
+              + " s: see "
+              + paths.log("mount"));
     }
     if (process.exitValue() != 0) {
-      String why = Files.readString(said).strip().replace('\n', ' ');
+      String why = Files.readString(output).strip().replace('\n', ' ');
       throw new IOException("the mount did not start: " + why);
     }
   }

@@ -34,12 +34,13 @@ public record QuickstartPaths(Path data, Path mount) {
    */
   public static QuickstartPaths of(@Nullable Path data, @Nullable Path mount) throws IOException {
     Path chosen = data == null ? dataDefault() : data.toAbsolutePath().normalize();
-    Optional<Settings> remembered = Settings.remembered(chosen);
+    Optional<QuickstartSettings> remembered = QuickstartSettings.load(chosen);
     if (mount != null) {
       return new QuickstartPaths(chosen, mount);
     }
     return new QuickstartPaths(
-        chosen, remembered.map(Settings::mount).orElse(homeDirectory().resolve("curvefs")));
+        chosen,
+        remembered.map(QuickstartSettings::mount).orElse(homeDirectory().resolve("curvefs")));
   }
 
   private static Path dataDefault() {
@@ -69,7 +70,7 @@ public record QuickstartPaths(Path data, Path mount) {
   }
 
   /** Locks the data directory against other commands until the returned channel is closed. */
-  FileChannel takeTurn() throws IOException {
+  FileChannel lock() throws IOException {
     FileChannel channel =
         FileChannel.open(Files.createDirectories(run()).resolve("lock"), CREATE, WRITE);
     if (channel.tryLock() == null) {
@@ -113,7 +114,7 @@ public record QuickstartPaths(Path data, Path mount) {
   }
 
   /** Returns the file that records the mount point if quickstart created it. */
-  Path madeMountPoint() {
+  Path mountPointRecord() {
     return run().resolve("mount.made");
   }
 

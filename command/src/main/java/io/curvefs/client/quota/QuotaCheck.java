@@ -18,17 +18,17 @@ import java.util.function.LongConsumer;
  */
 public final class QuotaCheck {
   private final MetaClient meta;
-  private final Sums sums;
+  private final UsageSource sums;
   private final LongConsumer progress;
 
   /** Supplies the metaservers' counters once counting has finished. */
   @FunctionalInterface
-  public interface Sums {
-    Map<InodeId, QuotaUse> settled() throws IOException;
+  public interface UsageSource {
+    Map<InodeId, QuotaUse> awaitUsage() throws IOException;
   }
 
   /** Whether a quota's counters match the tree. */
-  public enum Outcome {
+  public enum ComparisonOutcome {
     RIGHT,
     WRONG,
     /** The tree was modified during the walks, so the result is inconclusive. */
@@ -36,20 +36,21 @@ public final class QuotaCheck {
   }
 
   /** A quota's counters and the usage that the walk found. The root's path is empty. */
-  public record Compared(
-      ByteString path, QuotaUse counted, long bytes, long inodes, Outcome outcome) {}
+  public record QuotaComparison(
+      ByteString path, QuotaUse counted, long bytes, long inodes, ComparisonOutcome outcome) {}
 
   /**
    * A directory, and the number of its inodes that are charged to other quotas than those of their
    * ancestors.
    */
-  public record Miscounted(InodeId directory, ByteString path, long inodes) {}
+  public record MischargedDirectory(InodeId directory, ByteString path, long inodes) {}
 
   /** The result of a check, with the number of entries examined. */
-  public record Findings(long names, List<Compared> quotas, List<Miscounted> directories) {
+  public record QuotaCheckResult(
+      long names, List<QuotaComparison> quotas, List<MischargedDirectory> directories) {
     public boolean hasDifference() {
       return !directories.isEmpty()
-          || quotas.stream().anyMatch(one -> one.outcome == Outcome.WRONG);
+          || quotas.stream().anyMatch(one -> one.outcome == ComparisonOutcome.WRONG);
     }
   }
 
@@ -58,59 +59,62 @@ public final class QuotaCheck {
    *
    * @param progress receives the number of entries that a walk has seen
    */
-  public QuotaCheck(MetaClient meta, Sums sums, LongConsumer progress) {
+  public QuotaCheck(MetaClient meta, UsageSource sums, LongConsumer progress) {
     this.meta = meta;
     this.sums = sums;
     this.progress = progress;
   }
 
-  public Findings check(InodeId top, ByteString path) throws IOException {
-    Findings first = walk(top, path);
+  public QuotaCheckResult check(InodeId top, ByteString path) throws IOException {
+    QuotaCheckResult first = walk(top, path);
     if (first.directories.isEmpty()
-        && first.quotas.stream().allMatch(one -> one.outcome == Outcome.RIGHT)) {
+        && first.quotas.stream().allMatch(one -> one.outcome == ComparisonOutcome.RIGHT)) {
       return first;
     }
 
-    Findings second = walk(top, path);
-    return new Findings(
+    QuotaCheckResult second = walk(top, path);
+    return new QuotaCheckResult(
         second.names,
         second.quotas.stream().map(one -> confirmed(one, first)).toList(),
         second.directories.stream().filter(first.directories::contains).toList());
   }
 
-  private static Compared confirmed(Compared one, Findings earlier) {
-    return one.outcome != Outcome.WRONG || earlier.quotas.contains(one)
+  private static QuotaComparison confirmed(QuotaComparison one, QuotaCheckResult earlier) {
+    return one.outcome != ComparisonOutcome.WRONG || earlier.quotas.contains(one)
         ? one
-        : new Compared(one.path, one.counted, one.bytes, one.inodes, Outcome.CHANGING);
+        : new QuotaComparison(
+            one.path, one.counted, one.bytes, one.inodes, ComparisonOutcome.CHANGING);
   }
 
-  private Findings walk(InodeId top, ByteString path) throws IOException {
-    Map<InodeId, QuotaUse> before = sums.settled();
-    TreeCensus census = new TreeCensus(new NamespaceClient(meta, MetaOptions.DEFAULTS), progress);
+  private QuotaCheckResult walk(InodeId top, ByteString path) throws IOException {
+    Map<InodeId, QuotaUse> before = sums.awaitUsage();
+    QuotaUsageScan census =
+        new QuotaUsageScan(new NamespaceClient(meta, MetaOptions.DEFAULTS), progress);
     census.walk(top, path);
-    Map<InodeId, QuotaUse> after = sums.settled();
+    Map<InodeId, QuotaUse> after = sums.awaitUsage();
 
-    List<Compared> quotas = new ArrayList<>();
+    List<QuotaComparison> quotas = new ArrayList<>();
     census
         .sums()
         .forEach(
             (directory, found) -> {
               QuotaUse counted = after.getOrDefault(directory, QuotaUse.getDefaultInstance());
-              Outcome outcome = Outcome.RIGHT;
+              ComparisonOutcome outcome = ComparisonOutcome.RIGHT;
               if (counted.getBytes() != found.bytes() || counted.getInodes() != found.inodes()) {
-                boolean isStill =
+                boolean isUnchanged =
                     counted.equals(before.getOrDefault(directory, QuotaUse.getDefaultInstance()));
-                outcome = isStill ? Outcome.WRONG : Outcome.CHANGING;
+                outcome = isUnchanged ? ComparisonOutcome.WRONG : ComparisonOutcome.CHANGING;
               }
               quotas.add(
-                  new Compared(found.path(), counted, found.bytes(), found.inodes(), outcome));
+                  new QuotaComparison(
+                      found.path(), counted, found.bytes(), found.inodes(), outcome));
             });
-    List<Miscounted> directories = new ArrayList<>();
+    List<MischargedDirectory> directories = new ArrayList<>();
     census
-        .strays()
+        .mischarged()
         .forEach(
             (directory, strays) ->
-                directories.add(new Miscounted(directory, strays.path(), strays.count())));
-    return new Findings(census.names(), quotas, directories);
+                directories.add(new MischargedDirectory(directory, strays.path(), strays.count())));
+    return new QuotaCheckResult(census.names(), quotas, directories);
   }
 }

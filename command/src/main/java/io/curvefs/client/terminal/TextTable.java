@@ -1,6 +1,6 @@
 package io.curvefs.client.terminal;
 
-import io.curvefs.client.text.Printable;
+import io.curvefs.client.text.TerminalEscaper;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -28,7 +28,7 @@ public final class TextTable {
       throw new IllegalArgumentException(
           cells.size() + " cells for " + rows.get(0).size() + " headings");
     }
-    rows.add(cells.stream().map(String::valueOf).map(Printable::of).toList());
+    rows.add(cells.stream().map(String::valueOf).map(TerminalEscaper::escape).toList());
     return this;
   }
 

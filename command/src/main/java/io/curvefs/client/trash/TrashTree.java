@@ -3,10 +3,10 @@ package io.curvefs.client.trash;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.TrashClient;
-import io.curvefs.client.meta.TrashedNames;
-import io.curvefs.client.paths.DirectoryPaths;
-import io.curvefs.client.text.RawText;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.meta.TrashEntryIterator;
+import io.curvefs.client.paths.DirectoryPathResolver;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -32,22 +32,22 @@ public final class TrashTree {
 
   /** Receives all entries that had the same name in one directory, most recently deleted first. */
   @FunctionalInterface
-  public interface NameVisitor {
-    void visit(List<Removed> same) throws IOException;
+  public interface SameNameVisitor {
+    void visit(List<TrashEntry> same) throws IOException;
   }
 
   /** Receives one trash entry. */
   @FunctionalInterface
-  public interface Visitor {
-    void visit(Removed removed) throws IOException;
+  public interface TrashEntryVisitor {
+    void visit(TrashEntry removed) throws IOException;
   }
 
   /**
    * Returns the entries that had exactly this path, most recently deleted first. Their ancestors
    * may also be in the trash.
    */
-  public List<Removed> at(ByteString path) throws RefusedException {
-    List<ByteString> names = RawText.names(path);
+  public List<TrashEntry> at(ByteString path) throws StatusException {
+    List<ByteString> names = FileNameCodec.names(path);
     InodeId directory = InodeId.ROOT;
     for (int i = 0; i < names.size() - 1; i++) {
       InodeId next = subdirectory(directory, names.get(i));
@@ -64,11 +64,11 @@ public final class TrashTree {
   }
 
   private @Nullable InodeId subdirectory(InodeId directory, ByteString name)
-      throws RefusedException {
+      throws StatusException {
     try {
       return namespace.child(directory, name);
-    } catch (RefusedException e) {
-      switch (e.refusal()) {
+    } catch (StatusException e) {
+      switch (e.errorCode()) {
         case ENOENT, ENOTDIR, ESTALE -> {} // ESTALE: the directory itself is in the trash
         default -> throw e;
       }
@@ -83,37 +83,37 @@ public final class TrashTree {
   /**
    * Resolves an existing directory.
    *
-   * @throws RefusedException ENOENT or ENOTDIR
+   * @throws StatusException ENOENT or ENOTDIR
    */
-  public InodeId directory(ByteString path) throws RefusedException {
-    return new DirectoryPaths(namespace).find(path);
+  public InodeId directory(ByteString path) throws StatusException {
+    return new DirectoryPathResolver(namespace).find(path);
   }
 
   private static ByteString joined(List<ByteString> names) {
     ByteString path = ByteString.EMPTY;
     for (ByteString name : names) {
-      path = path.concat(Removed.SLASH).concat(name);
+      path = path.concat(TrashEntry.SLASH).concat(name);
     }
     return path;
   }
 
-  private static List<Removed> removed(ByteString directory, List<Inode> same) {
-    return same.stream().map(inode -> Removed.in(directory, inode)).toList();
+  private static List<TrashEntry> removed(ByteString directory, List<Inode> same) {
+    return same.stream().map(inode -> TrashEntry.in(directory, inode)).toList();
   }
 
   /**
    * Visits the entries deleted from existing directories at or below a path, ordered by directory
    * path and then by name.
    */
-  public void below(ByteString path, NameVisitor visitor) throws IOException {
-    ByteString top = joined(RawText.names(path));
-    DirectoryPaths paths = new DirectoryPaths(namespace);
+  public void visitBelow(ByteString path, SameNameVisitor visitor) throws IOException {
+    ByteString top = joined(FileNameCodec.names(path));
+    DirectoryPathResolver paths = new DirectoryPathResolver(namespace);
     Map<ByteString, List<InodeId>> directories =
         new TreeMap<>(ByteString.unsignedLexicographicalComparator());
     for (InodeId directory : trash.directories()) {
       ByteString known = paths.of(directory);
       ByteString where = known == null ? UNKNOWN : known;
-      if (top.isEmpty() || where.equals(top) || where.startsWith(top.concat(Removed.SLASH))) {
+      if (top.isEmpty() || where.equals(top) || where.startsWith(top.concat(TrashEntry.SLASH))) {
         directories.computeIfAbsent(where, w -> new ArrayList<>()).add(directory);
       }
     }
@@ -124,26 +124,27 @@ public final class TrashTree {
     }
   }
 
-  private void names(InodeId directory, ByteString path, NameVisitor visitor) throws IOException {
-    TrashedNames names = trash.names(directory);
+  private void names(InodeId directory, ByteString path, SameNameVisitor visitor)
+      throws IOException {
+    TrashEntryIterator names = trash.names(directory);
     for (List<Inode> same = names.next(); !same.isEmpty(); same = names.next()) {
       visitor.visit(removed(path, same));
     }
   }
 
   /** Visits the entries deleted from a directory that is itself in the trash. */
-  public void inside(Removed directory, NameVisitor visitor) throws IOException {
+  public void visitChildren(TrashEntry directory, SameNameVisitor visitor) throws IOException {
     names(directory.id(), directory.path(), visitor);
   }
 
   /** Visits an entry's deleted descendants at any depth, and then the entry itself. */
-  public void whole(Removed top, Visitor visitor) throws IOException {
+  public void visitRecursively(TrashEntry top, TrashEntryVisitor visitor) throws IOException {
     if (top.isDirectory()) {
-      inside(
+      visitChildren(
           top,
           same -> {
-            for (Removed removed : same) {
-              whole(removed, visitor);
+            for (TrashEntry removed : same) {
+              visitRecursively(removed, visitor);
             }
           });
     }
@@ -151,9 +152,9 @@ public final class TrashTree {
   }
 
   /** Returns the totals of an entry and everything deleted inside it. */
-  public RemovedTotals totals(Removed top) throws IOException {
-    RemovedTotals[] totals = {RemovedTotals.NONE};
-    whole(top, removed -> totals[0] = totals[0].plus(removed.inode()));
+  public TrashTotals totals(TrashEntry top) throws IOException {
+    TrashTotals[] totals = {TrashTotals.NONE};
+    visitRecursively(top, removed -> totals[0] = totals[0].plus(removed.inode()));
     return totals[0];
   }
 }

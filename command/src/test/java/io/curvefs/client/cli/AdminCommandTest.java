@@ -28,6 +28,6 @@ class AdminCommandTest {
       })
   void its_options_count_before_a_subcommand_as_well_as_behind_it(String line) {
     assertThat(parsed(line).metaservers()).containsExactly(new HostPort("meant", 1));
-    assertThat(parsed(line).tokens()).isEqualTo(new TokenSource.InFile(Path.of("meant")));
+    assertThat(parsed(line).tokens()).isEqualTo(new TokenSource.FileSource(Path.of("meant")));
   }
 }

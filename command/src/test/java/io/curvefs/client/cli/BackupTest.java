@@ -8,7 +8,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
-import io.curvefs.client.vfs.Caller;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
@@ -130,7 +130,7 @@ class BackupTest {
   private static InodeId create(NamespaceClient names, InodeId parent, String name, FileType type) {
     try {
       return names
-          .names()
+          .mutator()
           .create(
               Create.newBuilder()
                   .setParent(parent.value())
@@ -144,7 +144,7 @@ class BackupTest {
   }
 
   private static List<String> list(NamespaceClient names, InodeId parent) throws IOException {
-    return names.listWhole(parent, ByteString.EMPTY).entries().stream()
+    return names.listWithAttributes(parent, ByteString.EMPTY).entries().stream()
         .map(entry -> entry.name().toStringUtf8())
         .toList();
   }
@@ -158,7 +158,7 @@ class BackupTest {
         int file = first + random.nextInt(FILES / MOVERS) * MOVERS;
         int to = random.nextInt(DIRECTORIES);
         ByteString name = ByteString.copyFromUtf8("f" + file);
-        names.names().rename(directories.get(places[file]), name, directories.get(to), name);
+        names.mutator().rename(directories.get(places[file]), name, directories.get(to), name);
         places[file] = to;
         changes.incrementAndGet();
       }
@@ -168,14 +168,14 @@ class BackupTest {
   }
 
   private void writeAndRemove(Vfs vfs, InodeId parent) {
-    Caller root = new Caller(0, 0);
+    CallerIdentity root = new CallerIdentity(0, 0);
     try {
       for (int i = 0; !enough.get(); i++) {
         ByteString name = ByteString.copyFromUtf8(WRITTEN + i % 20);
         if (i >= 20) {
           vfs.unlink(parent, name);
         }
-        Vfs.Opened file = vfs.createOpen(root, parent, name, 0644);
+        Vfs.OpenResult file = vfs.createOpen(root, parent, name, 0644);
         vfs.write(file.handle(), 0, ByteBuffer.allocate(1 + i % 7 * 10_000));
         vfs.release(file.handle());
       }

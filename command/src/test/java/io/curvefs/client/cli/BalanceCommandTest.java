@@ -75,7 +75,7 @@ class BalanceCommandTest {
     while (leads().get(0) == 0) { // which one wins the first elections is chance
       balance("lead", "1", "--on", "1");
     }
-    cluster.server(first).handOver();
+    cluster.server(first).transferLeadership();
     assertThat(ledBy(first)).isEmpty();
     cluster.stop(first);
     assertThat(Curvefs.run("cluster", "--meta", servers())).as("one is down").isEqualTo(1);
@@ -93,7 +93,7 @@ class BalanceCommandTest {
 
   /** The verdict for three servers of which the first leads the only loaded group. */
   private static String verdict(double operations, double spread) {
-    return BalanceCommand.verdict(
+    return BalanceCommand.summary(
         BalanceReply.newBuilder()
             .setSpread(spread)
             .addGroups(GroupBalance.newBuilder().setGroup(1).setOperations(operations))

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcServer;
 import com.alipay.sofa.jraft.util.Endpoint;
-import io.curvefs.client.cli.AskedCluster.Said;
+import io.curvefs.client.cli.InspectionFixture.Said;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -64,7 +64,7 @@ class ClusterHealthTest {
     long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(40);
     while (true) {
       Said said =
-          AskedCluster.run(
+          InspectionFixture.run(
               "cluster", "--meta", peers.get(new ServerId(1)) + "," + peers.get(new ServerId(2)));
       if (expected.test(said)) {
         return said;
@@ -101,7 +101,7 @@ class ClusterHealthTest {
     ServerId third = new ServerId(3);
     // The third must follow in some group; the balancer never moves the coordinator's leader.
     HostPort first = peers.get(new ServerId(1));
-    while (AskedCluster.run("balance", "lead", 0, "--on", 1, "--meta", first).exit() != 0) {
+    while (InspectionFixture.run("balance", "lead", 0, "--on", 1, "--meta", first).exit() != 0) {
       TimeUnit.MILLISECONDS.sleep(200);
     }
 

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
-import io.curvefs.client.vfs.Caller;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.PutVolumesRequest;
@@ -29,9 +29,9 @@ class FsckReportTest {
       cluster.createVolumeFileSystem(NAME, 4, 65);
       Volume volume;
       try (LocalVolumeMount mount = new LocalVolumeMount(cluster, NAME)) {
-        Vfs.Opened file =
+        Vfs.OpenResult file =
             mount.vfs.createOpen(
-                new Caller(0, 0), mount.vfs.root(), ByteString.copyFromUtf8("f"), 0644);
+                new CallerIdentity(0, 0), mount.vfs.root(), ByteString.copyFromUtf8("f"), 0644);
         mount.vfs.write(file.handle(), 0, ByteBuffer.allocate(1));
         mount.vfs.release(file.handle());
         volume = mount.meta.fileSystem().getVolumeStorage().getVolumes(0);
@@ -48,7 +48,7 @@ class FsckReportTest {
       assertThat(report.raftGroups())
           .singleElement()
           .satisfies(group -> assertThat(group.held()).isPositive())
-          .satisfies(group -> assertThat(group.given()).isEqualTo(VolumeLayout.GROUP_BLOCKS));
+          .satisfies(group -> assertThat(group.assigned()).isEqualTo(VolumeLayout.GROUP_BLOCKS));
     }
   }
 }

@@ -14,7 +14,7 @@ import picocli.CommandLine;
 
 /** What --help prints. */
 class HelpTest {
-  private static final Subcommands ALL = new Subcommands(Curvefs.class);
+  private static final SubcommandRunner ALL = new SubcommandRunner(Curvefs.class);
 
   static Stream<CommandLine> commands() {
     List<CommandLine> found = new ArrayList<>();
@@ -47,7 +47,7 @@ class HelpTest {
 
   @Test
   void the_top_level_help_groups_commands_by_task_with_one_line_each() {
-    String help = AskedCluster.run("--help").out();
+    String help = InspectionFixture.run("--help").out();
     assertThat(help).contains("\nGet started:\n  quickstart ", "\nRun a cluster:\n");
     List<String> lines =
         help.substring(help.indexOf("Get started:"))
@@ -66,14 +66,14 @@ class HelpTest {
   void authentication_keeps_its_older_spellings() {
     for (String name : List.of("enable-auth", "close")) {
       List<CommandLine> parsed =
-          ALL.named("cluster").parseArgs("cluster", name).asCommandLineList();
-      assertThat(parsed.get(2).<Object>getCommand()).isInstanceOf(ClusterCloseCommand.class);
+          ALL.commandLineFor("cluster").parseArgs("cluster", name).asCommandLineList();
+      assertThat(parsed.get(2).<Object>getCommand()).isInstanceOf(ClusterEnableAuthCommand.class);
     }
     for (String flag : List.of("--no-auth", "--open", "--open=true")) {
       CommandLine server = new CommandLine(new MetaServerCommand());
       assertThat(server.parseArgs(flag).matchedOptionValue("--no-auth", false)).isTrue();
     }
-    assertThat(AskedCluster.run("cluster", "--help").out()).containsOnlyOnce("  enable-auth ");
+    assertThat(InspectionFixture.run("cluster", "--help").out()).containsOnlyOnce("  enable-auth ");
   }
 
   @Test
@@ -82,7 +82,7 @@ class HelpTest {
         .getSubcommands()
         .forEach(
             (name, command) -> {
-              Map<String, CommandLine> loaded = ALL.named(name, "--help").getSubcommands();
+              Map<String, CommandLine> loaded = ALL.commandLineFor(name, "--help").getSubcommands();
               assertThat(loaded).containsOnlyKeys(name);
               assertThat(loaded.get(name).getUsageMessage()).isEqualTo(command.getUsageMessage());
             });
@@ -91,8 +91,8 @@ class HelpTest {
   @ParameterizedTest
   @ValueSource(strings = {"--help", "-h", "", "stat"})
   void all_commands_are_known_where_none_is_named(String argument) {
-    assertThat(ALL.named(argument).getSubcommands())
+    assertThat(ALL.commandLineFor(argument).getSubcommands())
         .hasSameSizeAs(new CommandLine(Curvefs.class).getSubcommands());
-    assertThat(ALL.named().getSubcommands()).isNotEmpty();
+    assertThat(ALL.commandLineFor().getSubcommands()).isNotEmpty();
   }
 }

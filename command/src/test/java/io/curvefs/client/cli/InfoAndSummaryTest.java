@@ -18,7 +18,7 @@ import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
 /** Questions about files and trees. */
-class InfoAndSummaryTest extends AskedCluster {
+class InfoAndSummaryTest extends InspectionFixture {
   private static List<String> texts(JsonNode array) {
     return array.valueStream().map(JsonNode::asString).toList();
   }
@@ -28,7 +28,7 @@ class InfoAndSummaryTest extends AskedCluster {
     InodeId deep = directory(directory(root, "a"), "b");
     InodeId file = write(deep, "file", random(1, BLOCK + 1000));
     overwrite(file, BLOCK + 100, random(2, 50));
-    mount.namespace.names().link(file, root, name("link"));
+    mount.namespace.mutator().link(file, root, name("link"));
     cloneTo(file, deep, "clone");
     List<String> keys = keysOf(file);
 
@@ -86,7 +86,7 @@ class InfoAndSummaryTest extends AskedCluster {
     write(root, "top", random(1, 7));
     write(small, "file", random(1, 100));
     InodeId linked = write(directory(inner, "innermost"), "file", random(1, 1000));
-    mount.namespace.names().link(linked, inner, name("link"));
+    mount.namespace.mutator().link(linked, inner, name("link"));
     overwrite(write(large, "sparse", new byte[0]), 50_000, random(1, 10));
     vfs.symlink(CALLER, large, name("symlink"), name("somewhere"));
 
@@ -124,7 +124,7 @@ class InfoAndSummaryTest extends AskedCluster {
     byte[] content = random(1, 8192);
     try (LocalVolumeMount other = new LocalVolumeMount(cluster, volumes)) {
       long handle = other.vfs.createOpen(CALLER, root, name("file"), 0644).handle();
-      other.vfs.writeWhole(handle, 0, ByteBuffer.wrap(content));
+      other.vfs.writeFully(handle, 0, ByteBuffer.wrap(content));
       other.vfs.flush(handle);
       other.vfs.release(handle);
     }

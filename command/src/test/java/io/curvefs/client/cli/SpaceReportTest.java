@@ -3,7 +3,7 @@ package io.curvefs.client.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.cli.VolumeSpace.Owned;
+import io.curvefs.client.cli.VolumeSpaceClient.OwnedBlockGroup;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BlockGroupUsage;
 import io.curvefs.proto.LoanCheck;
@@ -52,8 +52,8 @@ class SpaceReportTest {
 
   @Test
   void what_no_raft_group_holds_is_free_too() {
-    List<SpaceSums> sums =
-        SpaceSums.of(
+    List<PoolSetUsage> sums =
+        PoolSetUsage.of(
             List.of(volume(1, "hdd", 3 * GROUP), volume(2, "ssd", GROUP + 5)),
             List.of(
                 given(1, 0, GROUP, "hdd"), given(1, 1, GROUP, "hdd"), given(2, 0, GROUP, "ssd")),
@@ -64,18 +64,18 @@ class SpaceReportTest {
 
     assertThat(sums)
         .containsExactly(
-            new SpaceSums("hdd", 3 * GROUP, 300, 20, 2, GROUP, GROUP, 0, 40),
-            new SpaceSums("ssd", GROUP + 5, 3, 10, 1, 5, 5, 0, 0));
+            new PoolSetUsage("hdd", 3 * GROUP, 300, 20, 2, GROUP, GROUP, 0, 40),
+            new PoolSetUsage("ssd", GROUP + 5, 3, 10, 1, 5, 5, 0, 0));
     assertThat(sums.get(0).free()).isEqualTo(3 * GROUP - 322);
-    assertThat(sums.get(0).described())
+    assertThat(sums.get(0).toJson())
         .containsEntry("free_bytes", (3L * GROUP - 322) * 4096)
         .containsEntry("largest_free_bytes", (long) GROUP * 4096);
   }
 
   @Test
   void a_volume_of_which_nothing_is_given_is_free() {
-    assertThat(SpaceSums.of(List.of(volume(1, "hdd", 5)), List.of(), List.of()))
-        .containsExactly(new SpaceSums("hdd", 5, 0, 0, 0, 5, 5, 0, 0));
+    assertThat(PoolSetUsage.of(List.of(volume(1, "hdd", 5)), List.of(), List.of()))
+        .containsExactly(new PoolSetUsage("hdd", 5, 0, 0, 0, 5, 5, 0, 0));
   }
 
   private static BlockGroupUsage usage(int blocks, int set) {
@@ -91,30 +91,31 @@ class SpaceReportTest {
 
   @Test
   void a_cell_is_darker_the_more_of_it_is_used_and_full_only_when_it_is() {
-    int cell = GROUP / SpaceMap.CELLS;
-    assertThat(SpaceMap.of(usage(GROUP, 0)).line()).isEqualTo("·".repeat(64));
-    assertThat(SpaceMap.of(usage(GROUP, GROUP)).line()).isEqualTo("█".repeat(64));
-    assertThat(SpaceMap.of(usage(GROUP, cell + 1)).line()).startsWith("█░·").hasSize(64);
-    assertThat(SpaceMap.of(usage(GROUP, 2 * cell - 1)).line()).startsWith("█▓·");
-    assertThat(SpaceMap.of(usage(GROUP, cell / 2)).line()).startsWith("▒·");
-    assertThat(SpaceMap.of(usage(GROUP, cell + cell / 2)).percents())
+    int cell = GROUP / BlockGroupUsageMap.CELLS;
+    assertThat(BlockGroupUsageMap.of(usage(GROUP, 0)).line()).isEqualTo("·".repeat(64));
+    assertThat(BlockGroupUsageMap.of(usage(GROUP, GROUP)).line()).isEqualTo("█".repeat(64));
+    assertThat(BlockGroupUsageMap.of(usage(GROUP, cell + 1)).line()).startsWith("█░·").hasSize(64);
+    assertThat(BlockGroupUsageMap.of(usage(GROUP, 2 * cell - 1)).line()).startsWith("█▓·");
+    assertThat(BlockGroupUsageMap.of(usage(GROUP, cell / 2)).line()).startsWith("▒·");
+    assertThat(BlockGroupUsageMap.of(usage(GROUP, cell + cell / 2)).percents())
         .startsWith(100, 50, 0)
         .hasSize(64);
-    assertThat(SpaceMap.of(usage(5, 2)).line()).isEqualTo("██···");
-    assertThat(SpaceMap.of(usage(100, 100)).line()).isEqualTo("█".repeat(64));
+    assertThat(BlockGroupUsageMap.of(usage(5, 2)).line()).isEqualTo("██···");
+    assertThat(BlockGroupUsageMap.of(usage(100, 100)).line()).isEqualTo("█".repeat(64));
   }
 
   @Test
   void the_picture_has_a_line_for_each_block_group_and_for_what_nobody_holds() {
-    SortedMap<Long, BlockGroupLine> lines = new TreeMap<>();
+    SortedMap<Long, BlockGroupUsageRow> lines = new TreeMap<>();
     lines.put(
-        at(1, 1), BlockGroupLine.of(2, usage(GROUP, 0).toBuilder().setAddress(at(1, 1)).build()));
+        at(1, 1),
+        BlockGroupUsageRow.of(2, usage(GROUP, 0).toBuilder().setAddress(at(1, 1)).build()));
     assertThat(
             VolumeUsageCommand.printMap(
                 List.of(volume(1, "hdd", 4L * GROUP), volume(2, "hdd", 1)), lines))
         .containsExactly(
             "",
-            SpaceMap.LEGEND,
+            BlockGroupUsageMap.LEGEND,
             "1/0          1 not in use by any Raft group",
             "1/1          " + "·".repeat(64),
             "1/2          2 not in use by any Raft group",
@@ -133,9 +134,9 @@ class SpaceReportTest {
 
   @Test
   void a_sound_group_has_no_problems() {
-    SpaceVerdict verdict = new SpaceVerdict(1, sound().build(), GROUP, GROUP, 0);
+    SpaceCheckResult verdict = new SpaceCheckResult(1, sound().build(), GROUP, GROUP, 0);
     assertThat(verdict.problems()).isEmpty();
-    assertThat(SpaceVerdict.sum(List.of(verdict)))
+    assertThat(SpaceCheckResult.summary(List.of(verdict)))
         .isEqualTo(
             "2 files in 3 extents: 400.0 KiB used, 40.0 KiB reserved, 4.0 KiB in quarantine;"
                 + " 128.0 MiB held by 1 Raft group");
@@ -150,35 +151,36 @@ class SpaceReportTest {
     assertThat(problem(sound().addProblems("counter of 1/0"))).contains("counter of 1/0");
   }
 
-  private static SortedMap<Long, Owned> table(Owned... given) {
-    SortedMap<Long, Owned> table = new TreeMap<>();
-    for (Owned one : given) {
+  private static SortedMap<Long, OwnedBlockGroup> table(OwnedBlockGroup... given) {
+    SortedMap<Long, OwnedBlockGroup> table = new TreeMap<>();
+    for (OwnedBlockGroup one : given) {
       table.put(one.block().getAddress(), one);
     }
     return table;
   }
 
-  private static Owned owned(int raftGroup, long index, int blocks) {
-    return new Owned(given(1, index, blocks, "hdd"), raftGroup);
+  private static OwnedBlockGroup owned(int raftGroup, long index, int blocks) {
+    return new OwnedBlockGroup(given(1, index, blocks, "hdd"), raftGroup);
   }
 
   @Test
   void a_block_group_that_has_not_reached_its_raft_group_or_not_as_large_is_no_problem() {
-    List<SpaceVerdict> verdicts =
-        SpaceVerdict.of(
+    List<SpaceCheckResult> verdicts =
+        SpaceCheckResult.of(
             Map.of(7, sound().build()),
             List.of(owned(7, 0, GROUP), owned(7, 1, GROUP / 2)),
             table(owned(7, 0, GROUP), owned(7, 1, GROUP), owned(7, 2, GROUP)));
     assertThat(verdicts.get(0).problems()).isEmpty();
-    assertThat(SpaceVerdict.sum(verdicts)).contains("192.0 MiB held", "192.0 MiB is in transit");
+    assertThat(SpaceCheckResult.summary(verdicts))
+        .contains("192.0 MiB held", "192.0 MiB is in transit");
   }
 
   @Test
   void a_raft_group_may_hold_no_other_block_groups_than_its_own_however_many_they_are() {
     Map<Integer, SpaceCheck> checks = new TreeMap<>(Map.of(7, sound().build(), 8, sound().build()));
-    SortedMap<Long, Owned> given = table(owned(7, 0, GROUP), owned(8, 1, GROUP));
-    List<SpaceVerdict> verdicts =
-        SpaceVerdict.of(checks, List.of(owned(7, 1, GROUP), owned(8, 1, GROUP)), given);
+    SortedMap<Long, OwnedBlockGroup> given = table(owned(7, 0, GROUP), owned(8, 1, GROUP));
+    List<SpaceCheckResult> verdicts =
+        SpaceCheckResult.of(checks, List.of(owned(7, 1, GROUP), owned(8, 1, GROUP)), given);
     assertThat(verdicts.get(0).problems())
         .singleElement()
         .asString()
@@ -195,20 +197,21 @@ class SpaceReportTest {
     LoanCheck.Builder lent = LoanCheck.newBuilder().setGroup(2).setLent(9).setLentSum(90);
     LoanCheck.Builder borrowed =
         LoanCheck.newBuilder().setGroup(1).setBorrowed(9).setBorrowedSum(90);
-    assertThat(LoanVerdict.of(Map.of(1, loan(lent), 2, loan(borrowed))))
-        .isEqualTo(new LoanVerdict(9, 0, List.of()));
+    assertThat(LoanCheckResult.of(Map.of(1, loan(lent), 2, loan(borrowed))))
+        .isEqualTo(new LoanCheckResult(9, 0, List.of()));
 
-    LoanVerdict onTheWay = LoanVerdict.of(Map.of(1, loan(lent), 2, sound().build()));
-    assertThat(onTheWay).isEqualTo(new LoanVerdict(9, 9, List.of()));
+    LoanCheckResult onTheWay = LoanCheckResult.of(Map.of(1, loan(lent), 2, sound().build()));
+    assertThat(onTheWay).isEqualTo(new LoanCheckResult(9, 9, List.of()));
     assertThat(onTheWay.isSettled()).isFalse();
-    assertThat(onTheWay.news()).get().asString().contains("36.0 KiB", "in transit");
+    assertThat(onTheWay.summary()).get().asString().contains("36.0 KiB", "in transit");
 
-    assertThat(LoanVerdict.of(Map.of(1, sound().build(), 2, loan(borrowed))).problems())
+    assertThat(LoanCheckResult.of(Map.of(1, sound().build(), 2, loan(borrowed))).problems())
         .singleElement()
         .asString()
         .contains("Raft group 2 uses 36.0 KiB of Raft group 1", "stop all writes");
     assertThat(
-            LoanVerdict.of(Map.of(1, loan(lent), 2, loan(borrowed.setBorrowedSum(91)))).problems())
+            LoanCheckResult.of(Map.of(1, loan(lent), 2, loan(borrowed.setBorrowedSum(91))))
+                .problems())
         .as("not the same blocks")
         .hasSize(1);
   }
@@ -228,9 +231,9 @@ class SpaceReportTest {
             .setLargestFree(40)
             .setBitmap(ByteString.copyFrom(others.toByteArray()))
             .build();
-    BlockGroupLine first = BlockGroupLine.of(1, lender);
-    BlockGroupLine second = BlockGroupLine.of(2, borrower);
-    for (BlockGroupLine line : List.of(first.and(second), second.and(first))) {
+    BlockGroupUsageRow first = BlockGroupUsageRow.of(1, lender);
+    BlockGroupUsageRow second = BlockGroupUsageRow.of(2, borrower);
+    for (BlockGroupUsageRow line : List.of(first.merge(second), second.merge(first))) {
       assertThat(line.group()).isEqualTo(1);
       assertThat(line.map().free()).isEqualTo(GROUP - 60);
       assertThat(line.largestFree()).isEqualTo(GROUP - 100);
@@ -240,7 +243,7 @@ class SpaceReportTest {
   }
 
   private static String problem(SpaceCheck.Builder check) {
-    List<String> problems = new SpaceVerdict(7, check.build(), GROUP, GROUP, 0).problems();
+    List<String> problems = new SpaceCheckResult(7, check.build(), GROUP, GROUP, 0).problems();
     assertThat(problems).hasSize(1);
     return problems.get(0);
   }

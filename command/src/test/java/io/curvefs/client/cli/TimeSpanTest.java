@@ -33,6 +33,6 @@ class TimeSpanTest {
   @ParameterizedTest
   @CsvSource({"0,0s", "119,119s", "120,2m", "7199,119m", "7200,2h", "172799,47h", "172800,2d"})
   void about_how_long_something_took(int seconds, String text) {
-    assertThat(TimeSpan.about(Duration.ofSeconds(seconds))).isEqualTo(text);
+    assertThat(TimeSpan.approximate(Duration.ofSeconds(seconds))).isEqualTo(text);
   }
 }

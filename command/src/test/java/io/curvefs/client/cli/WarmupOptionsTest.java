@@ -3,11 +3,11 @@ package io.curvefs.client.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.warmup.JobKind;
-import io.curvefs.client.warmup.JobRequest;
-import io.curvefs.client.warmup.JobState;
-import io.curvefs.client.warmup.JobStatus;
-import io.curvefs.client.warmup.Storage;
+import io.curvefs.client.warmup.WarmupJobKind;
+import io.curvefs.client.warmup.WarmupJobRequest;
+import io.curvefs.client.warmup.WarmupJobState;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupTarget;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -30,11 +30,11 @@ class WarmupOptionsTest {
 
   @Test
   void a_look_that_broke_has_counted_nothing() {
-    JobStatus broken =
-        new JobStatus(
+    WarmupJobStatus broken =
+        new WarmupJobStatus(
             7,
-            JobRequest.of(JobKind.CHECK, "/", Storage.BOTH),
-            JobState.BROKEN,
+            WarmupJobRequest.of(WarmupJobKind.CHECK, "/", WarmupTarget.BOTH),
+            WarmupJobState.BROKEN,
             0,
             0,
             0,
@@ -47,7 +47,7 @@ class WarmupOptionsTest {
             0,
             "the disk is full",
             List.of());
-    assertThatThrownBy(() -> WarmupLook.requireDone(broken))
+    assertThatThrownBy(() -> BlockingWarmupJob.requireDone(broken))
         .hasMessage("job 7 is broken: the disk is full");
   }
 

@@ -8,13 +8,13 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.pace.Bandwidth;
+import io.curvefs.client.pace.ByteRateLimiter;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
-import io.curvefs.client.vfs.Caller;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.client.volume.KnownVolumes;
-import io.curvefs.client.volume.Mover;
+import io.curvefs.client.volume.RegisteredVolumeOpener;
+import io.curvefs.client.volume.VolumeDefragmenter;
 import io.curvefs.client.volume.VolumeOpener;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockExtent;
@@ -49,7 +49,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Defragmenting a file system on volumes that is mounted beside. */
 @Timeout(120)
 class DefragmenterTest {
-  private static final Caller CALLER = new Caller(1000, 1000);
+  private static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
   private static final int QUARANTINE_SECONDS = 4;
   private static final int MIB = 1 << 20;
   private static LocalCluster cluster;
@@ -65,7 +65,7 @@ class DefragmenterTest {
   /** Runs when copied blocks are flushed: between copy and commit. */
   private Hook whileFlushing = () -> {};
 
-  private final List<FileEnd> ends = new ArrayList<>();
+  private final List<DefragResult> ends = new ArrayList<>();
 
   private interface Hook {
     void run() throws IOException;
@@ -122,8 +122,8 @@ class DefragmenterTest {
   private InodeId fragmented(InodeId directory, String file, int pieces, int bytes)
       throws IOException {
     byte[] content = random(pieces, pieces * bytes);
-    Vfs.Opened one = vfs.createOpen(CALLER, directory, name(file), 0644);
-    Vfs.Opened two = vfs.createOpen(CALLER, directory, name(file + ".other"), 0644);
+    Vfs.OpenResult one = vfs.createOpen(CALLER, directory, name(file), 0644);
+    Vfs.OpenResult two = vfs.createOpen(CALLER, directory, name(file + ".other"), 0644);
     InodeId inode = vfs.inodeOf(one.handle());
     for (int i = 0; i < pieces; i++) {
       vfs.write(one.handle(), (long) i * bytes, ByteBuffer.wrap(content, i * bytes, bytes));
@@ -150,7 +150,7 @@ class DefragmenterTest {
   }
 
   private byte[] read(Vfs from, InodeId inode, int bytes) throws IOException {
-    long handle = from.open(inode, Vfs.Access.READ).handle();
+    long handle = from.open(inode, Vfs.OpenMode.READ).handle();
     try {
       ByteBuffer dst = ByteBuffer.allocate(bytes);
       while (dst.hasRemaining() && from.read(handle, dst.position(), dst) > 0) {}
@@ -161,7 +161,7 @@ class DefragmenterTest {
   }
 
   private void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
-    long handle = vfs.open(inode, Vfs.Access.WRITE).handle();
+    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
     vfs.write(handle, offset, ByteBuffer.wrap(content));
     vfs.flush(handle);
     vfs.release(handle);
@@ -179,21 +179,22 @@ class DefragmenterTest {
     }
   }
 
-  private Totals survey() throws IOException, InterruptedException {
+  private FragmentationTotals survey() throws IOException, InterruptedException {
     return new Defragmenter(namespace).survey();
   }
 
-  private Totals defragment() throws IOException, InterruptedException {
-    KnownVolumes volumes = new KnownVolumes(meta);
+  private FragmentationTotals defragment() throws IOException, InterruptedException {
+    RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
     VolumeOpener hooked = (volume, bound) -> hooked(volumes.open(volume, bound));
     ends.clear();
-    try (Mover mover = Mover.open(namespace, hooked, volumes.numbers(), Bandwidth.of(0))) {
+    try (VolumeDefragmenter mover =
+        VolumeDefragmenter.open(namespace, hooked, volumes.numbers(), ByteRateLimiter.of(0))) {
       return new Defragmenter(namespace)
           .run(
               mover,
               new DefragListener() {
                 @Override
-                public void ended(FileEnd end) {
+                public void fileFinished(DefragResult end) {
                   ends.add(end);
                 }
 
@@ -232,20 +233,20 @@ class DefragmenterTest {
     vfs.renames().link(inode, root, name("same"));
     byte[] content = random(20, 800_000);
     Attributes before = mount.namespace.freshAttributes(inode);
-    Totals found = survey();
+    FragmentationTotals found = survey();
     assertThat(found.files()).isEqualTo(1);
     assertThat(found.fragmentedFiles()).isEqualTo(1);
     assertThat(found.extents()).isGreaterThanOrEqualTo(20);
     assertThat(found.bytesToMove()).isEqualTo(196 * 4096).isEqualTo(found.bytes());
 
     double entries = entries();
-    Totals after = defragment();
+    FragmentationTotals after = defragment();
     assertThat(entries() - entries).as("reserve and commit").isEqualTo(2);
     assertThat(ends)
         .singleElement()
         .satisfies(
             end -> {
-              assertThat(end.kind()).isEqualTo(FileEnd.Kind.MOVED);
+              assertThat(end.kind()).isEqualTo(DefragResult.DefragOutcome.MOVED);
               assertThat(end.path()).isIn("/d/f", "/same");
             });
     assertThat(after.extents()).isEqualTo(1);
@@ -296,7 +297,9 @@ class DefragmenterTest {
     SimpleMeterRegistry registry = new SimpleMeterRegistry();
     try (MetaClient own = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry)) {
       NamespaceClient names = new NamespaceClient(own, MetaOptions.DEFAULTS);
-      Mover mover = Mover.open(names, new KnownVolumes(own), List.of(1), Bandwidth.of(0));
+      VolumeDefragmenter mover =
+          VolumeDefragmenter.open(
+              names, new RegisteredVolumeOpener(own), List.of(1), ByteRateLimiter.of(0));
       try {
         while (registry.find("curvefs.meta.requests").tag("operation", "GET_DISCARDS").counter()
             == null) {
@@ -322,12 +325,13 @@ class DefragmenterTest {
   void an_open_file_is_skipped_and_named_until_it_is_closed() throws Exception {
     InodeId inode = fragmented(root, "f", 5, 40_000);
     byte[] content = random(5, 200_000);
-    long handle = vfs.open(inode, Vfs.Access.WRITE).handle();
+    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
     double entries = entries();
-    Totals after = defragment();
+    FragmentationTotals after = defragment();
     assertThat(ends)
         .containsExactly(
-            new FileEnd("/f", FileEnd.Kind.SKIPPED, "it is open, or was a moment ago"));
+            new DefragResult(
+                "/f", DefragResult.DefragOutcome.SKIPPED, "it is open, or was a moment ago"));
     assertThat(after.fragmentedFiles()).isEqualTo(1);
     assertThat(entries()).isEqualTo(entries);
 
@@ -345,9 +349,11 @@ class DefragmenterTest {
     InodeId inode = fragmented(root, "f", 5, 40_000);
     byte[] content = random(5, 200_000);
     Map<String, Long> handles = new HashMap<>();
-    whileFlushing = () -> handles.put("f", vfs.open(inode, Vfs.Access.WRITE).handle());
+    whileFlushing = () -> handles.put("f", vfs.open(inode, Vfs.OpenMode.WRITE).handle());
     defragment();
-    assertThat(ends).extracting(FileEnd::kind).containsExactly(FileEnd.Kind.SKIPPED);
+    assertThat(ends)
+        .extracting(DefragResult::kind)
+        .containsExactly(DefragResult.DefragOutcome.SKIPPED);
     assertThat(extents(inode)).isGreaterThanOrEqualTo(5);
 
     long handle = handles.get("f");
@@ -370,7 +376,9 @@ class DefragmenterTest {
           overwrite(inode, 70_000, change);
         };
     assertThat(defragment().extents()).isEqualTo(1);
-    assertThat(ends).extracting(FileEnd::kind).containsExactly(FileEnd.Kind.MOVED);
+    assertThat(ends)
+        .extracting(DefragResult::kind)
+        .containsExactly(DefragResult.DefragOutcome.MOVED);
     assertContent(inode, content);
   }
 
@@ -401,7 +409,7 @@ class DefragmenterTest {
   @Test
   void the_chunks_of_a_long_file_lie_one_behind_the_other() throws Exception {
     byte[] content = random(70, 70 * MIB);
-    Vfs.Opened file = vfs.createOpen(CALLER, root, name("f"), 0644);
+    Vfs.OpenResult file = vfs.createOpen(CALLER, root, name("f"), 0644);
     InodeId inode = vfs.inodeOf(file.handle());
     for (int at = 65 * MIB; at >= 0; at -= 5 * MIB) { // so no piece lies behind the one before it
       vfs.write(file.handle(), at, ByteBuffer.wrap(content, at, 5 * MIB));
@@ -411,7 +419,7 @@ class DefragmenterTest {
     mount.meta.reportOpensNow();
     assertThat(chunk(inode, 1)).as("pieces of the second chunk").hasSizeGreaterThan(1);
     double entries = entries();
-    Totals after = defragment();
+    FragmentationTotals after = defragment();
     assertThat(entries() - entries).as("of two chunks").isEqualTo(4);
     assertThat(after.extents()).isEqualTo(1);
     assertThat(chunk(inode, 1)).hasSize(1);
@@ -429,7 +437,7 @@ class DefragmenterTest {
     try {
       while (true) {
         String filler = "filler" + fillers.size();
-        Vfs.Opened opened = vfs.createOpen(CALLER, root, name(filler), 0644);
+        Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name(filler), 0644);
         fillers.add(filler);
         try {
           vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(1, MIB)));
@@ -451,7 +459,9 @@ class DefragmenterTest {
     }
     awaitNothingRests();
     defragment();
-    assertThat(ends).contains(new FileEnd("/f", FileEnd.Kind.SKIPPED, "no contiguous space"));
+    assertThat(ends)
+        .contains(
+            new DefragResult("/f", DefragResult.DefragOutcome.SKIPPED, "no contiguous space"));
     assertContent(inode, content);
   }
 
@@ -479,8 +489,8 @@ class DefragmenterTest {
   /** A failed file is an exception. */
   private void defragmentOrFail() throws IOException, InterruptedException {
     defragment();
-    for (FileEnd end : ends) {
-      if (end.kind() == FileEnd.Kind.FAILED) {
+    for (DefragResult end : ends) {
+      if (end.kind() == DefragResult.DefragOutcome.FAILED) {
         throw new IOException(end.reason());
       }
     }

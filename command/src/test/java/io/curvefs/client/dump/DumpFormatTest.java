@@ -58,7 +58,7 @@ class DumpFormatTest {
           "3fa85f64-5717-4562-b3fc-2c963f66afa6",
           "0f8fad5b-d9cb-469f-a165-70867728950e",
           TIME,
-          new DumpHeader.Bucket("data", "http://s3:9000", "us-east-1", false),
+          new DumpHeader.DumpedBucket("data", "http://s3:9000", "us-east-1", false),
           86_400,
           77,
           "00112233aabbccdd");
@@ -70,7 +70,7 @@ class DumpFormatTest {
   private static final long SLICE = SliceId.of(new SessionId(90), 1).value();
   private static final long COMPACTED = SliceId.of(new GroupId(3), 1 << 17, 1234).value();
 
-  private static final DumpEntry.Node ROOT = node("/", inode(FileType.DIRECTORY));
+  private static final DumpEntry.InodeEntry ROOT = node("/", inode(FileType.DIRECTORY));
 
   private static final List<DumpEntry> ENTRIES =
       List.of(
@@ -94,9 +94,9 @@ class DumpFormatTest {
                           .setCapability(ByteString.fromHex("01000002"))
                           .addPromised(FileSpan.newBuilder().setBegin(4096).setEnd(8192)))),
           extents("/d/\u00e9\n\"\\", piece(0, 10, SLICE), piece(1, 0, COMPACTED)),
-          new DumpEntry.Xattr(
+          new DumpEntry.XattrEntry(
               path("/d/\u00e9\n\"\\"), path("user.\u00ff"), ByteString.fromHex("00fff09f9280")),
-          new DumpEntry.Link(path("/d-again"), path("/d/\u00e9\n\"\\")),
+          new DumpEntry.HardLinkEntry(path("/d-again"), path("/d/\u00e9\n\"\\")),
           node("/disk", inode(FileType.BLOCK_DEVICE).setRdev(-1).setUid(-2)),
           node(
               "/link",
@@ -169,7 +169,7 @@ class DumpFormatTest {
     assertRefused(
         write(List.of(ROOT, file, node("/f/g", inode(FileType.FIFO)))), "follow its directory");
     assertRefused(
-        write(List.of(ROOT, file, new DumpEntry.Link(path("/g"), path("/f")))),
+        write(List.of(ROOT, file, new DumpEntry.HardLinkEntry(path("/g"), path("/f")))),
         "no further hard link");
     assertRefused(write(List.of(ROOT, extents("/f", piece(0, 0, SLICE)))), "line of its file");
     assertRefused(
@@ -181,9 +181,9 @@ class DumpFormatTest {
   @Test
   void slices_of_two_files_are_shared_and_their_ids_are_known() throws IOException {
     Inode.Builder file = inode(FileType.REGULAR).setLength(1000);
-    DumpEntry.Extents alone = extents("/a", piece(0, 0, COMPACTED), piece(0, 500, COMPACTED));
-    DumpEntry.Extents original = extents("/b", piece(0, 0, SLICE));
-    DumpEntry.Extents clone = extents("/c", piece(0, 0, SLICE));
+    DumpEntry.ExtentsEntry alone = extents("/a", piece(0, 0, COMPACTED), piece(0, 500, COMPACTED));
+    DumpEntry.ExtentsEntry original = extents("/b", piece(0, 0, SLICE));
+    DumpEntry.ExtentsEntry clone = extents("/c", piece(0, 0, SLICE));
     Path dump = directory.resolve("dump");
     Files.write(
         dump,
@@ -235,16 +235,16 @@ class DumpFormatTest {
         .setCtime(TIME.toBuilder().setNanos(500_000_000));
   }
 
-  private static DumpEntry.Node node(String path, Inode.Builder inode) {
-    return new DumpEntry.Node(path(path), inode.build());
+  private static DumpEntry.InodeEntry node(String path, Inode.Builder inode) {
+    return new DumpEntry.InodeEntry(path(path), inode.build());
   }
 
-  private static DumpEntry.Extents extents(String path, DumpEntry.Piece... pieces) {
-    return new DumpEntry.Extents(path(path), List.of(pieces));
+  private static DumpEntry.ExtentsEntry extents(String path, DumpEntry.ChunkExtent... pieces) {
+    return new DumpEntry.ExtentsEntry(path(path), List.of(pieces));
   }
 
-  private static DumpEntry.Piece piece(int chunk, int offset, long slice) {
-    return new DumpEntry.Piece(
+  private static DumpEntry.ChunkExtent piece(int chunk, int offset, long slice) {
+    return new DumpEntry.ChunkExtent(
         chunk,
         Extent.newBuilder()
             .setChunkOffset(offset)

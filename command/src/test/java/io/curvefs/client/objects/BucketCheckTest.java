@@ -3,10 +3,10 @@ package io.curvefs.client.objects;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
-import io.curvefs.client.cli.AskedCluster;
-import io.curvefs.client.inspect.InodeReads;
-import io.curvefs.client.inspect.WorkProgress;
-import io.curvefs.client.objects.BucketCheck.Problem;
+import io.curvefs.client.cli.InspectionFixture;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedMetadataReader;
+import io.curvefs.client.objects.BucketCheck.DamageKind;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.BlockKey;
 import java.io.IOException;
@@ -19,9 +19,9 @@ import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
 /** What fsck finds in a bucket, and what it does not mistake for damage. */
-class BucketCheckTest extends AskedCluster {
-  private BucketCheck.Findings check(InodeReads through) throws IOException {
-    return new BucketCheck(through, store, true, WorkProgress.NONE).run();
+class BucketCheckTest extends InspectionFixture {
+  private BucketCheck.BucketCheckResult check(UncachedMetadataReader through) throws IOException {
+    return new BucketCheck(through, store, true, TaskProgressListener.NONE).run();
   }
 
   @Test
@@ -30,7 +30,7 @@ class BucketCheckTest extends AskedCluster {
     useTrash();
     InodeId deep = directory(directory(root, "a"), "b");
     InodeId large = write(deep, "large", random(1, BLOCK + 700));
-    mount.namespace.names().link(large, root, name("link"));
+    mount.namespace.mutator().link(large, root, name("link"));
     InodeId removed = write(deep, "removed", random(2, 300));
     write(root, "whole", random(3, 300));
     assertThat(curvefs("fsck", fileSystem).out())
@@ -64,11 +64,11 @@ class BucketCheckTest extends AskedCluster {
     Files.write(fileOf(keysOf(file).get(0)), content);
 
     assertThat(curvefs("fsck", fileSystem).exit()).isZero();
-    BucketCheck.Findings found = check(reads);
+    BucketCheck.BucketCheckResult found = check(reads);
     assertThat(found.bytesRead()).isEqualTo(900);
     assertThat(found.damages())
-        .extracting(BucketCheck.Damage::file, BucketCheck.Damage::problem)
-        .containsExactly(tuple(file, Problem.CORRUPT), tuple(clone, Problem.CORRUPT));
+        .extracting(BucketCheck.DamagedObject::file, BucketCheck.DamagedObject::problem)
+        .containsExactly(tuple(file, DamageKind.CORRUPT), tuple(clone, DamageKind.CORRUPT));
   }
 
   @Test
@@ -87,7 +87,7 @@ class BucketCheckTest extends AskedCluster {
     write(first, "listed", random(1, 900));
     AtomicInteger step = new AtomicInteger();
 
-    BucketCheck.Findings found =
+    BucketCheck.BucketCheckResult found =
         check(
             meddled(
                 (group, request) -> {
@@ -117,28 +117,29 @@ class BucketCheckTest extends AskedCluster {
       }
     }
 
-    BucketCheck.Findings found = new BucketCheck(reads, store, false, WorkProgress.NONE).run(2);
+    BucketCheck.BucketCheckResult found =
+        new BucketCheck(reads, store, false, TaskProgressListener.NONE).run(2);
 
     assertThat(found.files()).isEqualTo(12);
     assertThat(found.objects()).isEqualTo(12);
     assertThat(found.damages())
-        .extracting(BucketCheck.Damage::file)
+        .extracting(BucketCheck.DamagedObject::file)
         .containsExactlyInAnyOrderElementsOf(broken);
   }
 
   @Test
   void many_objects_are_found_again_by_slice_block_and_length() {
-    ListedObjects<Problem> run = new ListedObjects<>(uuid, Problem.class);
+    ListedObjects<DamageKind> run = new ListedObjects<>(uuid, DamageKind.class);
     IntFunction<BlockKey> key = i -> new BlockKey(uuid, 1 + i / 16, i % 16, BLOCK - i % 3);
     for (int i = 0; i < 5000; i++) {
-      run.add(key.apply(i), i, Problem.MISSING);
-      run.add(key.apply(i), i, Problem.CORRUPT);
+      run.add(key.apply(i), i, DamageKind.MISSING);
+      run.add(key.apply(i), i, DamageKind.CORRUPT);
     }
     for (int i = 0; i < 5000; i++) {
       assertThat(run.find(key.apply(i))).isEqualTo(i);
       assertThat(run.block(i)).isEqualTo(key.apply(i));
     }
-    assertThat(run.marked(Problem.MISSING)).hasSize(5000);
+    assertThat(run.marked(DamageKind.MISSING)).hasSize(5000);
     assertThat(run.find(1, 0, 5)).isNegative();
   }
 }

@@ -3,12 +3,12 @@ package io.curvefs.client.objects;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.cli.AskedCluster;
-import io.curvefs.client.inspect.WorkProgress;
+import io.curvefs.client.cli.InspectionFixture;
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.objects.TreeCompaction.Result;
+import io.curvefs.client.objects.TreeCompaction.ChunkOutcome;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Extent;
@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
 /** Compacting on demand, beside a mount that works on. */
-class TreeCompactionTest extends AskedCluster {
+class TreeCompactionTest extends InspectionFixture {
   private byte[] content;
 
   /** Too few pieces for the metaservers to compact them. */
@@ -65,7 +65,7 @@ class TreeCompactionTest extends AskedCluster {
               interrupted,
               new NamespaceClient(meta, MetaOptions.DEFAULTS),
               false,
-              WorkProgress.NONE);
+              TaskProgressListener.NONE);
       work.run(reads.inode(file));
       return work;
     }
@@ -116,7 +116,7 @@ class TreeCompactionTest extends AskedCluster {
                   == 1;
             });
 
-    assertThat(work.chunks(Result.REWRITTEN)).isEqualTo(1);
+    assertThat(work.chunks(ChunkOutcome.REWRITTEN)).isEqualTo(1);
     assertThat(keysOf(file)).hasSize(2);
     assertThat(read(file)).isEqualTo(content);
   }
@@ -133,7 +133,7 @@ class TreeCompactionTest extends AskedCluster {
                         .length()
                     == 2000);
 
-    assertThat(work.chunks(Result.CHANGED)).isEqualTo(1);
+    assertThat(work.chunks(ChunkOutcome.CHANGED)).isEqualTo(1);
     assertThat(read(file)).isEqualTo(Arrays.copyOf(content, 2000));
     awaitThat(() -> Set.copyOf(stored()).equals(Set.copyOf(keysOf(file))));
   }

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
 import io.curvefs.client.accesslog.AccessRecord;
-import io.curvefs.client.profile.AccessProfile.By;
-import io.curvefs.client.profile.AccessProfile.Line;
+import io.curvefs.client.profile.AccessProfile.GroupingField;
+import io.curvefs.client.profile.AccessProfile.ProfileRow;
 import java.time.Instant;
 import java.util.List;
 import net.jqwik.api.ForAll;
@@ -22,7 +22,7 @@ class AccessProfileTest {
 
   @Test
   void requests_are_added_up_by_operation_the_costliest_first() {
-    AccessProfile profile = new AccessProfile(By.OP);
+    AccessProfile profile = new AccessProfile(GroupingField.OP);
     for (int i = 0; i < 98; i++) {
       profile.add(access("read", i, 10));
     }
@@ -31,21 +31,21 @@ class AccessProfileTest {
     profile.add(access("flush", 1, 18_000));
 
     assertThat(profile.records()).isEqualTo(101);
-    List<Line> lines = profile.lines(10);
-    assertThat(lines).extracting(Line::key).containsExactly("flush", "read");
-    Line read = lines.get(1);
+    List<ProfileRow> lines = profile.lines(10);
+    assertThat(lines).extracting(ProfileRow::key).containsExactly("flush", "read");
+    ProfileRow read = lines.get(1);
     assertThat(read.count()).isEqualTo(100);
     assertThat(read.averageMicros()).isEqualTo(60);
     assertThat(read.p99Micros()).isEqualTo(20);
     assertThat(read.totalSeconds()).isEqualTo(0.006);
     assertThat(read.sharePercent()).isEqualTo(25);
-    assertThat(profile.lines(1)).extracting(Line::key).containsExactly("flush");
+    assertThat(profile.lines(1)).extracting(ProfileRow::key).containsExactly("flush");
   }
 
   @Test
   void requests_are_told_apart_by_who_made_them_or_what_they_are_about() {
     AccessRecord access = access("read", 4711, 10);
-    for (By by : By.values()) {
+    for (GroupingField by : GroupingField.values()) {
       AccessProfile profile = new AccessProfile(by);
       profile.add(access);
       assertThat(profile.lines(1).get(0).key())
@@ -61,7 +61,7 @@ class AccessProfileTest {
 
   @Test
   void lines_that_are_none_of_ours_are_counted_and_do_no_harm() {
-    AccessProfile profile = new AccessProfile(By.OP);
+    AccessProfile profile = new AccessProfile(GroupingField.OP);
     profile.add("nonsense");
     profile.add(access("read", 1, 10).toString());
     profile.add("");
@@ -72,25 +72,26 @@ class AccessProfileTest {
 
   @Test
   void a_profile_of_nothing_is_empty() {
-    assertThat(new AccessProfile(By.OP).lines(10)).isEmpty();
+    assertThat(new AccessProfile(GroupingField.OP).lines(10)).isEmpty();
   }
 
   @Test
   void more_keys_than_fit_are_one_together() {
-    AccessProfile profile = new AccessProfile(By.INODE);
+    AccessProfile profile = new AccessProfile(GroupingField.INODE);
     for (int i = 0; i < AccessProfile.KEYS_MAX + 5; i++) {
       profile.add(access("read", i, 1));
     }
     assertThat(profile.lines(Integer.MAX_VALUE)).hasSize(AccessProfile.KEYS_MAX + 1);
     assertThat(profile.lines(1))
         .containsExactly(
-            new Line(AccessProfile.OTHERS, 5, 1, 1, 5e-6, 500.0 / (AccessProfile.KEYS_MAX + 5)));
+            new ProfileRow(
+                AccessProfile.OTHERS, 5, 1, 1, 5e-6, 500.0 / (AccessProfile.KEYS_MAX + 5)));
   }
 
   @Property
   void a_percentile_is_at_most_a_32nd_too_high(
       @ForAll @Size(min = 1, max = 200) List<@LongRange(max = 1L << 40) Long> micros) {
-    Durations durations = new Durations();
+    LatencyHistogram durations = new LatencyHistogram();
     micros.forEach(durations::add);
 
     List<Long> sorted = micros.stream().sorted().toList();

@@ -3,7 +3,7 @@ package io.curvefs.client.profile;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.accesslog.AccessRecord;
-import io.curvefs.client.profile.AccessProfile.By;
+import io.curvefs.client.profile.AccessProfile.GroupingField;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -20,27 +20,27 @@ class ProfileSeriesTest {
 
   @Test
   void a_log_is_cut_at_whole_intervals_from_its_first_record_and_empty_ones_are_left_out() {
-    ProfileSeries series = new ProfileSeries(By.OP, Duration.ofSeconds(10));
-    List<ProfileSeries.Part> parts = new ArrayList<>();
+    ProfileSeries series = new ProfileSeries(GroupingField.OP, Duration.ofSeconds(10));
+    List<ProfileSeries.IntervalProfile> parts = new ArrayList<>();
     for (long second : new long[] {0, 9, 8, 10, 45, 47}) {
       series.add(line(second)).ifPresent(parts::add);
     }
-    parts.add(series.rest());
+    parts.add(series.current());
 
     assertThat(parts)
-        .extracting(ProfileSeries.Part::begin)
+        .extracting(ProfileSeries.IntervalProfile::begin)
         .containsExactly(BEGIN, BEGIN.plusSeconds(10), BEGIN.plusSeconds(40));
     assertThat(parts).extracting(part -> part.profile().records()).containsExactly(3L, 1L, 2L);
   }
 
   @Test
   void without_a_length_the_whole_log_is_one() {
-    ProfileSeries series = new ProfileSeries(By.OP, null);
+    ProfileSeries series = new ProfileSeries(GroupingField.OP, null);
     assertThat(series.add("nonsense")).isEmpty();
     assertThat(series.add(line(0))).isEmpty();
     assertThat(series.add(line(86_400))).isEmpty();
 
-    assertThat(series.rest().profile().records()).isEqualTo(2);
-    assertThat(series.rest().profile().malformed()).isEqualTo(1);
+    assertThat(series.current().profile().records()).isEqualTo(2);
+    assertThat(series.current().profile().malformed()).isEqualTo(1);
   }
 }

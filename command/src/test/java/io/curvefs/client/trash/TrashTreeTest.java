@@ -12,10 +12,10 @@ import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LocalVolumeMount;
-import io.curvefs.client.vfs.Caller;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SpaceCheck;
@@ -41,7 +41,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @Timeout(120)
 class TrashTreeTest {
-  private static final Caller CALLER = new Caller(1000, 1000);
+  private static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
   private static final int DAY = 24 * 3600;
 
   /** More of one group than one request takes. */
@@ -90,9 +90,9 @@ class TrashTreeTest {
     return ByteString.copyFromUtf8(text);
   }
 
-  private Restorer restorer() {
-    return new Restorer(
-        meta.trash(), (removed, reason) -> left.add(removed.text() + " " + reason.refusal()));
+  private TrashRestorer restorer() {
+    return new TrashRestorer(
+        meta.trash(), (removed, reason) -> left.add(removed.text() + " " + reason.errorCode()));
   }
 
   private InodeId directory(InodeId parent, String name) throws IOException {
@@ -101,7 +101,7 @@ class TrashTreeTest {
 
   private static void write(Vfs vfs, InodeId parent, String file, byte[] content)
       throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, parent, name(file), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, parent, name(file), 0644);
     assertThat(vfs.write(opened.handle(), 0, ByteBuffer.wrap(content))).isEqualTo(content.length);
     vfs.flush(opened.handle());
     vfs.release(opened.handle());
@@ -112,7 +112,7 @@ class TrashTreeTest {
   }
 
   private static String read(Vfs vfs, InodeId inode) throws IOException {
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
     try {
       ByteBuffer content = ByteBuffer.allocate((int) vfs.attributes(inode).length());
       while (content.hasRemaining()) {
@@ -128,11 +128,11 @@ class TrashTreeTest {
   private Map<String, String> whole(InodeId directory, String path) throws IOException {
     Map<String, String> found = new TreeMap<>();
     ByteString after = ByteString.EMPTY;
-    NamespaceClient.WholePage page;
-    mount.namespace.forgetAll();
+    NamespaceClient.PageWithAttributes page;
+    mount.namespace.invalidateAll();
     do {
-      page = mount.namespace.listWhole(directory, after);
-      for (NamespaceClient.WholeEntry entry : page.entries()) {
+      page = mount.namespace.listWithAttributes(directory, after);
+      for (NamespaceClient.EntryWithAttributes entry : page.entries()) {
         after = entry.name();
         String at = path + "/" + entry.name().toStringUtf8();
         Attributes inode = entry.attributes();
@@ -149,12 +149,12 @@ class TrashTreeTest {
   /** As rm -rf does. */
   private void removeAll(InodeId parent, String name) throws Exception {
     InodeId directory = vfs.lookup(parent, name(name));
-    NamespaceClient.WholePage page;
+    NamespaceClient.PageWithAttributes page;
     do {
-      mount.namespace.forgetAll();
-      page = mount.namespace.listWhole(directory, ByteString.EMPTY);
+      mount.namespace.invalidateAll();
+      page = mount.namespace.listWithAttributes(directory, ByteString.EMPTY);
       List<ByteString> others = new ArrayList<>();
-      for (NamespaceClient.WholeEntry entry : page.entries()) {
+      for (NamespaceClient.EntryWithAttributes entry : page.entries()) {
         if (entry.attributes().isDirectory()) {
           removeAll(directory, entry.name().toStringUtf8());
         } else {
@@ -188,7 +188,7 @@ class TrashTreeTest {
 
   private List<String> listed(String path) throws IOException {
     List<String> listed = new ArrayList<>();
-    tree.below(name(path), same -> same.forEach(removed -> listed.add(removed.text())));
+    tree.visitBelow(name(path), same -> same.forEach(removed -> listed.add(removed.text())));
     return listed;
   }
 
@@ -201,14 +201,14 @@ class TrashTreeTest {
     assertThat(whole(root, "")).isEmpty();
 
     assertThat(listed("/")).containsExactly("/tree");
-    Removed top = tree.at(name("/tree/")).get(0);
-    assertThat(tree.totals(top)).isEqualTo(new RemovedTotals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
-    Restorer restorer = restorer();
+    TrashEntry top = tree.at(name("/tree/")).get(0);
+    assertThat(tree.totals(top)).isEqualTo(new TrashTotals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
+    TrashRestorer restorer = restorer();
     restorer.restore(top, top.parent());
 
     assertThat(whole(root, "")).isEqualTo(before);
     assertThat(restorer.restored())
-        .isEqualTo(new RemovedTotals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
+        .isEqualTo(new TrashTotals(FILES + 8 * 2 + 1, 1 + 8 * 2, 8 * 17));
     assertThat(left).isEmpty();
     assertThat(listed("/")).isEmpty();
   }
@@ -225,8 +225,8 @@ class TrashTreeTest {
     assertThat(tree.at(name("/tree"))).isEmpty();
     assertThat(listed("/tree")).contains("/tree/d2", "/tree/d3/f").doesNotContain("/tree/d2/f");
     assertThat(listed("/tree/d3")).containsExactly("/tree/d3/deeper", "/tree/d3/f");
-    Restorer restorer = restorer();
-    tree.below(name("/tree"), same -> restorer.restore(same.get(0), same.get(0).parent()));
+    TrashRestorer restorer = restorer();
+    tree.visitBelow(name("/tree"), same -> restorer.restore(same.get(0), same.get(0).parent()));
     assertThat(whole(root, "")).isEqualTo(before);
   }
 
@@ -236,11 +236,11 @@ class TrashTreeTest {
       write(root, "new", version);
       vfs.renames().rename(root, name("new"), root, name("f"));
     }
-    List<Removed> versions = tree.at(name("/f"));
+    List<TrashEntry> versions = tree.at(name("/f"));
     assertThat(versions).hasSize(2);
     assertThat(versions.get(0).inode().getTrashed().getTime())
         .isGreaterThanOrEqualTo(versions.get(1).inode().getTrashed().getTime());
-    Restorer restorer = restorer();
+    TrashRestorer restorer = restorer();
     restorer.restore(versions.get(0), root);
     assertThat(left).containsExactly("/f EEXIST");
 
@@ -256,8 +256,8 @@ class TrashTreeTest {
     removeAll(root, "tree");
     meta.trash().restore(root, List.of(top));
     write(top, "n7", "new");
-    Restorer restorer = restorer();
-    tree.below(name("/tree"), same -> restorer.restore(same.get(0), top));
+    TrashRestorer restorer = restorer();
+    tree.visitBelow(name("/tree"), same -> restorer.restore(same.get(0), top));
 
     assertThat(left).containsExactly("/tree/n7 EEXIST");
     assertThat(whole(root, "")).hasSize(1 + 8 * 4 + 1 + 20);
@@ -270,13 +270,13 @@ class TrashTreeTest {
     InodeId top = directory(root, "d");
     write(top, "f", "content");
     removeAll(root, "d");
-    Removed file = tree.at(name("/d/f")).get(0);
-    Restorer restorer = restorer();
+    TrashEntry file = tree.at(name("/d/f")).get(0);
+    TrashRestorer restorer = restorer();
     restorer.restore(file, file.parent());
     assertThat(left).containsExactly("/d/f ESTALE");
     assertThatThrownBy(() -> tree.directory(name("/d")))
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.ENOENT));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
 
     restorer.restore(file, root);
     assertThat(read(vfs, vfs.lookup(root, name("f")))).isEqualTo("content");
@@ -286,14 +286,14 @@ class TrashTreeTest {
   void a_file_in_the_trash_is_read_on_by_who_has_it_open_and_opened_by_nobody() throws Exception {
     write(root, "f", "content");
     InodeId inode = vfs.lookup(root, name("f"));
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
     vfs.unlink(root, name("f"));
     ByteBuffer content = ByteBuffer.allocate(7);
     assertThat(vfs.read(opened.handle(), 0, content)).isEqualTo(7);
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      assertThatThrownBy(() -> other.vfs.open(inode, Vfs.Access.READ))
+      assertThatThrownBy(() -> other.vfs.open(inode, Vfs.OpenMode.READ))
           .isInstanceOfSatisfying(
-              RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.ENOENT));
+              StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
     }
     vfs.release(opened.handle());
   }
@@ -302,16 +302,16 @@ class TrashTreeTest {
   void what_is_let_go_does_not_come_back_and_later_things_stay() throws Exception {
     write(root, "f", "content");
     vfs.unlink(root, name("f"));
-    Removed first = tree.at(name("/f")).get(0);
+    TrashEntry first = tree.at(name("/f")).get(0);
     long until = first.inode().getTrashed().getTime();
-    Emptier early = new Emptier(meta.trash(), until - 1);
+    TrashPurger early = new TrashPurger(meta.trash(), until - 1);
     early.add(first);
-    assertThat(early.end()).isEqualTo(RemovedTotals.NONE);
+    assertThat(early.finish()).isEqualTo(TrashTotals.NONE);
     assertThat(listed("/")).hasSize(1);
 
-    Emptier emptier = new Emptier(meta.trash(), until);
+    TrashPurger emptier = new TrashPurger(meta.trash(), until);
     emptier.add(first);
-    assertThat(emptier.end()).isEqualTo(new RemovedTotals(1, 0, 7));
+    assertThat(emptier.finish()).isEqualTo(new TrashTotals(1, 0, 7));
     assertThat(listed("/")).isEmpty();
     restorer().restore(first, root);
     assertThat(left).containsExactly("/f ENOENT");

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.consistency;
 
-import static io.curvefs.client.installation.Commands.line;
+import static io.curvefs.client.installation.LocalClusterCommands.line;
 
 import io.curvefs.e2e.testing.Shell;
 import java.nio.file.Path;

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.consistency;
 
-import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.LocalClusterCommands;
 import io.curvefs.rpc.testing.FreePorts;
 import java.util.List;
 import java.util.Map;
@@ -12,7 +12,7 @@ final class LoopbackNetwork implements Network {
 
   @Override
   public String address(String host) {
-    return Commands.address(ports.computeIfAbsent(host, unused -> FreePorts.pair()));
+    return LocalClusterCommands.address(ports.computeIfAbsent(host, unused -> FreePorts.pair()));
   }
 
   @Override

@@ -4,7 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.stream.Collectors.joining;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.LocalClusterCommands;
 import io.curvefs.e2e.testing.Shell;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -50,7 +50,7 @@ final class NamespaceNetwork implements Network {
   }
 
   private static void run(Process namespace, String script) {
-    Shell.run(Commands.line(enter(namespace), "sh", "-ec", script).toArray()).ok();
+    Shell.run(LocalClusterCommands.line(enter(namespace), "sh", "-ec", script).toArray()).ok();
   }
 
   private synchronized Host host(String name) {

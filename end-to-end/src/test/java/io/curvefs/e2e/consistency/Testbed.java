@@ -1,10 +1,10 @@
 package io.curvefs.e2e.consistency;
 
-import static io.curvefs.client.installation.Commands.line;
+import static io.curvefs.client.installation.LocalClusterCommands.line;
 import static java.util.stream.Collectors.joining;
 
-import io.curvefs.client.installation.Commands;
-import io.curvefs.client.installation.Trees;
+import io.curvefs.client.installation.DirectoryTrees;
+import io.curvefs.client.installation.LocalClusterCommands;
 import io.curvefs.e2e.testing.Checkout;
 import io.curvefs.e2e.testing.Cluster;
 import io.curvefs.e2e.testing.Shell;
@@ -21,7 +21,8 @@ import java.util.Map;
 final class Testbed implements AutoCloseable {
   static final List<String> METASERVERS = List.of("meta1", "meta2", "meta3");
   static final String STORE = "store";
-  private static final List<String> KEYS = Commands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
+  private static final List<String> KEYS =
+      LocalClusterCommands.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
 
   private final Network network;
   private final Path directory;
@@ -129,7 +130,7 @@ final class Testbed implements AutoCloseable {
       return;
     }
     try {
-      Trees.remove(directory);
+      DirectoryTrees.remove(directory);
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }

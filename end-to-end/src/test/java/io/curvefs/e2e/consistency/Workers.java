@@ -4,7 +4,7 @@ import static java.nio.file.StandardOpenOption.APPEND;
 import static java.nio.file.StandardOpenOption.CREATE;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.LocalClusterCommands;
 import io.curvefs.e2e.testing.Await;
 import io.curvefs.e2e.testing.Checkout;
 import java.io.IOException;
@@ -56,7 +56,7 @@ final class Workers {
     Path history = directory.resolve(name);
     histories.add(history);
     List<String> command =
-        Commands.line(
+        LocalClusterCommands.line(
             List.of("python3", "-IS", PROGRAM, role, host.name(), String.join(",", hosts)),
             List.of(host.mountPoint(), history, seed));
     try {

@@ -1,7 +1,7 @@
 package io.curvefs.e2e.testing;
 
-import io.curvefs.client.installation.Commands;
-import io.curvefs.client.installation.Trees;
+import io.curvefs.client.installation.DirectoryTrees;
+import io.curvefs.client.installation.LocalClusterCommands;
 import io.curvefs.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -106,9 +106,9 @@ public final class Cluster implements AutoCloseable {
         Daemon.start(
             directory.resolve("s3.log"),
             "serving S3",
-            Commands.line(
-                Commands.s3(directory.resolve("s3"), BUCKET, s3Port),
-                Commands.keys(ACCESS_KEY, SECRET_KEY),
+            LocalClusterCommands.line(
+                LocalClusterCommands.s3(directory.resolve("s3"), BUCKET, s3Port),
+                LocalClusterCommands.keys(ACCESS_KEY, SECRET_KEY),
                 List.of(more)));
   }
 
@@ -117,7 +117,7 @@ public final class Cluster implements AutoCloseable {
   }
 
   public String endpoint() {
-    return Commands.endpoint(s3Port);
+    return LocalClusterCommands.endpoint(s3Port);
   }
 
   /**
@@ -139,9 +139,11 @@ public final class Cluster implements AutoCloseable {
 
   public void startMetaserver(int id) {
     List<String> command =
-        Commands.line(
-            Commands.metaserver(id, ports.get(id - 1), dataDirectory(id)),
-            id <= first ? Commands.peers(ports.subList(0, first)) : List.of("--join", running()),
+        LocalClusterCommands.line(
+            LocalClusterCommands.metaserver(id, ports.get(id - 1), dataDirectory(id)),
+            id <= first
+                ? LocalClusterCommands.peers(ports.subList(0, first))
+                : List.of("--join", running()),
             List.of("--election-millis", 1500, "--metrics", "127.0.0.1:0"),
             options);
     Path log = directory.resolve("metaserver-" + id + ".log");
@@ -177,11 +179,11 @@ public final class Cluster implements AutoCloseable {
 
   /** Addresses of all metaservers, separated by commas. */
   public String addresses() {
-    return Commands.addresses(ports);
+    return LocalClusterCommands.addresses(ports);
   }
 
   public String address(int id) {
-    return Commands.address(ports.get(id - 1));
+    return LocalClusterCommands.address(ports.get(id - 1));
   }
 
   public Shell.Result fs(Object... arguments) {
@@ -197,12 +199,12 @@ public final class Cluster implements AutoCloseable {
   }
 
   public Shell.Result members(Object... arguments) {
-    return run(Commands.line("cluster", List.of(arguments)));
+    return run(LocalClusterCommands.line("cluster", List.of(arguments)));
   }
 
   /** Any command that asks the metaservers. */
   public Shell.Result run(List<String> command) {
-    return OwnCommand.run(Commands.line(command, "--meta", addresses()));
+    return OwnCommand.run(LocalClusterCommands.line(command, "--meta", addresses()));
   }
 
   public Shell.Result volume(Object... arguments) {
@@ -249,9 +251,9 @@ public final class Cluster implements AutoCloseable {
   }
 
   private void createOnBucket(String name, String... more) {
-    List<String> bucket = Commands.bucket(BUCKET, s3Port);
-    List<String> keys = Commands.keys(ACCESS_KEY, SECRET_KEY);
-    fs(Commands.line("create", name, bucket, keys, List.of(more)).toArray()).ok();
+    List<String> bucket = LocalClusterCommands.bucket(BUCKET, s3Port);
+    List<String> keys = LocalClusterCommands.keys(ACCESS_KEY, SECRET_KEY);
+    fs(LocalClusterCommands.line("create", name, bucket, keys, List.of(more)).toArray()).ok();
   }
 
   /** A sparse file that can be a volume; an existing one gets that length. */
@@ -307,7 +309,8 @@ public final class Cluster implements AutoCloseable {
   /** Objects of the bucket, by path in the endpoint's directory. Some may go meanwhile. */
   public List<Path> objects() {
     try {
-      return new ArrayList<>(Trees.files(directory.resolve("s3").resolve(BUCKET)).keySet());
+      return new ArrayList<>(
+          DirectoryTrees.files(directory.resolve("s3").resolve(BUCKET)).keySet());
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
@@ -328,7 +331,7 @@ public final class Cluster implements AutoCloseable {
     metaservers.values().forEach(Daemon::kill);
     s3.kill();
     try {
-      Trees.remove(directory);
+      DirectoryTrees.remove(directory);
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.testing;
 
-import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.LocalClusterCommands;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -38,7 +38,7 @@ public final class Daemon {
     try {
       Files.createDirectories(log.getParent());
       Files.deleteIfExists(log);
-      List<String> command = Commands.line(launcher, Checkout.CURVEFS, arguments);
+      List<String> command = LocalClusterCommands.line(launcher, Checkout.CURVEFS, arguments);
       Process process =
           Checkout.process(command)
               .directory(Path.of("/").toFile())
@@ -97,7 +97,7 @@ public final class Daemon {
   /** Sends a signal such as STOP or CONT, also to the process that a launcher has forked. */
   public void signal(String name) {
     List<Long> children = process.children().map(ProcessHandle::pid).toList();
-    Shell.run(Commands.line("kill", "-s", name, pid(), children).toArray()).ok();
+    Shell.run(LocalClusterCommands.line("kill", "-s", name, pid(), children).toArray()).ok();
   }
 
   /** SIGTERM. */

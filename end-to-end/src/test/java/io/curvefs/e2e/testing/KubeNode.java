@@ -2,7 +2,7 @@ package io.curvefs.e2e.testing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.installation.Commands;
+import io.curvefs.client.installation.LocalClusterCommands;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
@@ -79,7 +79,7 @@ public final class KubeNode implements AutoCloseable {
         start(
             1,
             "ready",
-            Commands.line(
+            LocalClusterCommands.line(
                 "unshare",
                 "--mount",
                 "--pid",
@@ -176,12 +176,12 @@ public final class KubeNode implements AutoCloseable {
         mount --make-rprivate / && mount -i --bind "$1" /mnt && umount -l "$2" && cd /mnt &&
           exec setpriv --reuid 1000 --regid 1000 --clear-groups bash -euo pipefail -c "$3"
         """;
-    return Commands.line("bash", "-c", runtime, "pod", target, kubelet(), script);
+    return LocalClusterCommands.line("bash", "-c", runtime, "pod", target, kubelet(), script);
   }
 
   /** Runs a program as the kubelet would. */
   public Shell.Result run(Object... command) {
-    return Shell.run(onNode(Commands.line(command)).toArray());
+    return Shell.run(onNode(LocalClusterCommands.line(command)).toArray());
   }
 
   /** The options of each mount below the kubelet's directory, as the node sees them. */
@@ -197,7 +197,7 @@ public final class KubeNode implements AutoCloseable {
   }
 
   private List<String> onNode(List<String> command) {
-    return Commands.line(
+    return LocalClusterCommands.line(
         "nsenter",
         "--target",
         node.init().pid(),
@@ -210,7 +210,7 @@ public final class KubeNode implements AutoCloseable {
   }
 
   private static List<String> inContainer(Object... command) {
-    return Commands.line(
+    return LocalClusterCommands.line(
         "unshare",
         "--mount",
         "--propagation",
@@ -218,7 +218,7 @@ public final class KubeNode implements AutoCloseable {
         "--pid",
         "--fork",
         "--mount-proc",
-        Commands.line(command));
+        LocalClusterCommands.line(command));
   }
 
   private Container container(String ready, Object... command) throws IOException {

@@ -112,7 +112,7 @@ public final class Mount {
 
   public boolean isMounted() {
     try {
-      Optional<MountTable.Entry> entry = MountTable.at(root);
+      Optional<MountTable.MountEntry> entry = MountTable.at(root);
       return entry.isPresent() && entry.get().isCurveFs();
     } catch (IOException e) {
       throw new UncheckedIOException(e);

@@ -36,7 +36,7 @@ public final class AccessLog implements AutoCloseable {
   private static final int CLOSE_SECONDS_MAX = 10;
 
   /** The delay before the file is retried after a failure. */
-  private static final long PAUSE_NANOS = TimeUnit.SECONDS.toNanos(1);
+  private static final long RETRY_DELAY_NANOS = TimeUnit.SECONDS.toNanos(1);
 
   /** A sentinel that stops the writer thread. */
   private static final AccessRecord END =
@@ -44,7 +44,7 @@ public final class AccessLog implements AutoCloseable {
 
   private final Path file;
   private final long bytesMax;
-  private final Opener opener;
+  private final LogFileOpener opener;
   private final BlockingQueue<AccessRecord> queue = new ArrayBlockingQueue<>(QUEUE_MAX);
   private final LongAdder lines = new LongAdder();
   private final LongAdder dropped = new LongAdder();
@@ -62,11 +62,11 @@ public final class AccessLog implements AutoCloseable {
 
   /** Opens a file for appending, creating it if necessary. */
   @FunctionalInterface
-  interface Opener {
+  interface LogFileOpener {
     OutputStream open(Path file) throws IOException;
   }
 
-  AccessLog(Path file, long bytesMax, Opener opener) throws IOException {
+  AccessLog(Path file, long bytesMax, LogFileOpener opener) throws IOException {
     this.file = file;
     this.bytesMax = bytesMax;
     this.opener = opener;
@@ -140,7 +140,7 @@ public final class AccessLog implements AutoCloseable {
   }
 
   private void write(List<AccessRecord> batch) {
-    if (out == null && failing && System.nanoTime() - failedAt < PAUSE_NANOS) {
+    if (out == null && failing && System.nanoTime() - failedAt < RETRY_DELAY_NANOS) {
       dropped.add(batch.size());
       return;
     }
@@ -160,12 +160,12 @@ public final class AccessLog implements AutoCloseable {
       return;
     }
     if (bytes >= bytesMax) {
-      makeWay();
+      rotate();
     }
   }
 
   /** Rotates the file, so the next line starts a new one. */
-  private void makeWay() {
+  private void rotate() {
     closeFile();
     try {
       Files.move(

@@ -21,7 +21,7 @@ public final class AttributesToCommit {
    * Returns whether the change revokes a permission from any user. Root and the owner's mode bits
    * are ignored, since root can do anything and the owner can restore them.
    */
-  public static boolean takesRights(SetAttributesOrBuilder change, Attributes now) {
+  public static boolean revokesPermissions(SetAttributesOrBuilder change, Attributes now) {
     return (change.hasMode() && (now.mode() & ~change.getMode() & ~OWNER_BITS) != 0)
         || (change.hasUid() && change.getUid() != now.uid() && now.uid() != 0)
         || (change.hasGid() && change.getGid() != now.gid() && (now.mode() & GROUP_BITS) != 0);

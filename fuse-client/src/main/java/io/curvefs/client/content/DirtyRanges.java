@@ -14,7 +14,7 @@ public final class DirtyRanges {
   private int bytes;
 
   /** A range with an inclusive start and an exclusive end. */
-  public record Range(int from, int to) {
+  public record DirtyRange(int from, int to) {
     public int length() {
       return to - from;
     }
@@ -43,21 +43,21 @@ public final class DirtyRanges {
   }
 
   /** Returns the ranges in order. */
-  public List<Range> all() {
-    List<Range> all = new ArrayList<>(ends.size());
-    ends.forEach((from, to) -> all.add(new Range(from, to)));
+  public List<DirtyRange> all() {
+    List<DirtyRange> all = new ArrayList<>(ends.size());
+    ends.forEach((from, to) -> all.add(new DirtyRange(from, to)));
     return all;
   }
 
   /** Returns the intersections with the given range, in order. */
-  public List<Range> within(int from, int to) {
-    List<Range> parts = new ArrayList<>();
+  public List<DirtyRange> within(int from, int to) {
+    List<DirtyRange> parts = new ArrayList<>();
     Integer first = ends.floorKey(from);
     ends.subMap(first == null ? from : first, to)
         .forEach(
             (start, end) -> {
               if (end > from) {
-                parts.add(new Range(Math.max(start, from), Math.min(end, to)));
+                parts.add(new DirtyRange(Math.max(start, from), Math.min(end, to)));
               }
             });
     return parts;

@@ -2,7 +2,7 @@ package io.curvefs.client.content;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.readahead.FileRange;
-import io.curvefs.cache.readahead.ReadStreams;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
 import java.util.List;
 import java.util.Map;
 import java.util.function.BiPredicate;
@@ -14,7 +14,7 @@ public final class ReadStream {
   private final long readAheadBytesMax;
 
   @GuardedBy("this")
-  private final ReadStreams streams = new ReadStreams();
+  private final ReadAheadPlanner streams = new ReadAheadPlanner();
 
   /**
    * Creates a tracker.
@@ -29,15 +29,16 @@ public final class ReadStream {
     return readAheadBytesMax;
   }
 
-  /** See {@link ReadStreams#onRead}. */
-  public synchronized ReadStreams.Advice onRead(
-      long offset, int length, long fileLength, ReadStreams.Limits limits) {
+  /** See {@link ReadAheadPlanner#onRead}. */
+  public synchronized ReadAheadPlanner.ReadAheadAdvice onRead(
+      long offset, int length, long fileLength, ReadAheadPlanner.ReadAheadLimits limits) {
     return streams.onRead(offset, length, fileLength, limits, System.nanoTime());
   }
 
-  /** See {@link ReadStreams#stalled}. */
-  public synchronized List<FileRange> stalled(long fileLength, ReadStreams.Limits limits) {
-    return streams.stalled(fileLength, limits);
+  /** See {@link ReadAheadPlanner#onStall}. */
+  public synchronized List<FileRange> stalled(
+      long fileLength, ReadAheadPlanner.ReadAheadLimits limits) {
+    return streams.onStall(fileLength, limits);
   }
 
   /** The keys of the ranges that no active stream is going to read. */

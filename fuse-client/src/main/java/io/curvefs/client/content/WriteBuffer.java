@@ -1,10 +1,10 @@
 package io.curvefs.client.content;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.page.Page;
+import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -27,21 +27,21 @@ import org.slf4j.LoggerFactory;
 public final class WriteBuffer {
   private static final Logger log = LoggerFactory.getLogger(WriteBuffer.class);
 
-  private static final Duration PATIENCE = Duration.ofSeconds(200);
+  private static final Duration STALL_TIMEOUT = Duration.ofSeconds(200);
 
   /** Sealed data that may always be in flight or queued, however small the upload window. */
   private static final long SENDING_BYTES_MIN = 96L << 20;
 
   private final PagePool pool;
   private final int pagesMax;
-  private final Duration patience;
+  private final Duration stallTimeout;
   private final LongSupplier nanoTime;
 
   private volatile LongSupplier sendingBytesMax = () -> Long.MAX_VALUE;
 
   /** When an upload of any file last completed, or when this buffer was created. */
   @GuardedBy("this")
-  private long arrivedAt;
+  private long lastCompletionAt;
 
   @GuardedBy("this")
   private int pagesUsed;
@@ -56,7 +56,7 @@ public final class WriteBuffer {
 
   /** The number of completed uploads. */
   @GuardedBy("this")
-  private long arrivals;
+  private long completions;
 
   /** The number of failed attempts at which no other upload could still free pages. */
   @GuardedBy("this")
@@ -64,17 +64,17 @@ public final class WriteBuffer {
 
   /** The writers with dirty data, least recently written first. */
   @GuardedBy("this")
-  private final Set<Writer> writers = new LinkedHashSet<>();
+  private final Set<DirtyFile> writers = new LinkedHashSet<>();
 
   /** One file's dirty data. */
-  public interface Writer {
+  public interface DirtyFile {
     /**
      * Starts uploading as much dirty data as is possible now.
      *
      * @return the bytes submitted
-     * @throws RefusedException if nothing can be uploaded now, for any file
+     * @throws StatusException if nothing can be uploaded now, for any file
      */
-    long send() throws RefusedException;
+    long send() throws StatusException;
   }
 
   /**
@@ -83,25 +83,25 @@ public final class WriteBuffer {
    * @param bytesMax how much of the pool writes may use
    */
   public WriteBuffer(PagePool pool, long bytesMax) {
-    this(pool, bytesMax, PATIENCE);
+    this(pool, bytesMax, STALL_TIMEOUT);
   }
 
   /**
    * Creates a buffer.
    *
-   * @param patience the time without progress after which waits fail; must exceed the longest time
-   *     that an upload can take
+   * @param stallTimeout the time without progress after which waits fail; must exceed the longest
+   *     time that an upload can take
    */
-  public WriteBuffer(PagePool pool, long bytesMax, Duration patience) {
-    this(pool, bytesMax, patience, System::nanoTime);
+  public WriteBuffer(PagePool pool, long bytesMax, Duration stallTimeout) {
+    this(pool, bytesMax, stallTimeout, System::nanoTime);
   }
 
-  WriteBuffer(PagePool pool, long bytesMax, Duration patience, LongSupplier nanoTime) {
+  WriteBuffer(PagePool pool, long bytesMax, Duration stallTimeout, LongSupplier nanoTime) {
     this.pool = pool;
     this.pagesMax = Math.toIntExact(bytesMax / PagePool.PAGE_BYTES);
-    this.patience = patience;
+    this.stallTimeout = stallTimeout;
     this.nanoTime = nanoTime;
-    this.arrivedAt = nanoTime.getAsLong();
+    this.lastCompletionAt = nanoTime.getAsLong();
   }
 
   /**
@@ -115,16 +115,16 @@ public final class WriteBuffer {
   }
 
   /** Returns how long waits last without progress. */
-  public Duration patience() {
-    return patience;
+  public Duration stallTimeout() {
+    return stallTimeout;
   }
 
   /**
    * Returns the {@link System#nanoTime} deadline for queued uploads: the stall timeout after the
    * last completed upload of any file.
    */
-  public synchronized long patientUntil() {
-    return arrivedAt + patience.toNanos();
+  public synchronized long stallDeadline() {
+    return lastCompletionAt + stallTimeout.toNanos();
   }
 
   /** Returns the pool that supplies the pages. */
@@ -138,12 +138,12 @@ public final class WriteBuffer {
    * @throws IOException EIO on timeout, or if every upload that could free pages has {@link
    *     #failed}
    */
-  public Deque<Page> acquire(int count) throws IOException {
+  public Deque<BufferPage> acquire(int count) throws IOException {
     reserve(count);
-    Deque<Page> pages = new ArrayDeque<>(count);
+    Deque<BufferPage> pages = new ArrayDeque<>(count);
     try {
       while (pages.size() < count) {
-        pages.push(pool.acquire(patience));
+        pages.push(pool.acquire(stallTimeout));
       }
       return pages;
     } catch (IOException e) {
@@ -152,26 +152,26 @@ public final class WriteBuffer {
     }
   }
 
-  private void reserve(int count) throws RefusedException {
-    long deadline = nanoTime.getAsLong() + patience.toNanos();
+  private void reserve(int count) throws StatusException {
+    long deadline = nanoTime.getAsLong() + stallTimeout.toNanos();
     long stallsBefore;
     synchronized (this) {
       stallsBefore = stalls;
     }
     while (true) {
-      long arrivalsBefore;
+      long completionsBefore;
       synchronized (this) {
-        arrivalsBefore = arrivals;
+        completionsBefore = completions;
       }
       // recheck after each completion: pages written to a volume wait for a commit
-      if (isCrowded()) {
+      if (isAboveDirtyThreshold()) {
         sendOldest(deadline);
       }
       synchronized (this) {
-        while (!hasRoom(count) && arrivals == arrivalsBefore) {
+        while (!hasCapacity(count) && completions == completionsBefore) {
           awaitChange(deadline, stallsBefore);
         }
-        if (hasRoom(count)) {
+        if (hasCapacity(count)) {
           pagesUsed += count;
           return;
         }
@@ -181,28 +181,28 @@ public final class WriteBuffer {
 
   /** Pages whose upload keeps failing do not hold up other files while memory is left. */
   @GuardedBy("this")
-  private boolean hasRoom(int count) {
+  private boolean hasCapacity(int count) {
     long sendingBytes = (long) (pagesSending - pagesFailing) * PagePool.PAGE_BYTES;
     return pagesUsed + count <= pagesMax
         && (sendingBytes < SENDING_BYTES_MIN || sendingBytes < sendingBytesMax.getAsLong());
   }
 
   @GuardedBy("this")
-  private void awaitChange(long deadline, long stallsBefore) throws RefusedException {
+  private void awaitChange(long deadline, long stallsBefore) throws StatusException {
     long left = deadline - nanoTime.getAsLong();
     if (left <= 0 || stalls != stallsBefore) {
-      throw new RefusedException(
-          Refusal.EIO, "the write buffer is full and cannot be flushed: the log has the cause");
+      throw new StatusException(
+          ErrorCode.EIO, "the write buffer is full and cannot be flushed: the log has the cause");
     }
     try {
       TimeUnit.NANOSECONDS.timedWait(this, left);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new RefusedException(Refusal.EINTR);
+      throw new StatusException(ErrorCode.EINTR);
     }
   }
 
-  private synchronized boolean isCrowded() {
+  private synchronized boolean isAboveDirtyThreshold() {
     return pagesUsed - pagesSending > pagesMax / 4 * 3;
   }
 
@@ -211,19 +211,19 @@ public final class WriteBuffer {
    * a long time for a metaserver, so this stops at the first failure.
    */
   private void sendOldest(long deadline) {
-    List<Writer> oldestFirst;
+    List<DirtyFile> oldestFirst;
     synchronized (this) {
       oldestFirst = List.copyOf(writers);
     }
     long wanted = (long) pagesMax / 4 * PagePool.PAGE_BYTES;
     try {
-      for (Writer writer : oldestFirst) {
+      for (DirtyFile writer : oldestFirst) {
         if (wanted <= 0 || nanoTime.getAsLong() - deadline >= 0) {
           return;
         }
         wanted -= writer.send();
       }
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       log.warn("cannot upload dirty data yet: {}", e.getMessage());
       failed(0);
     }
@@ -235,10 +235,10 @@ public final class WriteBuffer {
   }
 
   /** Marks pages as no longer in flight. Their owner must release them or hand them over. */
-  public synchronized void arrived(int count) {
-    arrivedAt = nanoTime.getAsLong();
+  public synchronized void sendCompleted(int count) {
+    lastCompletionAt = nanoTime.getAsLong();
     pagesSending -= count;
-    arrivals++;
+    completions++;
     notifyAll();
   }
 
@@ -257,17 +257,17 @@ public final class WriteBuffer {
     notifyAll();
   }
 
-  /** Pages that had {@link #failed} are uploaded or dropped; {@link #arrived} follows. */
+  /** Pages that had {@link #failed} are uploaded or dropped; {@link #sendCompleted} follows. */
   public synchronized void retried(int count) {
     pagesFailing -= count;
   }
 
   /** Returns unneeded pages to the pool. */
-  public void release(Collection<Page> pages) {
+  public void release(Collection<BufferPage> pages) {
     release(pages, pages.size());
   }
 
-  private void release(Collection<Page> pages, int reserved) {
+  private void release(Collection<BufferPage> pages, int reserved) {
     pages.forEach(pool::release);
     handOver(reserved);
   }
@@ -279,13 +279,13 @@ public final class WriteBuffer {
   }
 
   /** Marks the writer as dirty and most recently written. */
-  public synchronized void written(Writer writer) {
+  public synchronized void written(DirtyFile writer) {
     writers.remove(writer);
     writers.add(writer);
   }
 
   /** Marks the writer as having no more dirty data to upload. */
-  public synchronized void sent(Writer writer) {
+  public synchronized void sent(DirtyFile writer) {
     writers.remove(writer);
   }
 

@@ -1,6 +1,6 @@
 package io.curvefs.client.content;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.flow.ExponentialBackoff;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
@@ -30,8 +30,8 @@ public final class WriteRetry {
    * overwrite newer data. Errors of the object store and of devices never are permanent.
    */
   public static boolean isPermanent(IOException failure) {
-    return failure instanceof RefusedException refused
-        && switch (refused.refusal()) {
+    return failure instanceof StatusException refused
+        && switch (refused.errorCode()) {
           case EIO, ENOENT, ESTALE, EINVAL, EFBIG, CHANGED, BAD_REQUEST, NO_SUCH_FILE_SYSTEM ->
               true;
           default -> false;

@@ -1,12 +1,12 @@
 package io.curvefs.client.data;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.content.ContentListener;
+import io.curvefs.client.content.FileDataListener;
 import io.curvefs.client.lease.LeaseClock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.Extent;
@@ -26,7 +26,7 @@ public final class ChunkMap {
   private static final int CHUNKS_PER_REQUEST = 16;
 
   /** The maximum number of consecutive responses that concurrent changes can make stale. */
-  private static final int ASKED_MAX = 20;
+  private static final int FETCH_ATTEMPTS_MAX = 20;
 
   /**
    * A chunk is refetched after this many extents were added locally, because the extents that they
@@ -42,7 +42,7 @@ public final class ChunkMap {
 
   /** When that version was learned, on the monotonic clock. */
   @GuardedBy("this")
-  private long learnt = LeaseClock.nanos();
+  private long versionLearnedAt = LeaseClock.nanos();
 
   /** The file's {@code Inode.born}; negative if not known yet. */
   @GuardedBy("this")
@@ -50,45 +50,46 @@ public final class ChunkMap {
 
   /** The extents by chunk index. An empty list is a hole; an absent entry is not cached. */
   @GuardedBy("this")
-  private final Map<Integer, List<Extent>> known = new HashMap<>();
+  private final Map<Integer, List<Extent>> cached = new HashMap<>();
 
-  private final ContentListener listener;
+  private final FileDataListener listener;
 
-  public ChunkMap(NamespaceClient namespace, InodeId inode, ContentListener listener) {
+  public ChunkMap(NamespaceClient namespace, InodeId inode, FileDataListener listener) {
     this.namespace = namespace;
     this.inode = inode;
     this.listener = listener;
   }
 
   /** Returns the extents of a chunk, oldest first. */
-  public List<Extent> extents(int index) throws RefusedException {
-    for (int asked = 0; ; asked++) {
+  public List<Extent> extents(int index) throws StatusException {
+    for (int attempts = 0; ; attempts++) {
       synchronized (this) {
-        List<Extent> extents = known.get(index);
+        List<Extent> extents = cached.get(index);
         if (extents != null) {
           return extents;
         }
       }
-      if (asked == ASKED_MAX) {
-        throw new RefusedException(Refusal.BUSY, "inode " + inode + " keeps changing concurrently");
+      if (attempts == FETCH_ATTEMPTS_MAX) {
+        throw new StatusException(
+            ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
       }
-      long askedAt = LeaseClock.nanos();
+      long requestedAt = LeaseClock.nanos();
       ReadReply reply = namespace.chunks(inode, index, CHUNKS_PER_REQUEST);
       Inode now = reply.getInodes(0);
       synchronized (this) {
         if (born >= 0 && born != now.getBorn()) {
-          throw new RefusedException(
-              Refusal.ESTALE,
+          throw new StatusException(
+              ErrorCode.ESTALE,
               "inode "
                   + inode
                   + " is a different file since the metadata was restored from a backup");
         }
-        take(
+        update(
             now.getDataVersion(),
             reply.getChunksList(),
             index,
             index + CHUNKS_PER_REQUEST,
-            askedAt);
+            requestedAt);
       }
     }
   }
@@ -97,7 +98,7 @@ public final class ChunkMap {
    * Returns a chunk's extents at a version that was passed to {@link #requireVersion}. Returns none
    * if the version has changed, because chunks of different versions must not be mixed.
    */
-  List<Extent> extentsAt(long version, int index) throws RefusedException {
+  List<Extent> extentsAt(long version, int index) throws StatusException {
     List<Extent> extents = extents(index);
     synchronized (this) {
       return version == dataVersion ? extents : List.of();
@@ -110,15 +111,15 @@ public final class ChunkMap {
    */
   synchronized void requireVersion(long version) {
     if (version > dataVersion) {
-      become(version); // a response with an older version may still be in flight
+      resetToVersion(version); // a response with an older version may still be in flight
     }
   }
 
   @GuardedBy("this")
-  private void become(long version) {
-    known.clear();
+  private void resetToVersion(long version) {
+    cached.clear();
     dataVersion = version;
-    learnt = LeaseClock.nanos();
+    versionLearnedAt = LeaseClock.nanos();
   }
 
   /** Returns the file's {@code Inode.born}; negative if not known yet. */
@@ -130,22 +131,23 @@ public final class ChunkMap {
    * Adds the file's {@code Inode.born} to a request, if known, to identify which file with this
    * inode ID is meant.
    */
-  synchronized void tellBorn(IntConsumer request) {
+  synchronized void passBornTo(IntConsumer request) {
     if (born >= 0) {
       request.accept(born);
     }
   }
 
   /** Records the file's {@code Inode.born}. */
-  public synchronized void isBorn(int when) {
+  public synchronized void setBorn(int when) {
     born = when;
   }
 
   /**
    * Caches the chunks returned by an open. Keeps the cached ones if the data version is unchanged.
    */
-  synchronized void opened(Attributes attributes, FileChunks chunks, long askedAt) {
-    take(attributes.dataVersion(), chunks.getChunksList(), 0, chunks.getChunksKnown(), askedAt);
+  synchronized void opened(Attributes attributes, FileChunks chunks, long requestedAt) {
+    update(
+        attributes.dataVersion(), chunks.getChunksList(), 0, chunks.getChunksKnown(), requestedAt);
   }
 
   /**
@@ -154,52 +156,53 @@ public final class ChunkMap {
    * cache is cleared.
    */
   @GuardedBy("this")
-  private void take(long version, List<IndexedChunk> chunks, int first, int behind, long askedAt) {
-    if (version < dataVersion && askedAt - learnt <= 0) {
+  private void update(
+      long version, List<IndexedChunk> chunks, int first, int endChunk, long requestedAt) {
+    if (version < dataVersion && requestedAt - versionLearnedAt <= 0) {
       return;
     }
     if (version != dataVersion) {
-      become(version);
+      resetToVersion(version);
     }
-    for (int index = first; index < behind; index++) {
-      known.put(index, List.of());
+    for (int index = first; index < endChunk; index++) {
+      cached.put(index, List.of());
     }
     for (IndexedChunk chunk : chunks) {
-      known.put(chunk.getIndex(), chunk.getChunk().getExtentsList());
+      cached.put(chunk.getIndex(), chunk.getChunk().getExtentsList());
     }
   }
 
   /** Applies this mount's own commit. The cache stays valid if the commit was the only change. */
   public synchronized void committed(Attributes after, List<ChunkExtents> added) {
-    listener.changedHere(inode, after.dataVersion());
+    listener.changedLocally(inode, after.dataVersion());
     if (after.dataVersion() == dataVersion + 1) {
       dataVersion = after.dataVersion();
-      learnt = LeaseClock.nanos();
+      versionLearnedAt = LeaseClock.nanos();
       for (ChunkExtents chunk : added) {
-        List<Extent> before = known.get(chunk.getIndex());
+        List<Extent> before = cached.get(chunk.getIndex());
         if (before != null) {
           List<Extent> both = new ArrayList<>(before);
           both.addAll(chunk.getExtentsList());
           if (both.size() / ADDED_MAX == before.size() / ADDED_MAX) {
-            known.put(chunk.getIndex(), both);
+            cached.put(chunk.getIndex(), both);
           } else {
-            known.remove(chunk.getIndex());
+            cached.remove(chunk.getIndex());
           }
         }
       }
     } else if (after.dataVersion() > dataVersion) {
-      become(after.dataVersion());
+      resetToVersion(after.dataVersion());
     }
   }
 
   /** Reports that uncommitted writes were lost, so the kernel's cached copy of them is invalid. */
   void lost() {
-    forget();
-    listener.lostHere(inode);
+    invalidate();
+    listener.localWritesLost(inode);
   }
 
   /** Invalidates the cached extents, after an external change or a missing object. */
-  public synchronized void forget() {
-    known.clear();
+  public synchronized void invalidate() {
+    cached.clear();
   }
 }

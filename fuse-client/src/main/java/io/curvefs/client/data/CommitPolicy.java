@@ -1,14 +1,14 @@
 package io.curvefs.client.data;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.CommitExtents;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides when {@link FileCommits} commits which blocks of one file, and receives the outcomes. The
- * defaults describe write-through. All methods except {@link #refused} and {@link #done} are called
- * under the file's lock and must not block.
+ * Decides when {@link BlockUploader} commits which blocks of one file, and receives the outcomes.
+ * The defaults describe write-through. All methods except {@link #onCommitRejected} and {@link
+ * #onCommitted} are called under the file's lock and must not block.
  */
 public interface CommitPolicy {
   /** Commits blocks as soon as enough of them are uploaded. */
@@ -39,7 +39,7 @@ public interface CommitPolicy {
   }
 
   /** The new deadline of a wait for a block that is not being uploaded from memory. */
-  default long patientUntil(long before) {
+  default long stallDeadline(long before) {
     return before;
   }
 
@@ -54,14 +54,14 @@ public interface CommitPolicy {
    *
    * @param refused null after an internal error
    */
-  default void notCommitted(@Nullable RefusedException refused) {}
+  default void notCommitted(@Nullable StatusException refused) {}
 
   /** Handles a refused commit; what it throws goes to the thread that sent the commit. */
-  default void refused(List<PendingBlock> blocks, RefusedException refused)
-      throws RefusedException {
+  default void onCommitRejected(List<PendingBlock> blocks, StatusException refused)
+      throws StatusException {
     throw refused;
   }
 
   /** These blocks are committed. */
-  default void done(List<PendingBlock> blocks) {}
+  default void onCommitted(List<PendingBlock> blocks) {}
 }

@@ -4,9 +4,9 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.readahead.FileRange;
-import io.curvefs.cache.readahead.ReadStreams;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.client.content.ReadStream;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -22,7 +22,7 @@ final class FileReadAhead {
   private static final long IDLE_NANOS = TimeUnit.MINUTES.toNanos(1);
 
   /** The block that a stream is reading, and one more because its window is not aligned. */
-  private static final long STREAM_BYTES = 2L * Layout.BLOCK_BYTES;
+  private static final long STREAM_BYTES = 2L * ChunkLayout.BLOCK_BYTES;
 
   private final BlockCache cache;
   private final AtomicInteger streamedFiles;
@@ -54,10 +54,11 @@ final class FileReadAhead {
     this.streamedFiles = streamedFiles;
   }
 
-  ReadStreams.Limits limits(ReadStream stream) {
-    long share = cache.aheadBytesMax() / Math.max(1, streamedFiles.get());
-    long window = Math.min(stream.readAheadBytesMax(), cache.usefulAheadBytes());
-    return new ReadStreams.Limits(window, share, STREAM_BYTES, stream.readAheadBytesMax());
+  ReadAheadPlanner.ReadAheadLimits limits(ReadStream stream) {
+    long share = cache.readAheadCapacity() / Math.max(1, streamedFiles.get());
+    long window = Math.min(stream.readAheadBytesMax(), cache.usefulReadAheadBytes());
+    return new ReadAheadPlanner.ReadAheadLimits(
+        window, share, STREAM_BYTES, stream.readAheadBytesMax());
   }
 
   /** Holds a block that a stream is about to read or prefetch. */

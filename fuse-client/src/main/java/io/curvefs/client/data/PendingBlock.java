@@ -31,10 +31,10 @@ public final class PendingBlock {
   public final Timestamp changed;
 
   /** The data; null once it is uploaded or durable elsewhere. */
-  public @Nullable Window window;
+  public @Nullable DirtyBlock window;
 
   /** Its sequence number in the upload order. A replacement block has the same number. */
-  public long turn;
+  public long sequence;
 
   public boolean uploaded;
 
@@ -54,11 +54,11 @@ public final class PendingBlock {
   public boolean sent;
 
   /** The state that a stage in front of the bucket, such as the journal, keeps for a block. */
-  public interface Custody {
+  public interface StagingState {
     boolean holdsBlock();
   }
 
-  public Custody custody = () -> false;
+  public StagingState staging = () -> false;
 
   public PendingBlock(
       BlockId id,
@@ -66,7 +66,7 @@ public final class PendingBlock {
       List<Extent> extents,
       long fileEnd,
       Timestamp changed,
-      @Nullable Window window) {
+      @Nullable DirtyBlock window) {
     this.id = id;
     this.chunk = chunk;
     this.extents = extents;
@@ -80,8 +80,8 @@ public final class PendingBlock {
    * Returns whether the block is uploaded directly from memory, and so is durable only once
    * committed. Other blocks are held by a stage in front of the bucket.
    */
-  public boolean goesThrough() {
-    return !custody.holdsBlock();
+  public boolean isWriteThrough() {
+    return !staging.holdsBlock();
   }
 
   /** Returns the serialized size of its extents in a commit, including framing. */
@@ -90,7 +90,7 @@ public final class PendingBlock {
   }
 
   /** Returns the data, which must still be in memory. */
-  public Window requireWindow() {
+  public DirtyBlock requireWindow() {
     if (window == null) {
       throw new IllegalStateException("the data of block " + id + " was already released");
     }
@@ -99,7 +99,7 @@ public final class PendingBlock {
 
   /** Fills dst from the block's data. Returns false if the data is no longer in memory. */
   boolean read(int offset, ByteBuffer dst) {
-    Window held = window;
+    DirtyBlock held = window;
     if (held == null) {
       return false;
     }

@@ -27,20 +27,20 @@ public final class PendingBlocks {
   private static final long COMMIT_BYTES_MAX = 8 << 20;
 
   public final Deque<PendingBlock> queue = new ArrayDeque<>();
-  private long lastTurn;
+  private long lastSequence;
 
   public boolean isEmpty() {
     return queue.isEmpty();
   }
 
   public void add(PendingBlock block) {
-    block.turn = ++lastTurn;
+    block.sequence = ++lastSequence;
     queue.add(block);
   }
 
   /** Returns the sequence number of the most recently added block. */
-  public long lastTurn() {
-    return lastTurn;
+  public long lastSequence() {
+    return lastSequence;
   }
 
   /** Returns the most recently added block, or null if it may already be part of a commit. */
@@ -50,9 +50,9 @@ public final class PendingBlocks {
   }
 
   /** Returns whether any block up to a sequence number is still pending. */
-  public boolean hasUpTo(long turn) {
+  public boolean hasUpTo(long sequence) {
     PendingBlock first = queue.peekFirst();
-    return first != null && first.turn <= turn;
+    return first != null && first.sequence <= sequence;
   }
 
   public boolean contains(PendingBlock block) {
@@ -69,13 +69,13 @@ public final class PendingBlocks {
   }
 
   /** Returns whether any block is write-through, that is, uploaded directly from memory. */
-  public boolean hasGoingThrough() {
-    return hasGoingThrough(lastTurn);
+  public boolean hasWriteThrough() {
+    return hasWriteThrough(lastSequence);
   }
 
   /** Returns whether any block up to a sequence number is write-through. */
-  public boolean hasGoingThrough(long turn) {
-    return queue.stream().anyMatch(block -> block.goesThrough() && block.turn <= turn);
+  public boolean hasWriteThrough(long sequence) {
+    return queue.stream().anyMatch(block -> block.isWriteThrough() && block.sequence <= sequence);
   }
 
   /** Returns the blocks whose upload from memory must be retried. */
@@ -84,8 +84,8 @@ public final class PendingBlocks {
   }
 
   /** Drops the write-through suffix of the queue. */
-  void dropGoingThrough() {
-    List<PendingBlock> kept = queue.stream().takeWhile(block -> !block.goesThrough()).toList();
+  void dropWriteThrough() {
+    List<PendingBlock> kept = queue.stream().takeWhile(block -> !block.isWriteThrough()).toList();
     queue.clear();
     queue.addAll(kept);
   }
@@ -110,7 +110,7 @@ public final class PendingBlocks {
       }
       bytes += block.commitBytes();
       boolean first = blocks.isEmpty();
-      boolean alike = first || blocks.get(0).goesThrough() == block.goesThrough();
+      boolean alike = first || blocks.get(0).isWriteThrough() == block.isWriteThrough();
       if (!block.uploaded || !alike || (!first && bytes > COMMIT_BYTES_MAX)) {
         break;
       }
@@ -120,9 +120,9 @@ public final class PendingBlocks {
   }
 
   /** Returns whether the oldest block is write-through and not yet uploaded. */
-  boolean isOnItsWay() {
+  boolean isHeadUploading() {
     PendingBlock first = queue.peekFirst();
-    return first != null && first.goesThrough() && !first.uploaded;
+    return first != null && first.isWriteThrough() && !first.uploaded;
   }
 
   public List<Extent> extents(int chunk) {

@@ -2,10 +2,10 @@ package io.curvefs.client.data;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.content.AttributesToCommit;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.FileIo;
 import io.curvefs.client.content.WriteRetry;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.SetAttributes;
@@ -18,12 +18,12 @@ import org.jspecify.annotations.Nullable;
  * never hold it during a request, and notify waiters after a change.
  */
 public final class WriteState {
-  private final FileStore store;
+  private final ObjectIoContext store;
   private final InodeId inode;
   private final ChunkMap chunks;
 
   @GuardedBy("this")
-  public final Gathering active = new Gathering();
+  public final DirtyBlocks active = new DirtyBlocks();
 
   @GuardedBy("this")
   public final PendingBlocks pending = new PendingBlocks();
@@ -102,10 +102,10 @@ public final class WriteState {
    * @param changed the time of the last write or attribute change
    * @param attributes the attributes that were set
    */
-  public record Uncommitted(
+  public record UncommittedChanges(
       long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
 
-  public WriteState(FileStore store, InodeId inode, ChunkMap chunks) {
+  public WriteState(ObjectIoContext store, InodeId inode, ChunkMap chunks) {
     this.store = store;
     this.inode = inode;
     this.chunks = chunks;
@@ -113,10 +113,10 @@ public final class WriteState {
 
   /** Drops all data that is not durable. Handles that are open now fail from then on. */
   @GuardedBy("this")
-  public void fail() {
+  public void dropUndurable() {
     failures++;
     pending.awaitingRetry().forEach(block -> store.buffer().release(endUpload(block).pages()));
-    pending.dropGoingThrough();
+    pending.dropWriteThrough();
     retry.reset();
     openSlice = null;
     writtenEnd = pending.end();
@@ -132,12 +132,12 @@ public final class WriteState {
    * ownership of its pages.
    */
   @GuardedBy("this")
-  Window endUpload(PendingBlock block) {
-    Window window = block.requireWindow();
+  DirtyBlock endUpload(PendingBlock block) {
+    DirtyBlock window = block.requireWindow();
     block.window = null;
     block.awaitsRetry = false;
     store.buffer().retried(block.retried ? window.pages().size() : 0);
-    store.buffer().arrived(window.pages().size());
+    store.buffer().sendCompleted(window.pages().size());
     return window;
   }
 
@@ -157,27 +157,27 @@ public final class WriteState {
    * Fails if an attempt for an awaited block has failed.
    *
    * @param before {@link #attemptsFailed} when the caller started waiting
-   * @param turn the sequence number of the last awaited block
+   * @param sequence the sequence number of the last awaited block
    */
   @GuardedBy("this")
-  public void requireNoFailedAttemptSince(long before, long turn) throws RefusedException {
+  public void requireNoFailedAttemptSince(long before, long sequence) throws StatusException {
     if (attemptsFailed > before
         && pending.queue.stream()
-            .anyMatch(block -> block.turn <= turn && block.failedAttempt > before)) {
-      throw new RefusedException(
-          Refusal.EIO, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
+            .anyMatch(block -> block.sequence <= sequence && block.failedAttempt > before)) {
+      throw new StatusException(
+          ErrorCode.EIO, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
     }
   }
 
   /** Returns whether there is dirty or write-through data, which a failure would lose. */
   @GuardedBy("this")
   public boolean hasUndurable() {
-    return !active.isEmpty() || pending.hasGoingThrough();
+    return !active.isEmpty() || pending.hasWriteThrough();
   }
 
   /** Updates the state after blocks were removed from the pending queue. */
   @GuardedBy("this")
-  public void gone() {
+  public void onBlocksRemoved() {
     if (pending.isEmpty() && active.isEmpty()) {
       writtenEnd = 0;
     } else {
@@ -191,25 +191,25 @@ public final class WriteState {
   }
 
   @GuardedBy("this")
-  public void requireNoFailureSince(long failuresBefore) throws RefusedException {
+  public void requireNoFailureSince(long failuresBefore) throws StatusException {
     if (failures > failuresBefore) {
-      throw FileContent.dataDropped(inode);
+      throw FileIo.dataDropped(inode);
     }
   }
 
   @GuardedBy("this")
-  public void awaitChange(long stuckAt) throws RefusedException {
-    if (!changesBefore(stuckAt)) {
+  public void awaitChange(long deadline) throws StatusException {
+    if (!tryAwaitChange(deadline)) {
 
-      throw new RefusedException(
-          Refusal.EIO,
-          "writing inode " + inode + " has been stuck for " + store.buffer().patience());
+      throw new StatusException(
+          ErrorCode.EIO,
+          "writing inode " + inode + " has been stuck for " + store.buffer().stallTimeout());
     }
   }
 
   /** Waits for a change. Returns false if the deadline has already passed. */
   @GuardedBy("this")
-  public boolean changesBefore(long until) throws RefusedException {
+  public boolean tryAwaitChange(long until) throws StatusException {
     long left = until - System.nanoTime();
     if (left <= 0) {
       return false;
@@ -219,13 +219,13 @@ public final class WriteState {
       return true;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new RefusedException(Refusal.EINTR);
+      throw new StatusException(ErrorCode.EINTR);
     }
   }
 
   /** Returns the deadline for a wait that starts now. */
-  public long stuckAt() {
-    return System.nanoTime() + store.buffer().patience().toNanos();
+  public long stallDeadline() {
+    return System.nanoTime() + store.buffer().stallTimeout().toNanos();
   }
 
   /** Returns whether there is dirty data or a sealed but uncommitted block. */
@@ -237,8 +237,10 @@ public final class WriteState {
    * Returns the end offset and times of the writes since the last commit; null if nothing is
    * uncommitted.
    */
-  public synchronized @Nullable Uncommitted uncommitted() {
-    return writtenEnd == 0 ? null : new Uncommitted(writtenEnd, mtime, changed, attributes.get());
+  public synchronized @Nullable UncommittedChanges uncommitted() {
+    return writtenEnd == 0
+        ? null
+        : new UncommittedChanges(writtenEnd, mtime, changed, attributes.get());
   }
 
   /**
@@ -252,8 +254,8 @@ public final class WriteState {
   /**
    * Returns a lower bound for the sequence number of the block that will receive the next write.
    */
-  synchronized long nextTurn() {
-    return pending.lastTurn() + 1;
+  synchronized long nextSequence() {
+    return pending.lastSequence() + 1;
   }
 
   /** How often dirty data was dropped. */

@@ -18,50 +18,51 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Tracks the read leases of this mount; leased metadata may be served from the cache. A Raft
- * group's leader does not change leased metadata until this mount has {@link #forget invalidated}
- * it or the lease has expired. Performs no I/O and depends only on the clock. Thread-safe.
+ * group's leader does not change leased metadata until this mount has {@link #invalidate
+ * invalidated} it or the lease has expired. Performs no I/O and depends only on the clock.
+ * Thread-safe.
  */
 public final class HeldLeases implements AutoCloseable {
   /**
    * The fraction of the granted lease duration that is used, allowing for a 10% difference in clock
    * rates.
    */
-  private static final double SHARE = 0.9;
+  private static final double USABLE_FRACTION = 0.9;
 
   /**
    * The number of hash buckets. Inodes share buckets; a collision at worst causes an unnecessary
    * request.
    */
-  private static final int CELLS = 1 << 16;
+  private static final int BUCKETS = 1 << 16;
 
   /**
    * A mutation without a response for this long may have been applied and seen by other mounts.
    * Until the response arrives, all reads of that group bypass the cache.
    */
-  static final Duration LATE = Duration.ofSeconds(1);
+  static final Duration OVERDUE_AFTER = Duration.ofSeconds(1);
 
   /**
    * How long a timed-out mutation may still be applied. The period is finite because requests have
    * deadlines.
    */
-  static final Duration DOUBT = Duration.ofMinutes(1);
+  static final Duration IN_DOUBT_PERIOD = Duration.ofMinutes(1);
 
   private final LongSupplier nanoTime;
 
   /** The sequence number of the latest invalidation. */
-  private final AtomicLong count = new AtomicLong();
+  private final AtomicLong sequence = new AtomicLong();
 
-  /** The sequence number of the last {@link #forget}, by inode hash. */
-  private final AtomicLongArray forgotten = new AtomicLongArray(CELLS);
+  /** The sequence number of the last {@link #invalidate}, by inode hash. */
+  private final AtomicLongArray invalidated = new AtomicLongArray(BUCKETS);
 
-  /** The sequence number of the last {@link #answered}, by inode hash. */
-  private final AtomicLongArray changed = new AtomicLongArray(CELLS);
+  /** The sequence number of the last {@link #completeMutation}, by inode hash. */
+  private final AtomicLongArray changed = new AtomicLongArray(BUCKETS);
 
   /** This mount's in-flight mutations, by Raft group. */
-  private final Map<GroupId, Unanswered> unanswered = new ConcurrentHashMap<>();
+  private final Map<GroupId, InFlightMutations> inFlight = new ConcurrentHashMap<>();
 
-  /** The sequence number of the last {@link #forgetAll}. */
-  private volatile long allForgotten;
+  /** The sequence number of the last {@link #invalidateAll}. */
+  private volatile long allInvalidated;
 
   /** The newest lease of each group, which may have expired. */
   @GuardedBy("this")
@@ -80,55 +81,55 @@ public final class HeldLeases implements AutoCloseable {
     volatile long end;
 
     /** No new lease is accepted before this time. Null if there is no such restriction. */
-    final @Nullable Long doubtedUntil;
+    final @Nullable Long inDoubtUntil;
 
-    Lease(long number, long end, @Nullable Long doubtedUntil) {
+    Lease(long number, long end, @Nullable Long inDoubtUntil) {
       this.number = number;
       this.end = end;
-      this.doubtedUntil = doubtedUntil;
+      this.inDoubtUntil = inDoubtUntil;
     }
   }
 
-  private static final class Unanswered {
+  private static final class InFlightMutations {
     /** In the order in which they were sent. */
     @GuardedBy("this")
-    private final Set<Change> changes = new LinkedHashSet<>();
+    private final Set<PendingMutation> changes = new LinkedHashSet<>();
 
-    private volatile @Nullable Change oldest;
+    private volatile @Nullable PendingMutation oldest;
 
-    synchronized void add(Change change) {
+    synchronized void add(PendingMutation change) {
       changes.add(change);
       oldest = changes.iterator().next();
     }
 
-    synchronized void remove(Change change) {
+    synchronized void remove(PendingMutation change) {
       changes.remove(change);
       oldest = changes.isEmpty() ? null : changes.iterator().next();
     }
 
-    boolean isLate(long now) {
-      Change first = oldest;
-      return first != null && now - first.asked > LATE.toNanos();
+    boolean isOverdue(long now) {
+      PendingMutation first = oldest;
+      return first != null && now - first.sentAt > OVERDUE_AFTER.toNanos();
     }
   }
 
   /**
-   * An in-flight mutation sent by this mount. Must be completed with {@link #answered} or {@link
-   * #doubt}.
+   * An in-flight mutation sent by this mount. Must be completed with {@link #completeMutation} or
+   * {@link #markInDoubt}.
    */
-  public final class Change {
+  public final class PendingMutation {
     private final GroupId group;
-    private final Question question;
-    private final long asked = nanoTime.getAsLong();
+    private final LeaseStamp stamp;
+    private final long sentAt = nanoTime.getAsLong();
 
-    private Change(GroupId group, Question question) {
+    private PendingMutation(GroupId group, LeaseStamp stamp) {
       this.group = group;
-      this.question = question;
+      this.stamp = stamp;
     }
 
-    /** See {@link Question#lease}. */
+    /** See {@link LeaseStamp#lease}. */
     public long lease() {
-      return question.lease();
+      return stamp.lease();
     }
   }
 
@@ -136,18 +137,22 @@ public final class HeldLeases implements AutoCloseable {
    * The lease and invalidation state captured before a request is sent, used to check whether its
    * response is still valid.
    */
-  public final class Question {
-    private final Unanswered unanswered;
+  public final class LeaseStamp {
+    private final InFlightMutations inFlight;
     private final @Nullable Lease lease;
-    private final long forgets;
+    private final long invalidationSequence;
 
-    /** The sequence number of the last {@link #answered} that the response reflects. */
+    /** The sequence number of the last {@link #completeMutation} that the response reflects. */
     private final long changes;
 
-    private Question(Unanswered unanswered, @Nullable Lease lease, long forgets, long changes) {
-      this.unanswered = unanswered;
+    private LeaseStamp(
+        InFlightMutations inFlight,
+        @Nullable Lease lease,
+        long invalidationSequence,
+        long changes) {
+      this.inFlight = inFlight;
       this.lease = lease;
-      this.forgets = forgets;
+      this.invalidationSequence = invalidationSequence;
       this.changes = changes;
     }
 
@@ -160,27 +165,29 @@ public final class HeldLeases implements AutoCloseable {
      * Whether another mount has changed the inode or its directory entries since the request was
      * sent.
      */
-    public boolean isForgotten(InodeId inode) {
-      return forgotten.get(cell(inode)) > forgets;
+    public boolean isInvalidated(InodeId inode) {
+      return invalidated.get(bucket(inode)) > invalidationSequence;
     }
 
     /** Whether the response is still valid for the inode. */
-    public boolean holds(InodeId inode) {
-      return changed.get(cell(inode)) <= changes && holdsNames(inode);
+    public boolean isValidFor(InodeId inode) {
+      return changed.get(bucket(inode)) <= changes && isValidForEntries(inode);
     }
 
     /**
      * Whether the response is still valid for the directory's entries, except those that this mount
      * has changed.
      */
-    public boolean holdsNames(InodeId directory) {
+    public boolean isValidForEntries(InodeId directory) {
       // Order matters: a lease that is valid now was also valid during the preceding invalidation
       // check.
-      if (lease == null || forgotten.get(cell(directory)) > forgets || allForgotten > forgets) {
+      if (lease == null
+          || invalidated.get(bucket(directory)) > invalidationSequence
+          || allInvalidated > invalidationSequence) {
         return false;
       }
       long now = nanoTime.getAsLong();
-      return lease.end - now > 0 && !unanswered.isLate(now);
+      return lease.end - now > 0 && !inFlight.isOverdue(now);
     }
   }
 
@@ -197,31 +204,32 @@ public final class HeldLeases implements AutoCloseable {
    * Captures the lease state. Call before sending a request, and store the result with the leased
    * part of the response.
    */
-  public synchronized Question ask(GroupId group) {
-    long now = count.get();
-    return new Question(unansweredOf(group), leases.get(group), now, now);
+  public synchronized LeaseStamp stamp(GroupId group) {
+    long now = sequence.get();
+    return new LeaseStamp(inFlightOf(group), leases.get(group), now, now);
   }
 
-  private Unanswered unansweredOf(GroupId group) {
-    return unanswered.computeIfAbsent(group, absent -> new Unanswered());
+  private InFlightMutations inFlightOf(GroupId group) {
+    return inFlight.computeIfAbsent(group, absent -> new InFlightMutations());
   }
 
   /**
-   * Like {@link #ask}, for a mutation. The leader sends this mount no recall for its own mutations.
+   * Like {@link #stamp}, for a mutation. The leader sends this mount no recall for its own
+   * mutations.
    */
-  public Change change(GroupId group) {
-    Change change = new Change(group, ask(group));
-    unansweredOf(group).add(change);
+  public PendingMutation beginMutation(GroupId group) {
+    PendingMutation change = new PendingMutation(group, stamp(group));
+    inFlightOf(group).add(change);
     return change;
   }
 
-  private static int cell(InodeId inode) {
-    return inode.hashCode() & (CELLS - 1);
+  private static int bucket(InodeId inode) {
+    return inode.hashCode() & (BUCKETS - 1);
   }
 
   /** Invalidates all responses about an inode, including those still in flight. */
-  public void forget(InodeId inode) {
-    forgotten.accumulateAndGet(cell(inode), count.incrementAndGet(), Math::max);
+  public void invalidate(InodeId inode) {
+    invalidated.accumulateAndGet(bucket(inode), sequence.incrementAndGet(), Math::max);
   }
 
   /**
@@ -231,36 +239,37 @@ public final class HeldLeases implements AutoCloseable {
    * @param inodes the inodes that the mutation changed
    * @return a stamp for checking whether the response is still valid
    */
-  public Question answered(Change change, Collection<InodeId> inodes) {
-    long number = count.incrementAndGet();
-    inodes.forEach(inode -> changed.accumulateAndGet(cell(inode), number, Math::max));
-    Question question = change.question;
-    question.unanswered.remove(change);
-    return new Question(question.unanswered, question.lease, question.forgets, number);
+  public LeaseStamp completeMutation(PendingMutation change, Collection<InodeId> inodes) {
+    long number = sequence.incrementAndGet();
+    inodes.forEach(inode -> changed.accumulateAndGet(bucket(inode), number, Math::max));
+    LeaseStamp stamp = change.stamp;
+    stamp.inFlight.remove(change);
+    return new LeaseStamp(stamp.inFlight, stamp.lease, stamp.invalidationSequence, number);
   }
 
   /** Invalidates all responses. */
-  public synchronized void forgetAll() {
-    allForgotten = count.incrementAndGet();
+  public synchronized void invalidateAll() {
+    allInvalidated = sequence.incrementAndGet();
   }
 
   /**
    * Marks a mutation that got no response as in doubt: it may have been applied, or may be applied
    * later.
    */
-  public synchronized void doubt(Change change) {
+  public synchronized void markInDoubt(PendingMutation change) {
     GroupId group = change.group;
-    change.question.unanswered.remove(change);
+    change.stamp.inFlight.remove(change);
     Lease held = leases.get(group);
-    letGo(held);
+    release(held);
     long now = nanoTime.getAsLong();
-    leases.put(group, new Lease(held == null ? 0 : held.number, now, now + DOUBT.toNanos()));
+    leases.put(
+        group, new Lease(held == null ? 0 : held.number, now, now + IN_DOUBT_PERIOD.toNanos()));
   }
 
   /** Switches to the given session and releases the leases of any other session. */
-  public synchronized void use(SessionId current) {
+  public synchronized void useSession(SessionId current) {
     if (!current.equals(session)) {
-      leases.values().forEach(this::letGo);
+      leases.values().forEach(this::release);
       leases.clear();
       session = current;
     }
@@ -269,11 +278,11 @@ public final class HeldLeases implements AutoCloseable {
   /**
    * Returns the local clock time at which a lease expires for this mount.
    *
-   * @param asked the clock time at which the lease was requested
-   * @param runs the lease duration granted by the leader
+   * @param sentAt the clock time at which the lease was requested
+   * @param duration the lease duration granted by the leader
    */
-  public static long end(long asked, Duration runs) {
-    return asked + (long) (runs.toNanos() * SHARE);
+  public static long expiry(long sentAt, Duration duration) {
+    return sentAt + (long) (duration.toNanos() * USABLE_FRACTION);
   }
 
   /**
@@ -283,24 +292,24 @@ public final class HeldLeases implements AutoCloseable {
    * @param number increases with each lease of the group; an older lease is ignored
    * @param end the expiry, in clock time
    */
-  public synchronized void take(SessionId owner, GroupId group, long number, long end) {
+  public synchronized void accept(SessionId owner, GroupId group, long number, long end) {
     if (closed || !owner.equals(session)) {
       return;
     }
     Lease held = leases.get(group);
-    Long doubted = held == null ? null : held.doubtedUntil;
+    Long doubted = held == null ? null : held.inDoubtUntil;
     if (doubted != null && doubted - nanoTime.getAsLong() > 0) {
       return;
     }
     if (held != null && held.number == number && doubted == null) {
       held.end = end;
     } else if (held == null || held.number <= number) {
-      letGo(held);
+      release(held);
       leases.put(group, new Lease(number, end, null));
     }
   }
 
-  private void letGo(@Nullable Lease lease) {
+  private void release(@Nullable Lease lease) {
     if (lease != null) {
       lease.end = nanoTime.getAsLong();
     }
@@ -316,11 +325,11 @@ public final class HeldLeases implements AutoCloseable {
    * Releases a group's lease and stops accepting leases that are not newer than this number. Called
    * before confirming the release to a new leader.
    */
-  public synchronized void letGo(GroupId group, long number) {
+  public synchronized void release(GroupId group, long number) {
     Lease held = leases.get(group);
     if (held == null || held.number < number) {
-      letGo(held);
-      Long doubted = held == null ? null : held.doubtedUntil;
+      release(held);
+      Long doubted = held == null ? null : held.inDoubtUntil;
       leases.put(group, new Lease(number, nanoTime.getAsLong(), doubted));
     }
   }
@@ -329,6 +338,6 @@ public final class HeldLeases implements AutoCloseable {
   @Override
   public synchronized void close() {
     closed = true;
-    leases.values().forEach(this::letGo);
+    leases.values().forEach(this::release);
   }
 }

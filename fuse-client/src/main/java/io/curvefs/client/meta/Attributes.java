@@ -2,7 +2,7 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
-import io.curvefs.posix.Charges;
+import io.curvefs.posix.UsageAccounting;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
@@ -21,8 +21,8 @@ import org.jspecify.annotations.Nullable;
  * @param allocated bytes that are backed by objects or blocks
  * @param poolSet the poolset that supplies blocks for the file, or for files created in the
  *     directory; empty for the file system's default
- * @param born the generation, which distinguishes this inode from one that had the same id before
- *     metadata was restored from a backup
+ * @param generation the generation, which distinguishes this inode from one that had the same id
+ *     before metadata was restored from a backup
  */
 public record Attributes(
     InodeId id,
@@ -45,7 +45,7 @@ public record Attributes(
     long dataVersion,
     long allocated,
     String poolSet,
-    int born,
+    int generation,
     InodeExtras extras) {
   private static final int STICKY = 01000;
 
@@ -76,12 +76,12 @@ public record Attributes(
   }
 
   /** Returns the bytes charged against quotas. */
-  public long charge() {
-    return Charges.bytes(type, length, extras);
+  public long quotaBytes() {
+    return UsageAccounting.bytes(type, length, extras);
   }
 
   /** Returns the bytes that are backed by storage or preallocated by fallocate(2). */
-  public long taken() {
+  public long occupiedBytes() {
     return allocated + extras.getUnwritten();
   }
 
@@ -102,7 +102,7 @@ public record Attributes(
   }
 
   /** Returns a copy with a link count of 0. */
-  Attributes removed() {
+  Attributes unlinked() {
     Timestamp mtime = Timestamp.newBuilder().setSeconds(mtimeSeconds).setNanos(mtimeNanos).build();
     return with(0, length, allocated, mtime, null, SetAttributes.getDefaultInstance());
   }
@@ -121,7 +121,12 @@ public record Attributes(
             ? changed.getSeconds() > ctimeSeconds
             : changed.getNanos() > ctimeNanos;
     return with(
-        nlink, newLength, taken() > 0 ? allocated : newLength, mtime, later ? changed : null, set);
+        nlink,
+        newLength,
+        occupiedBytes() > 0 ? allocated : newLength,
+        mtime,
+        later ? changed : null,
+        set);
   }
 
   private Attributes with(
@@ -152,7 +157,7 @@ public record Attributes(
         dataVersion,
         newAllocated,
         poolSet,
-        born,
+        generation,
         extras);
   }
 }

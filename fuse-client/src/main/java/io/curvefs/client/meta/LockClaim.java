@@ -1,8 +1,8 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import java.util.LinkedHashSet;
@@ -88,7 +88,7 @@ public final class LockClaim {
    * @param from the result of the matching {@link #reclaiming} call
    * @return false if a concurrent reclaim completed first
    */
-  synchronized boolean refused(List<SessionId> from) {
+  synchronized boolean rejected(List<SessionId> from) {
     if (lost || !from.contains(holder)) {
       return false;
     }
@@ -97,9 +97,9 @@ public final class LockClaim {
   }
 
   /** The error for a program that relies on lost locks. */
-  public RefusedException lostError() {
-    return new RefusedException(
-        Refusal.EIO,
+  public StatusException lostError() {
+    return new StatusException(
+        ErrorCode.EIO,
         "the locks of inode %s were lost with the session, and other hosts may have held them: open the file again"
             .formatted(file));
   }

@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileLock;
@@ -29,33 +29,33 @@ public final class LockClient {
    * @param file the file's attributes at that moment, or null if it no longer exists
    * @param doubt the failure that left the outcome unknown, or null if the lock was acquired
    */
-  public record First(
-      LockClaim claim, @Nullable Attributes file, @Nullable RefusedException doubt) {}
+  public record FirstLockResult(
+      LockClaim claim, @Nullable Attributes file, @Nullable StatusException doubt) {}
 
   /**
    * Acquires a lock on a file on which this mount holds none. The claim lasts until {@link #end}.
    *
-   * @throws RefusedException EAGAIN if another owner holds a conflicting lock
+   * @throws StatusException EAGAIN if another owner holds a conflicting lock
    */
-  public First first(InodeId file, FileLock lock) throws RefusedException {
+  public FirstLockResult first(InodeId file, FileLock lock) throws StatusException {
     GroupId group = meta.space().groupOf(file);
     meta.use(group);
-    Deadline deadline = meta.changes().deadline();
-    First first =
-        meta.changes()
+    Deadline deadline = meta.mutations().deadline();
+    FirstLockResult first =
+        meta.mutations()
             .inSession(
                 deadline,
                 session -> {
                   LockClaim claim = new LockClaim(file, session.id);
                   try {
                     MutateReply reply =
-                        meta.changes().mutate(group, session, request(file, lock), deadline);
-                    return new First(claim, attributes(file, reply), null);
-                  } catch (RefusedException e) {
+                        meta.mutations().mutate(group, session, request(file, lock), deadline);
+                    return new FirstLockResult(claim, attributes(file, reply), null);
+                  } catch (StatusException e) {
                     if (!isInDoubt(e)) {
                       throw e;
                     }
-                    return new First(claim, null, e);
+                    return new FirstLockResult(claim, null, e);
                   }
                 });
     meta.reclaimer().add(first.claim);
@@ -66,17 +66,17 @@ public final class LockClient {
    * Acquires an additional lock, or changes or releases one.
    *
    * @return the file's attributes at that moment, or null if it no longer exists
-   * @throws RefusedException EAGAIN if another owner holds a conflicting lock; EIO if the claim is
+   * @throws StatusException EAGAIN if another owner holds a conflicting lock; EIO if the claim is
    *     lost
    */
-  public @Nullable Attributes set(LockClaim claim, FileLock lock) throws RefusedException {
+  public @Nullable Attributes set(LockClaim claim, FileLock lock) throws StatusException {
     InodeId file = claim.file();
-    return attributes(file, meta.changes().changeLocks(claim, request(file, lock)).reply());
+    return attributes(file, meta.mutations().changeLocks(claim, request(file, lock)).reply());
   }
 
   /** Whether the locks of a claim are still held; waits while the session's lease is in doubt. */
-  public boolean holds(LockClaim claim) throws RefusedException {
-    return meta.changes().holds(claim, meta.changes().deadline());
+  public boolean holds(LockClaim claim) throws StatusException {
+    return meta.mutations().holds(claim, meta.mutations().deadline());
   }
 
   /** Discards a claim that no longer holds any locks. */
@@ -103,12 +103,12 @@ public final class LockClient {
   }
 
   /** Whether a failure of {@link #set} leaves its outcome unknown. */
-  public static boolean isInDoubt(RefusedException failure) {
-    return Unanswered.isNoAnswer(failure);
+  public static boolean isInDoubt(StatusException failure) {
+    return InDoubtRequests.isInDoubt(failure);
   }
 
   /** Returns the locks that all mounts hold on a file. */
-  public List<FileLock> of(InodeId file) throws RefusedException {
+  public List<FileLock> of(InodeId file) throws StatusException {
     GetLocks.Builder get = GetLocks.newBuilder().setInode(file.value());
     return meta.read(file, ReadRequest.newBuilder().setGetLocks(get)).getLocksList();
   }
@@ -119,15 +119,15 @@ public final class LockClient {
    * @param claim the claim that holds an exclusive lock, or null to remove the fence
    */
   public void fence(InodeId file, @Nullable LockClaim claim) {
-    meta.changes().fence(file, claim);
+    meta.mutations().fence(file, claim);
   }
 
   /**
    * Checks the fence before a write to a file. Waits while the session's lease is in doubt.
    *
-   * @throws RefusedException EIO if the file is {@link #fence fenced} and its locks are lost
+   * @throws StatusException EIO if the file is {@link #fence fenced} and its locks are lost
    */
-  public void requireKept(InodeId file) throws RefusedException {
-    meta.changes().requireLocks(file);
+  public void requireLocksHeld(InodeId file) throws StatusException {
+    meta.mutations().requireLocks(file);
   }
 }

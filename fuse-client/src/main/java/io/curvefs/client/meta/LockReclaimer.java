@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.rpc.Deadline;
@@ -25,7 +25,7 @@ final class LockReclaimer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(LockReclaimer.class);
 
   /** A group that is unresponsive for this long is skipped until the next heartbeat. */
-  private static final Duration RECLAIM_MAX = Duration.ofSeconds(5);
+  private static final Duration RECLAIM_TIMEOUT = Duration.ofSeconds(5);
 
   private final Set<LockClaim> claims = ConcurrentHashMap.newKeySet();
   private final AtomicBoolean running = new AtomicBoolean();
@@ -43,7 +43,7 @@ final class LockReclaimer implements AutoCloseable {
   }
 
   /** Starts to reclaim the locks that the session does not hold yet; does not wait. */
-  void start(SessionId session, MetaChanges changes, Routes routes) {
+  void start(SessionId session, MutationSender changes, MountRoutingTable routes) {
     List<LockClaim> due =
         claims.stream().filter(claim -> !claim.isLost() && !claim.isHeldIn(session)).toList();
     if (due.isEmpty() || !running.compareAndSet(false, true)) {
@@ -56,18 +56,18 @@ final class LockReclaimer implements AutoCloseable {
     }
   }
 
-  private void reclaim(List<LockClaim> due, MetaChanges changes, Routes routes) {
-    Set<GroupId> silent = new HashSet<>();
+  private void reclaim(List<LockClaim> due, MutationSender changes, MountRoutingTable routes) {
+    Set<GroupId> unresponsive = new HashSet<>();
     try {
       for (LockClaim claim : due) {
         GroupId group = routes.knownGroupOf(claim.file());
         try {
-          if (claims.contains(claim) && !silent.contains(group)) {
-            changes.holds(claim, Deadline.in(RECLAIM_MAX));
+          if (claims.contains(claim) && !unresponsive.contains(group)) {
+            changes.holds(claim, Deadline.in(RECLAIM_TIMEOUT));
           }
-        } catch (RefusedException e) {
+        } catch (StatusException e) {
           log.info("inode {}: its locks will be reclaimed later: {}", claim.file(), e.getMessage());
-          silent.add(group);
+          unresponsive.add(group);
         }
       }
     } finally {

@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.access.TokenSource;
 import io.curvefs.client.lease.HeldLeases;
 import io.curvefs.client.lease.LeaseClock;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -25,10 +25,10 @@ import io.curvefs.proto.Open;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Session;
+import io.curvefs.rpc.ClientCredentials;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.Passport;
 import io.curvefs.rpc.RpcClient;
 import io.curvefs.rpc.RpcMethod;
 import io.curvefs.time.WallClock;
@@ -68,23 +68,23 @@ public final class MetaClient implements AutoCloseable {
   private final RpcClient rpc;
   private final ScheduledExecutorService timer;
   private final LeaderClient leaders;
-  private final Routes routes;
-  private final CacheServers cacheServers = new CacheServers();
-  private final MetaRequests requests;
+  private final MountRoutingTable routes;
+  private final MemcachedMembership cacheServers = new MemcachedMembership();
+  private final MetaRequestMetrics requests;
   private final SessionKeeper sessions;
-  private final HeldOpens openFiles = new HeldOpens();
+  private final OpenFileTracker openFiles = new OpenFileTracker();
   private final OpenReporter reporter;
   private final HeldLeases leases = new HeldLeases(LeaseClock::nanos);
 
   /** Null if this client does not use leases. */
-  private final @Nullable LeaseKeeper leaseKeeper;
+  private final @Nullable LeaseRenewer leaseRenewer;
 
-  private final MetaChanges changes;
+  private final MutationSender mutations;
   private final LockReclaimer reclaimer = new LockReclaimer();
   private final SpaceClient space;
   private final TrashClient trash;
   private final QuotaClient quotas;
-  private final Duration operationMax;
+  private final Duration operationTimeout;
 
   private MetaClient(
       List<HostPort> servers,
@@ -93,14 +93,15 @@ public final class MetaClient implements AutoCloseable {
       MetaOptions options,
       WallClock clock,
       MeterRegistry registry) {
-    Passport passport =
-        Passport.of(Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
-    this.rpc = new RpcClient(IO_THREADS, passport);
+    ClientCredentials credentials =
+        ClientCredentials.of(
+            Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
+    this.rpc = new RpcClient(IO_THREADS, credentials);
     this.timer =
         Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("meta-timer", true));
-    this.routes = new Routes(servers);
+    this.routes = new MountRoutingTable(servers);
     this.leaders = new LeaderClient(rpc, routes::members, timer);
-    this.requests = new MetaRequests(registry);
+    this.requests = new MetaRequestMetrics(registry);
     this.reporter = new OpenReporter(leaders, routes, openFiles, requests, leases);
     this.sessions =
         new SessionKeeper(
@@ -108,20 +109,20 @@ public final class MetaClient implements AutoCloseable {
             routes,
             cacheServers,
             requests,
-            new OwnToken(passport, routes, timer),
+            new MountTokenAcquirer(credentials, routes, timer),
             fileSystem,
             description.toBuilder().setLeases(options.leases()).build(),
-            this::onBeat,
+            this::onHeartbeat,
             Executors.newSingleThreadScheduledExecutor(
                 new DefaultThreadFactory("meta-session", true)));
-    this.leaseKeeper =
+    this.leaseRenewer =
         options.leases()
-            ? new LeaseKeeper(leases, leaders, reporter, openFiles, sessions, timer)
+            ? new LeaseRenewer(leases, leaders, reporter, openFiles, sessions, timer)
             : null;
-    this.operationMax = options.operationMax();
-    this.changes =
-        new MetaChanges(
-            leaders, routes, requests, sessions, leases, this::use, clock, operationMax);
+    this.operationTimeout = options.operationMax();
+    this.mutations =
+        new MutationSender(
+            leaders, routes, requests, sessions, leases, this::use, clock, operationTimeout);
     this.space = new SpaceClient(this, routes, openFiles, sessions);
     this.trash = new TrashClient(this, routes);
     this.quotas = new QuotaClient(this, routes);
@@ -132,21 +133,21 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param servers addresses of metaservers, at least one
    * @param description describes the mount; its id and file system are filled in
-   * @throws RefusedException NO_SUCH_FILE_SYSTEM, or UNREACHABLE if the connect timeout expires
+   * @throws StatusException NO_SUCH_FILE_SYSTEM, or UNREACHABLE if the connect timeout expires
    */
   public static MetaClient connect(
       List<HostPort> servers,
       String fileSystem,
       Session description,
       MetaOptions options,
-      Duration connectMax,
+      Duration connectTimeout,
       WallClock clock,
       MeterRegistry registry)
-      throws RefusedException {
+      throws StatusException {
     MetaClient client = new MetaClient(servers, fileSystem, description, options, clock, registry);
     boolean connected = false;
     try {
-      client.sessions.start(Deadline.in(connectMax), options.operationMax());
+      client.sessions.start(Deadline.in(connectTimeout), options.operationMax());
       connected = true;
       return client;
     } finally {
@@ -156,8 +157,8 @@ public final class MetaClient implements AutoCloseable {
     }
   }
 
-  private void onBeat(SessionKeeper.ClientSession session) {
-    reclaimer.start(session.id, changes, routes);
+  private void onHeartbeat(SessionKeeper.ClientSession session) {
+    reclaimer.start(session.id, mutations, routes);
     reporter.report(session);
   }
 
@@ -166,8 +167,8 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /** Returns the timeout of one operation. */
-  Duration operationMax() {
-    return operationMax;
+  Duration operationTimeout() {
+    return operationTimeout;
   }
 
   /** Whether there is a session whose lease is certain to be valid now. */
@@ -184,13 +185,13 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /** Whether all metaservers understand {@code MutateRequest.attributes}. */
-  boolean takesAttributesWithCommits() {
-    return routes.takeAttributesWithCommits();
+  boolean supportsAttributesInCommits() {
+    return routes.supportsAttributesInCommits();
   }
 
   /** Whether all metaservers support locks, ACLs, quotas, preallocation and shared objects. */
-  public boolean actsAsOneHost() {
-    return routes.actAsOneHost();
+  public boolean supportsExtendedFeatures() {
+    return routes.supportsExtendedFeatures();
   }
 
   /** Returns the UUID of the file system's cluster. */
@@ -201,7 +202,7 @@ public final class MetaClient implements AutoCloseable {
   /**
    * Fetches the current description of the file system. {@link #fileSystem} lags by a few seconds.
    */
-  public FileSystem latestFileSystem() throws RefusedException {
+  public FileSystem latestFileSystem() throws StatusException {
     return sessions.latestRouting(deadline()).getFileSystem();
   }
 
@@ -227,8 +228,8 @@ public final class MetaClient implements AutoCloseable {
    * Sets the source of the write-back journal size reported in each heartbeat. The supplier must
    * not block.
    */
-  public void tellOfStaged(LongSupplier bytes) {
-    sessions.tellOfStaged(bytes);
+  public void reportJournalBytes(LongSupplier bytes) {
+    sessions.reportJournalBytes(bytes);
   }
 
   /** Returns the client for the space requests of mounts that use volumes. */
@@ -246,19 +247,19 @@ public final class MetaClient implements AutoCloseable {
   }
 
   /** Returns the id of a current session, which forms the upper half of new slice ids. */
-  public SessionId session() throws RefusedException {
+  public SessionId session() throws StatusException {
     return sessions.current(deadline()).id;
   }
 
   private Deadline deadline() {
-    return Deadline.in(operationMax);
+    return Deadline.in(operationTimeout);
   }
 
   /** Reports closed files now instead of with the next heartbeat. */
   public void reportOpensNow() {
     try {
       reporter.report(sessions.current(Deadline.in(Duration.ofMillis(1))));
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       // There is no session now; the next session sends the report.
     }
   }
@@ -266,8 +267,8 @@ public final class MetaClient implements AutoCloseable {
   /**
    * Sends a heartbeat now, to receive the coordinator's updates without waiting for the next one.
    */
-  void beatNow() {
-    sessions.beatNow();
+  void heartbeatNow() {
+    sessions.heartbeatNow();
   }
 
   /**
@@ -275,21 +276,21 @@ public final class MetaClient implements AutoCloseable {
    * waits for this session's report.
    */
   void use(GroupId group) {
-    if (leaseKeeper != null) {
-      leaseKeeper.use(group);
+    if (leaseRenewer != null) {
+      leaseRenewer.use(group);
     } else {
-      reporter.used(group);
+      reporter.markUsed(group);
     }
   }
 
   // ---- reading ----
 
-  ReadReply read(InodeId where, ReadRequest.Builder request) throws RefusedException {
+  ReadReply read(InodeId where, ReadRequest.Builder request) throws StatusException {
     return read(routes.groupOf(where), request, 0);
   }
 
-  ReadReply read(GroupId group, ReadRequest.Builder request, int session) throws RefusedException {
-    return Answers.await(send(group, request, session));
+  ReadReply read(GroupId group, ReadRequest.Builder request, int session) throws StatusException {
+    return RpcFutures.await(send(group, request, session));
   }
 
   CompletableFuture<ReadReply> send(GroupId group, ReadRequest.Builder request, int session) {
@@ -309,38 +310,40 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param notLeased the inodes that the lease does not cover
    */
-  record Answer(ReadReply reply, HeldLeases.@Nullable Question question, Set<Long> notLeased) {
-    static Answer unleased(ReadReply reply) {
-      return new Answer(reply, null, Set.of());
+  record ReadResponse(ReadReply reply, HeldLeases.@Nullable LeaseStamp stamp, Set<Long> notLeased) {
+    static ReadResponse unleased(ReadReply reply) {
+      return new ReadResponse(reply, null, Set.of());
     }
 
     /**
      * Returns the stamp that validates the response for an inode and its directory entries, or null
      * if no lease covers the inode.
      */
-    HeldLeases.@Nullable Question leased(InodeId inode) {
-      return reply.getLease() == 0 || notLeased.contains(inode.value()) ? null : question;
+    HeldLeases.@Nullable LeaseStamp leased(InodeId inode) {
+      return reply.getLease() == 0 || notLeased.contains(inode.value()) ? null : stamp;
     }
 
     /** Pairs the attributes of an inode in this response with their lease stamp. */
-    Heard heard(Inode inode) {
+    FetchedAttributes fetched(Inode inode) {
       Attributes attributes = Attributes.of(inode);
-      return new Heard(attributes, leased(attributes.id()));
+      return new FetchedAttributes(attributes, leased(attributes.id()));
     }
   }
 
-  private CompletableFuture<Answer> ask(
+  private CompletableFuture<ReadResponse> readLeased(
       GroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
-    if (leaseKeeper != null) {
-      leaseKeeper.use(group);
+    if (leaseRenewer != null) {
+      leaseRenewer.use(group);
     }
-    HeldLeases.Question question = leases.ask(group);
-    return send(group, request.setLease(question.lease()), session, deadline)
-        .thenApply(reply -> new Answer(reply, question, new HashSet<>(reply.getNotLeasedList())));
+    HeldLeases.LeaseStamp stamp = leases.stamp(group);
+    return send(group, request.setLease(stamp.lease()), session, deadline)
+        .thenApply(
+            reply -> new ReadResponse(reply, stamp, new HashSet<>(reply.getNotLeasedList())));
   }
 
-  private Answer ask(InodeId where, ReadRequest.Builder request) throws RefusedException {
-    return Answers.await(ask(routes.groupOf(where), request, 0, deadline()));
+  private ReadResponse readLeased(InodeId where, ReadRequest.Builder request)
+      throws StatusException {
+    return RpcFutures.await(readLeased(routes.groupOf(where), request, 0, deadline()));
   }
 
   /**
@@ -348,8 +351,8 @@ public final class MetaClient implements AutoCloseable {
    * directory's Raft group. If the name does not exist it contains neither; older metaservers fail
    * with ENOENT instead.
    */
-  Answer lookup(InodeId parent, ByteString name) throws RefusedException {
-    return ask(
+  ReadResponse lookup(InodeId parent, ByteString name) throws StatusException {
+    return readLeased(
         parent,
         ReadRequest.newBuilder()
             .setLookup(
@@ -359,11 +362,11 @@ public final class MetaClient implements AutoCloseable {
   /**
    * Fetched attributes with their lease stamp.
    *
-   * @param leased see {@link Answer#leased}
+   * @param leased see {@link ReadResponse#leased}
    */
-  record Heard(Attributes attributes, HeldLeases.@Nullable Question leased) {}
+  record FetchedAttributes(Attributes attributes, HeldLeases.@Nullable LeaseStamp leased) {}
 
-  private Map<GroupId, List<Long>> byGroup(Collection<InodeId> ids) throws RefusedException {
+  private Map<GroupId, List<Long>> byGroup(Collection<InodeId> ids) throws StatusException {
     Map<GroupId, List<Long>> byGroup = new HashMap<>();
     for (InodeId id : ids) {
       byGroup.computeIfAbsent(routes.groupOf(id), g -> new ArrayList<>()).add(id.value());
@@ -375,21 +378,21 @@ public final class MetaClient implements AutoCloseable {
    * Fetches the attributes of the given inodes, skipping those that do not exist. Sends one request
    * per Raft group.
    */
-  List<Heard> inodes(Collection<InodeId> ids) throws RefusedException {
-    return inodes(ids, operationMax);
+  List<FetchedAttributes> inodes(Collection<InodeId> ids) throws StatusException {
+    return inodes(ids, operationTimeout);
   }
 
   /** Fetches the attributes of the given inodes with a custom timeout. */
-  List<Heard> inodes(Collection<InodeId> ids, Duration max) throws RefusedException {
+  List<FetchedAttributes> inodes(Collection<InodeId> ids, Duration max) throws StatusException {
     Deadline deadline = Deadline.in(max);
-    List<CompletableFuture<Answer>> replies = new ArrayList<>();
+    List<CompletableFuture<ReadResponse>> replies = new ArrayList<>();
     byGroup(ids)
         .forEach(
             (group, all) -> {
               for (int i = 0; i < all.size(); i += INODES_PER_REQUEST) {
                 List<Long> some = all.subList(i, Math.min(all.size(), i + INODES_PER_REQUEST));
                 replies.add(
-                    ask(
+                    readLeased(
                         group,
                         ReadRequest.newBuilder()
                             .setGetInodes(GetInodes.newBuilder().addAllIds(some)),
@@ -397,10 +400,10 @@ public final class MetaClient implements AutoCloseable {
                         deadline));
               }
             });
-    List<Heard> found = new ArrayList<>();
-    for (CompletableFuture<Answer> reply : replies) {
-      Answer answer = Answers.await(reply);
-      answer.reply.getInodesList().forEach(inode -> found.add(answer.heard(inode)));
+    List<FetchedAttributes> found = new ArrayList<>();
+    for (CompletableFuture<ReadResponse> reply : replies) {
+      ReadResponse response = RpcFutures.await(reply);
+      response.reply.getInodesList().forEach(inode -> found.add(response.fetched(inode)));
     }
     return found;
   }
@@ -410,8 +413,8 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param max the maximum number of entries, up to {@link #LIST_PAGE}
    */
-  Answer list(InodeId directory, ByteString after, int max) throws RefusedException {
-    return ask(
+  ReadResponse list(InodeId directory, ByteString after, int max) throws StatusException {
+    return readLeased(
         directory,
         ReadRequest.newBuilder()
             .setListDirectory(
@@ -427,33 +430,33 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param toWrite whether the open is for writing, so that the response will soon be stale
    */
-  Answer open(InodeId inode, boolean toWrite) throws RefusedException {
+  ReadResponse open(InodeId inode, boolean toWrite) throws StatusException {
     GroupId group = routes.groupOf(inode);
     use(group);
-    long number = openFiles.next();
+    long number = openFiles.beginOpen();
     try {
       ReadRequest.Builder request =
           ReadRequest.newBuilder()
               .setOpen(Open.newBuilder().setInode(inode.value()).setNumber(number));
       Deadline deadline = deadline();
-      Answer answer =
-          changes.inSession(
+      ReadResponse response =
+          mutations.inSession(
               deadline,
               session ->
                   toWrite
-                      ? Answer.unleased(
-                          Answers.await(send(group, request, session.id.value(), deadline)))
-                      : Answers.await(ask(group, request, session.id.value(), deadline)));
+                      ? ReadResponse.unleased(
+                          RpcFutures.await(send(group, request, session.id.value(), deadline)))
+                      : RpcFutures.await(readLeased(group, request, session.id.value(), deadline)));
       openFiles.opened(inode, number);
-      return answer;
-    } catch (RefusedException e) {
-      if (Unanswered.isNoAnswer(e)) { // the open may still be applied, so report a close
+      return response;
+    } catch (StatusException e) {
+      if (InDoubtRequests.isInDoubt(e)) { // the open may still be applied, so report a close
         openFiles.opened(inode, number);
         openFiles.close(inode);
       }
       throw e;
     } finally {
-      openFiles.answered(number);
+      openFiles.endOpen(number);
     }
   }
 
@@ -463,15 +466,15 @@ public final class MetaClient implements AutoCloseable {
    *
    * @return false if a removal is in flight, in which case the caller must send an open request
    */
-  boolean hold(InodeId inode) throws RefusedException {
+  boolean openLocally(InodeId inode) throws StatusException {
     use(routes.groupOf(inode));
-    return openFiles.hold(inode);
+    return openFiles.openLocally(inode);
   }
 
   /** A call that may remove a file. */
   @FunctionalInterface
-  interface Removal<T> {
-    T run() throws RefusedException;
+  interface RemovalCall<T> {
+    T run() throws StatusException;
   }
 
   /**
@@ -479,27 +482,27 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param inode null if the entry does not exist
    */
-  record Lost(@Nullable InodeId inode) {}
+  record RemovalTarget(@Nullable InodeId inode) {}
 
   /**
    * Runs a removal after making sure that the metaservers know whether this mount has the target
    * open.
    *
-   * @param lost the target, or null if unknown
+   * @param target the target, or null if unknown
    */
-  <T> T removing(@Nullable Lost lost, Removal<T> removal) throws RefusedException {
-    openFiles.removing();
+  <T> T removing(@Nullable RemovalTarget target, RemovalCall<T> removal) throws StatusException {
+    openFiles.beginRemoval();
     try {
-      if (lost == null ? openFiles.hasUntold() : openFiles.isUntold(lost.inode)) {
-        changes.inSession(
+      if (target == null ? openFiles.hasUnreportedOpens() : openFiles.isUnreported(target.inode)) {
+        mutations.inSession(
             session -> {
-              reporter.tellHeld(session, deadline());
+              reporter.reportLocalOpens(session, deadline());
               return session;
             });
       }
       return removal.run();
     } finally {
-      openFiles.removed();
+      openFiles.endRemoval();
     }
   }
 
@@ -512,12 +515,12 @@ public final class MetaClient implements AutoCloseable {
    *
    * @return the chunk rows and the inode as of the same moment
    */
-  public ReadReply chunks(InodeId inode, int first, int count) throws RefusedException {
-    return askChunks(inode, first, count).reply;
+  public ReadReply chunks(InodeId inode, int first, int count) throws StatusException {
+    return fetchChunks(inode, first, count).reply;
   }
 
-  Answer askChunks(InodeId inode, int first, int count) throws RefusedException {
-    return ask(
+  ReadResponse fetchChunks(InodeId inode, int first, int count) throws StatusException {
+    return readLeased(
         inode,
         ReadRequest.newBuilder()
             .setGetChunks(
@@ -527,9 +530,9 @@ public final class MetaClient implements AutoCloseable {
   /**
    * A fetched file with its lease stamp.
    *
-   * @param leased see {@link Answer#leased}
+   * @param leased see {@link ReadResponse#leased}
    */
-  record HeardFile(FileChunks file, HeldLeases.@Nullable Question leased) {}
+  record FetchedFile(FileChunks file, HeldLeases.@Nullable LeaseStamp leased) {}
 
   /**
    * Fetches the given inodes with their first chunks, skipping those that do not exist. Sends one
@@ -538,22 +541,23 @@ public final class MetaClient implements AutoCloseable {
    *
    * @param chunks the number of chunks per file, 1 to 64
    */
-  List<HeardFile> files(Collection<InodeId> ids, int chunks) throws RefusedException {
-    List<HeardFile> found = new ArrayList<>();
+  List<FetchedFile> files(Collection<InodeId> ids, int chunks) throws StatusException {
+    List<FetchedFile> found = new ArrayList<>();
     for (Map.Entry<GroupId, List<Long>> group : byGroup(ids).entrySet()) {
       List<Long> left = group.getValue();
       while (!left.isEmpty()) {
         List<Long> some = left.subList(0, Math.min(left.size(), INODES_PER_REQUEST));
         GetFiles.Builder get = GetFiles.newBuilder().addAllIds(some).setChunks(chunks);
         ReadRequest.Builder request = ReadRequest.newBuilder().setGetFiles(get);
-        Answer answer = Answers.await(ask(group.getKey(), request, 0, deadline()));
-        ReadReply reply = answer.reply;
+        ReadResponse response =
+            RpcFutures.await(readLeased(group.getKey(), request, 0, deadline()));
+        ReadReply reply = response.reply;
         for (FileChunks file : reply.getFilesList()) {
-          found.add(new HeardFile(file, answer.leased(new InodeId(file.getInode().getId()))));
+          found.add(new FetchedFile(file, response.leased(new InodeId(file.getInode().getId()))));
         }
         if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
-          throw new RefusedException(
-              Refusal.EIO,
+          throw new StatusException(
+              ErrorCode.EIO,
               reply.getIdsLookedAt() + " of " + some.size() + " files in the response");
         }
         left = left.subList(reply.getIdsLookedAt(), left.size());
@@ -562,7 +566,7 @@ public final class MetaClient implements AutoCloseable {
     return found;
   }
 
-  public ByteString xattr(InodeId inode, ByteString name) throws RefusedException {
+  public ByteString xattr(InodeId inode, ByteString name) throws StatusException {
     return read(
             inode,
             ReadRequest.newBuilder()
@@ -570,7 +574,7 @@ public final class MetaClient implements AutoCloseable {
         .getValue();
   }
 
-  public List<ByteString> xattrNames(InodeId inode) throws RefusedException {
+  public List<ByteString> xattrNames(InodeId inode) throws StatusException {
     return read(
             inode,
             ReadRequest.newBuilder().setListXattrs(ListXattrs.newBuilder().setInode(inode.value())))
@@ -585,7 +589,7 @@ public final class MetaClient implements AutoCloseable {
    * @param bytesMax the volume capacity or quota; 0 if unlimited
    * @param inodesMax the inode quota; 0 if unlimited
    */
-  public record Usage(long bytes, long inodes, long bytesMax, long inodesMax) {}
+  public record FileSystemUsage(long bytes, long inodes, long bytesMax, long inodesMax) {}
 
   /**
    * Sums the current usage of all Raft groups.
@@ -593,35 +597,35 @@ public final class MetaClient implements AutoCloseable {
    * @param poolSet the poolset whose volumes are counted, if the file system uses volumes; a file
    *     cannot use space in other poolsets
    */
-  Usage usage(String poolSet) throws RefusedException {
-    return new UsageSum(this, routes).of(poolSet);
+  FileSystemUsage usage(String poolSet) throws StatusException {
+    return new UsageAggregator(this, routes).of(poolSet);
   }
 
   // ---- mutations ----
 
   /** Returns the sender for metadata mutations. */
-  MetaChanges changes() {
-    return changes;
+  MutationSender mutations() {
+    return mutations;
   }
 
   /** Creates a file that is held open until {@link #closed}. */
-  MetaChanges.Changed createOpen(InodeId parent, MutateRequest.Builder create)
-      throws RefusedException {
-    long number = openFiles.next();
+  MutationSender.MutationResult createOpen(InodeId parent, MutateRequest.Builder create)
+      throws StatusException {
+    long number = openFiles.beginOpen();
     create.getCreateBuilder().setOpenNumber(number);
     try {
-      MetaChanges.Changed changed = changes.change(parent, create);
+      MutationSender.MutationResult changed = mutations.change(parent, create);
       openFiles.opened(new InodeId(changed.reply().getInode().getId()), number);
       return changed;
     } finally {
-      openFiles.answered(number);
+      openFiles.endOpen(number);
     }
   }
 
   @Override
   public void close() {
-    if (leaseKeeper != null) {
-      leaseKeeper.close();
+    if (leaseRenewer != null) {
+      leaseRenewer.close();
     }
     reclaimer.close();
     sessions.close();

@@ -29,7 +29,7 @@ public record MetaOptions(
     @Nullable TokenSource tokens) {
   public static final int KNOWN_FILES = 400_000;
 
-  private static final Duration LONG = Duration.ofSeconds(10);
+  private static final Duration LONG_TIMEOUT = Duration.ofSeconds(10);
 
   public static final MetaOptions DEFAULTS =
       new MetaOptions(
@@ -79,7 +79,7 @@ public record MetaOptions(
    */
   public boolean validatesWholePaths() {
     boolean longTimeouts =
-        attributeTimeout.compareTo(LONG) >= 0 && entryTimeout.compareTo(LONG) >= 0;
+        attributeTimeout.compareTo(LONG_TIMEOUT) >= 0 && entryTimeout.compareTo(LONG_TIMEOUT) >= 0;
     return leases && openCache.isZero() && !longTimeouts;
   }
 
@@ -87,10 +87,10 @@ public record MetaOptions(
    * Whether the timeouts are long enough for prefetched metadata to stay valid until it is used,
    * even without a lease.
    */
-  boolean keepsAnswers() {
-    return attributeTimeout.compareTo(LONG) >= 0
-        && entryTimeout.compareTo(LONG) >= 0
-        && openCache.compareTo(LONG) >= 0;
+  boolean hasLongTimeouts() {
+    return attributeTimeout.compareTo(LONG_TIMEOUT) >= 0
+        && entryTimeout.compareTo(LONG_TIMEOUT) >= 0
+        && openCache.compareTo(LONG_TIMEOUT) >= 0;
   }
 
   public MetaOptions {

@@ -31,7 +31,7 @@ public final class MetadataCache {
    * The number of hash buckets, shared by entries and inodes. A collision at worst prevents a
    * response from being cached.
    */
-  private static final int CHANGES = 1 << 16;
+  private static final int CHANGE_BUCKETS = 1 << 16;
 
   private final LongSupplier nanoTime;
   private final long attributeNanos;
@@ -39,21 +39,21 @@ public final class MetadataCache {
   private final long negativeNanos;
 
   /** About 260 bytes of heap each. */
-  private final Remembered<InodeId, KnownInode> inodes;
+  private final TwoSegmentCache<InodeId, CachedInode> inodes;
 
   /** Also about 260 bytes of heap each. */
-  private final Remembered<NameKey, KnownName> names;
+  private final TwoSegmentCache<NameKey, CachedDentry> names;
 
-  private static final long NOT_ASKED = -1;
+  private static final long NOT_REQUESTED = -1;
 
   /**
    * A sequence number, incremented when this mount changes an entry or inode and when attributes
    * are cached.
    */
-  private final AtomicLong changes = new AtomicLong();
+  private final AtomicLong sequence = new AtomicLong();
 
   /** The sequence number of the last change, by hash of the changed entry or inode. */
-  private final AtomicLongArray lastChanges = new AtomicLongArray(CHANGES);
+  private final AtomicLongArray lastChanges = new AtomicLongArray(CHANGE_BUCKETS);
 
   /**
    * The key of a directory entry. Implements equals and hashCode explicitly, as {@link InodeId}
@@ -89,25 +89,25 @@ public final class MetadataCache {
     this.entryNanos = entries.toNanos();
     this.negativeNanos = negative.toNanos();
     this.inodes =
-        new Remembered<>(
+        new TwoSegmentCache<>(
             filesMax,
             LISTED_MAX,
             MetadataCache::newest,
-            known -> known.isSpent(nanoTime.getAsLong(), attributeNanos));
+            known -> known.isExpired(nanoTime.getAsLong(), attributeNanos));
     this.names =
-        new Remembered<>(
+        new TwoSegmentCache<>(
             filesMax,
             LISTED_MAX,
             (before, later) -> later,
-            known -> known.isSpent(nanoTime.getAsLong(), entryNanos));
+            known -> known.isExpired(nanoTime.getAsLong(), entryNanos));
   }
 
   /** A directory listing whose entries are being accessed in order. */
-  public static final class Listing {
+  public static final class ListingState {
     private static final int PAGES_MAX = 1024;
 
     /** Whether each result may be used once after its timeout. */
-    private final boolean isFollowed;
+    private final boolean allowsLateUse;
 
     private volatile long lastUse;
 
@@ -116,17 +116,17 @@ public final class MetadataCache {
      * needed. Softly referenced, because they can also be fetched individually.
      */
     @GuardedBy("this")
-    private final List<SoftReference<List<InodeId>>> elsewhere = new ArrayList<>();
+    private final List<SoftReference<List<InodeId>>> remoteInodes = new ArrayList<>();
 
-    Listing(boolean isFollowed) {
-      this.isFollowed = isFollowed;
+    ListingState(boolean allowsLateUse) {
+      this.allowsLateUse = allowsLateUse;
     }
 
     /** Records the inodes whose attributes a page did not include. */
-    synchronized void lacks(List<InodeId> page) {
-      elsewhere.add(0, new SoftReference<>(page));
-      if (elsewhere.size() > PAGES_MAX) {
-        elsewhere.remove(PAGES_MAX);
+    synchronized void addMissing(List<InodeId> page) {
+      remoteInodes.add(0, new SoftReference<>(page));
+      if (remoteInodes.size() > PAGES_MAX) {
+        remoteInodes.remove(PAGES_MAX);
       }
     }
 
@@ -134,11 +134,11 @@ public final class MetadataCache {
      * Removes and returns the inodes to fetch in one batch with the given inode. Empty if there are
      * none.
      */
-    synchronized List<InodeId> lackedWith(InodeId wanted) {
-      for (SoftReference<List<InodeId>> each : elsewhere) {
+    synchronized List<InodeId> takeBatchWith(InodeId wanted) {
+      for (SoftReference<List<InodeId>> each : remoteInodes) {
         List<InodeId> page = each.get();
         if (page != null && page.contains(wanted)) {
-          elsewhere.remove(each);
+          remoteInodes.remove(each);
           return page;
         }
       }
@@ -147,23 +147,24 @@ public final class MetadataCache {
   }
 
   /** A cached value with its expiry. */
-  private abstract static class Known {
+  private abstract static class CachedValue {
     private final long freshUntil;
-    final @Nullable Listing listing;
+    final @Nullable ListingState listing;
 
     /** The lease stamp that validates the value, or null if it is not leased. */
-    final HeldLeases.@Nullable Question leased;
+    final HeldLeases.@Nullable LeaseStamp leased;
 
     private volatile boolean used;
 
-    Known(long freshUntil, @Nullable Listing listing, HeldLeases.@Nullable Question leased) {
+    CachedValue(
+        long freshUntil, @Nullable ListingState listing, HeldLeases.@Nullable LeaseStamp leased) {
       this.freshUntil = freshUntil;
       this.listing = listing;
       this.leased = leased;
     }
 
     boolean isUsable(long now, long pauseNanosMax) {
-      if (!answers(now, pauseNanosMax)) {
+      if (!canServe(now, pauseNanosMax)) {
         return false;
       }
       used |= !isFresh(now);
@@ -172,74 +173,74 @@ public final class MetadataCache {
     }
 
     void touch(long now) {
-      Listing from = listing;
+      ListingState from = listing;
       if (from != null) {
         from.lastUse = now;
       }
     }
 
     boolean isFresh(long now) {
-      return (freshUntil - now > 0 && !isForgotten()) || isLeased();
+      return (freshUntil - now > 0 && !isRecalled()) || isLeased();
     }
 
     abstract boolean isLeased();
 
     /** Whether the value was leased and has since been recalled. */
-    abstract boolean isForgotten();
+    abstract boolean isRecalled();
 
     /**
      * Whether the value may be used now. A listing result may be used once after its timeout,
      * unless it was leased, in which case the lease decides.
      */
-    boolean answers(long now, long pauseNanosMax) {
-      return isFresh(now) || (leased == null && !isSpent(now, pauseNanosMax));
+    boolean canServe(long now, long pauseNanosMax) {
+      return isFresh(now) || (leased == null && !isExpired(now, pauseNanosMax));
     }
 
     /** Whether the value has expired, disregarding any lease. */
-    boolean isSpent(long now, long pauseNanosMax) {
-      Listing from = listing;
+    boolean isExpired(long now, long pauseNanosMax) {
+      ListingState from = listing;
       return freshUntil - now <= 0
-          && (from == null || !from.isFollowed || used || now - from.lastUse > pauseNanosMax);
+          && (from == null || !from.allowsLateUse || used || now - from.lastUse > pauseNanosMax);
     }
   }
 
-  private static final class KnownInode extends Known {
+  private static final class CachedInode extends CachedValue {
     final Attributes attributes;
 
     /**
-     * The sequence number from {@link #asking} when the attributes were requested; negative if they
-     * were not requested explicitly.
+     * The sequence number from {@link #currentSequence} when the attributes were requested;
+     * negative if they were not requested explicitly.
      */
-    final long asked;
+    final long requestSequence;
 
     /** The sequence number when the attributes were cached. */
-    final long learnt;
+    final long cachedSequence;
 
-    KnownInode(
+    CachedInode(
         Attributes attributes,
         long freshUntil,
-        @Nullable Listing listing,
-        HeldLeases.@Nullable Question leased,
-        long asked,
-        long learnt) {
+        @Nullable ListingState listing,
+        HeldLeases.@Nullable LeaseStamp leased,
+        long requestSequence,
+        long cachedSequence) {
       super(freshUntil, listing, leased);
       this.attributes = attributes;
-      this.asked = asked;
-      this.learnt = learnt;
+      this.requestSequence = requestSequence;
+      this.cachedSequence = cachedSequence;
     }
 
     @Override
     boolean isLeased() {
-      return leased != null && leased.holds(attributes.id());
+      return leased != null && leased.isValidFor(attributes.id());
     }
 
     @Override
-    boolean isForgotten() {
-      return leased != null && leased.isForgotten(attributes.id());
+    boolean isRecalled() {
+      return leased != null && leased.isInvalidated(attributes.id());
     }
   }
 
-  private static final class KnownName extends Known {
+  private static final class CachedDentry extends CachedValue {
     private final InodeId parent;
 
     /** Null for a negative entry. */
@@ -250,13 +251,13 @@ public final class MetadataCache {
 
     volatile boolean isLookedUp;
 
-    KnownName(
+    CachedDentry(
         InodeId parent,
         @Nullable InodeId child,
         long childVersion,
         long freshUntil,
-        @Nullable Listing listing,
-        HeldLeases.@Nullable Question leased) {
+        @Nullable ListingState listing,
+        HeldLeases.@Nullable LeaseStamp leased) {
       super(freshUntil, listing, leased);
       this.parent = parent;
       this.child = child;
@@ -265,12 +266,12 @@ public final class MetadataCache {
 
     @Override
     boolean isLeased() {
-      return leased != null && leased.holdsNames(parent);
+      return leased != null && leased.isValidForEntries(parent);
     }
 
     @Override
-    boolean isForgotten() {
-      return leased != null && leased.isForgotten(parent);
+    boolean isRecalled() {
+      return leased != null && leased.isInvalidated(parent);
     }
   }
 
@@ -279,21 +280,21 @@ public final class MetadataCache {
    *
    * @param isLeased whether a lease guarantees that it is current
    */
-  record Found(@Nullable InodeId child, @Nullable Listing listing, boolean isLeased) {}
+  record LookupResult(@Nullable InodeId child, @Nullable ListingState listing, boolean isLeased) {}
 
   /** Looks up a name. Returns null on a cache miss. */
-  @Nullable Found name(InodeId parent, ByteString name) {
-    KnownName known = names.use(new NameKey(parent, name));
+  @Nullable LookupResult name(InodeId parent, ByteString name) {
+    CachedDentry known = names.get(new NameKey(parent, name));
     if (known == null || !known.isUsable(nanoTime.getAsLong(), entryNanos)) {
       return null;
     }
     known.isLookedUp = true;
-    return new Found(known.child, known.listing, known.isLeased());
+    return new LookupResult(known.child, known.listing, known.isLeased());
   }
 
   /** Returns the cached attributes, or null on a cache miss. */
   @Nullable Attributes attributes(InodeId inode) {
-    KnownInode known = inodes.use(inode);
+    CachedInode known = inodes.get(inode);
     return known != null && known.isUsable(nanoTime.getAsLong(), attributeNanos)
         ? known.attributes
         : null;
@@ -303,14 +304,14 @@ public final class MetadataCache {
    * Returns the lookup result, or null unless a lease on the directory or on the child inode covers
    * it.
    */
-  @Nullable Found leasedName(InodeId parent, ByteString name) {
-    KnownName known = names.look(new NameKey(parent, name));
+  @Nullable LookupResult leasedName(InodeId parent, ByteString name) {
+    CachedDentry known = names.peek(new NameKey(parent, name));
     return known != null && (known.isLeased() || isChildUnchanged(known))
-        ? new Found(known.child, null, true)
+        ? new LookupResult(known.child, null, true)
         : null;
   }
 
-  private boolean isChildUnchanged(KnownName known) {
+  private boolean isChildUnchanged(CachedDentry known) {
     Attributes now =
         known.child == null || known.childVersion == 0 ? null : leasedAttributes(known.child);
     return now != null && now.version() == known.childVersion;
@@ -318,38 +319,43 @@ public final class MetadataCache {
 
   /** Returns the cached attributes, or null unless a lease guarantees that they are current. */
   @Nullable Attributes leasedAttributes(InodeId inode) {
-    KnownInode known = inodes.look(inode);
+    CachedInode known = inodes.peek(inode);
     return known != null && known.isLeased() ? known.attributes : null;
   }
 
   /** See {@link NamespaceClient#versionWithName}. */
   long versionWithName(InodeId parent, ByteString name, InodeId child) {
-    KnownName known = names.look(new NameKey(parent, name));
+    CachedDentry known = names.peek(new NameKey(parent, name));
     return known != null && child.equals(known.child) ? known.childVersion : 0;
   }
 
-  /** The cached version of an inode if it was cached before {@link #asking} returned, else 0. */
-  long versionBefore(InodeId inode, long asked) {
-    KnownInode known = inodes.look(inode);
-    return known != null && known.learnt <= asked ? known.attributes.version() : 0;
+  /**
+   * The cached version of an inode if it was cached before {@link #currentSequence} returned, else
+   * 0.
+   */
+  long versionBefore(InodeId inode, long requestSequence) {
+    CachedInode known = inodes.peek(inode);
+    return known != null && known.cachedSequence <= requestSequence
+        ? known.attributes.version()
+        : 0;
   }
 
   /** Whether a cached entry resolves to the inode. Does not count as a use of the entry. */
-  boolean leadsTo(InodeId parent, ByteString name, InodeId child) {
-    KnownName known = names.look(new NameKey(parent, name));
+  boolean resolvesTo(InodeId parent, ByteString name, InodeId child) {
+    CachedDentry known = names.peek(new NameKey(parent, name));
     return known != null
         && child.equals(known.child)
-        && known.answers(nanoTime.getAsLong(), entryNanos);
+        && known.canServe(nanoTime.getAsLong(), entryNanos);
   }
 
   /**
    * Like {@link #attributes}, but does not consume the single use of a listing result. Returns null
    * on a cache miss.
    */
-  @Nullable Attributes listed(InodeId inode) {
-    KnownInode known = inodes.look(inode);
+  @Nullable Attributes peekAttributes(InodeId inode) {
+    CachedInode known = inodes.peek(inode);
     long now = nanoTime.getAsLong();
-    if (known == null || !known.answers(now, attributeNanos)) {
+    if (known == null || !known.canServe(now, attributeNanos)) {
       return null;
     }
     known.touch(now);
@@ -361,41 +367,41 @@ public final class MetadataCache {
    * up and the listing was in use until recently; otherwise null. The kernel receives the
    * attributes with the listing, so it sends lookups only after they expire.
    */
-  @Nullable Listing slowlyFollowed(InodeId parent, ByteString name) {
-    KnownName known = names.look(new NameKey(parent, name));
+  @Nullable ListingState slowListingOf(InodeId parent, ByteString name) {
+    CachedDentry known = names.peek(new NameKey(parent, name));
     if (known == null || known.child == null || known.isLookedUp) {
       return null;
     }
-    Listing listing = known.listing;
-    if (listing == null || !listing.isFollowed) {
+    ListingState listing = known.listing;
+    if (listing == null || !listing.allowsLateUse) {
       return null;
     }
     long now = nanoTime.getAsLong();
-    KnownInode inode = inodes.look(known.child);
+    CachedInode inode = inodes.peek(known.child);
     boolean isOld =
-        !known.answers(now, entryNanos)
-            || (inode != null && inode.listing != null && !inode.answers(now, attributeNanos));
+        !known.canServe(now, entryNanos)
+            || (inode != null && inode.listing != null && !inode.canServe(now, attributeNanos));
     long handedOut = Math.min(entryNanos, attributeNanos);
     return isOld && now - listing.lastUse <= 2 * handedOut ? listing : null;
   }
 
   /** Whether {@link #attributes} would hit now, possibly only once. */
-  boolean mayAnswer(InodeId inode) {
-    KnownInode known = inodes.look(inode);
-    return known != null && known.answers(nanoTime.getAsLong(), attributeNanos);
+  boolean canServeAttributes(InodeId inode) {
+    CachedInode known = inodes.peek(inode);
+    return known != null && known.canServe(nanoTime.getAsLong(), attributeNanos);
   }
 
   /** Whether both an entry and its attributes will be served from the cache. */
-  boolean knows(InodeId parent, ByteString name, InodeId child) {
-    KnownName itsName = names.look(new NameKey(parent, name));
-    KnownInode inode = inodes.look(child);
+  boolean isCached(InodeId parent, ByteString name, InodeId child) {
+    CachedDentry itsName = names.peek(new NameKey(parent, name));
+    CachedInode inode = inodes.peek(child);
     long now = nanoTime.getAsLong();
     return itsName != null && itsName.isFresh(now) && inode != null && inode.isFresh(now);
   }
 
   /** Returns the last cached attributes, regardless of age. */
   @Nullable Attributes lastAttributes(InodeId inode) {
-    KnownInode known = inodes.use(inode);
+    CachedInode known = inodes.get(inode);
     return known == null ? null : known.attributes;
   }
 
@@ -404,9 +410,10 @@ public final class MetadataCache {
    * if its version is lower, as after a restore from a backup. Otherwise the higher version wins,
    * and the second argument wins a tie.
    */
-  private static KnownInode newest(KnownInode one, KnownInode other) {
-    if (one.asked >= other.learnt || other.asked >= one.learnt) {
-      return one.asked >= other.learnt ? one : other;
+  private static CachedInode newest(CachedInode one, CachedInode other) {
+    if (one.requestSequence >= other.cachedSequence
+        || other.requestSequence >= one.cachedSequence) {
+      return one.requestSequence >= other.cachedSequence ? one : other;
     }
     return one.attributes.version() > other.attributes.version() ? one : other;
   }
@@ -423,10 +430,10 @@ public final class MetadataCache {
    * Caches attributes that were requested by id or name. Unlike a listing, such a response reflects
    * every previously acknowledged change.
    *
-   * @param asked see {@link #asking}
+   * @param requestSequence see {@link #currentSequence}
    */
-  void put(Attributes attributes, long asked) {
-    put(attributes, null, asked);
+  void put(Attributes attributes, long requestSequence) {
+    put(attributes, null, requestSequence);
   }
 
   /**
@@ -434,64 +441,67 @@ public final class MetadataCache {
    *
    * @param leased the lease stamp, or null if they are not leased
    */
-  void put(Attributes attributes, HeldLeases.@Nullable Question leased, long asked) {
-    put(attributes, null, leased, asked);
+  void put(Attributes attributes, HeldLeases.@Nullable LeaseStamp leased, long requestSequence) {
+    put(attributes, null, leased, requestSequence);
   }
 
   /**
    * Caches attributes from a read request, and expires them if this mount has changed the inode
    * since the request.
    */
-  void answered(Attributes attributes, HeldLeases.@Nullable Question leased, long asked) {
-    put(attributes, leased, asked);
-    outdateIfChanged(attributes.id(), asked);
+  void putRead(
+      Attributes attributes, HeldLeases.@Nullable LeaseStamp leased, long requestSequence) {
+    put(attributes, leased, requestSequence);
+    expireIfChanged(attributes.id(), requestSequence);
   }
 
   /** Caches the inode from a mutation response, and its directory if the response includes it. */
-  Attributes made(MetaChanges.Changed changed) {
+  Attributes putMutated(MutationSender.MutationResult changed) {
     if (changed.reply().hasParent()) {
-      made(changed.reply().getParent(), changed);
+      putMutated(changed.reply().getParent(), changed);
     }
-    return made(changed.reply().getInode(), changed);
+    return putMutated(changed.reply().getInode(), changed);
   }
 
-  Attributes made(Inode inode, MetaChanges.Changed changed) {
+  Attributes putMutated(Inode inode, MutationSender.MutationResult changed) {
     Attributes attributes = Attributes.of(inode);
-    put(attributes, null, changed.leased(attributes.id()), NOT_ASKED);
+    put(attributes, null, changed.leased(attributes.id()), NOT_REQUESTED);
     return attributes;
   }
 
-  void put(Attributes attributes, @Nullable Listing listing) {
-    put(attributes, listing, null, NOT_ASKED);
+  void put(Attributes attributes, @Nullable ListingState listing) {
+    put(attributes, listing, null, NOT_REQUESTED);
   }
 
   /**
    * Caches attributes from a listing or batch read. Expires them if this mount has since made a
    * change to the inode whose result it does not know.
    *
-   * @param heard the attributes and their lease stamp
+   * @param fetched the attributes and their lease stamp
    * @param listing the listing that supplied them, or null if they were requested directly
-   * @param asked see {@link #asking}
+   * @param requestSequence see {@link #currentSequence}
    */
-  void heard(MetaClient.Heard heard, @Nullable Listing listing, long asked) {
-    put(heard.attributes(), listing, heard.leased(), NOT_ASKED);
-    outdateIfChanged(heard.attributes().id(), asked);
+  void putFetched(
+      MetaClient.FetchedAttributes fetched, @Nullable ListingState listing, long requestSequence) {
+    put(fetched.attributes(), listing, fetched.leased(), NOT_REQUESTED);
+    expireIfChanged(fetched.attributes().id(), requestSequence);
   }
 
-  private void outdateIfChanged(InodeId inode, long asked) {
-    if (lastChanges.get(place(inode)) > asked) {
-      outdate(inode);
+  private void expireIfChanged(InodeId inode, long requestSequence) {
+    if (lastChanges.get(bucket(inode)) > requestSequence) {
+      markExpired(inode);
     }
   }
 
   private void put(
       Attributes attributes,
-      @Nullable Listing listing,
-      HeldLeases.@Nullable Question leased,
-      long asked) {
+      @Nullable ListingState listing,
+      HeldLeases.@Nullable LeaseStamp leased,
+      long requestSequence) {
     long fresh = nanoTime.getAsLong() + attributeNanos;
-    long learnt = changes.incrementAndGet();
-    KnownInode next = new KnownInode(attributes, fresh, listing, leased, asked, learnt);
+    long cachedSequence = sequence.incrementAndGet();
+    CachedInode next =
+        new CachedInode(attributes, fresh, listing, leased, requestSequence, cachedSequence);
     inodes.put(attributes.id(), next, listing != null);
   }
 
@@ -499,8 +509,8 @@ public final class MetadataCache {
    * Returns the current sequence number. Call before sending a request, and pass the result when
    * caching the response.
    */
-  long asking() {
-    return changes.get();
+  long currentSequence() {
+    return sequence.get();
   }
 
   /**
@@ -510,15 +520,15 @@ public final class MetadataCache {
   void changed(InodeId parent, ByteString name) {
     NameKey key = new NameKey(parent, name);
     changed(key);
-    names.forget(key);
+    names.invalidate(key);
   }
 
-  private static int place(Object nameOrInode) {
+  private static int bucket(Object nameOrInode) {
     return (nameOrInode.hashCode() * 0x9E3779B9) >>> 16; // Fibonacci hashing, Knuth 6.4
   }
 
   private void changed(Object nameOrInode) {
-    lastChanges.accumulateAndGet(place(nameOrInode), changes.incrementAndGet(), Math::max);
+    lastChanges.accumulateAndGet(bucket(nameOrInode), sequence.incrementAndGet(), Math::max);
   }
 
   /**
@@ -527,16 +537,16 @@ public final class MetadataCache {
    * @param child the inode, or null if the name does not exist
    * @param listing the listing that supplied it, or null if it was requested directly
    * @param leased the lease stamp, or null if it is not leased
-   * @param asked see {@link #asking}
+   * @param requestSequence see {@link #currentSequence}
    */
-  void heard(
+  void putFetched(
       InodeId parent,
       ByteString name,
       @Nullable InodeId child,
-      @Nullable Listing listing,
-      HeldLeases.@Nullable Question leased,
-      long asked) {
-    heard(parent, name, child, 0, listing, leased, asked);
+      @Nullable ListingState listing,
+      HeldLeases.@Nullable LeaseStamp leased,
+      long requestSequence) {
+    putFetched(parent, name, child, 0, listing, leased, requestSequence);
   }
 
   /**
@@ -544,21 +554,21 @@ public final class MetadataCache {
    *
    * @param childVersion see {@link #versionWithName}
    */
-  void heard(
+  void putFetched(
       InodeId parent,
       ByteString name,
       @Nullable InodeId child,
       long childVersion,
-      @Nullable Listing listing,
-      HeldLeases.@Nullable Question leased,
-      long asked) {
+      @Nullable ListingState listing,
+      HeldLeases.@Nullable LeaseStamp leased,
+      long requestSequence) {
     NameKey key = new NameKey(parent, name);
-    if (lastChanges.get(place(key)) > asked) {
+    if (lastChanges.get(bucket(key)) > requestSequence) {
       return;
     }
     put(key, child, childVersion, listing, leased);
-    if (lastChanges.get(place(key)) > asked) {
-      names.forget(key); // changed concurrently, so the put may have restored a stale entry
+    if (lastChanges.get(bucket(key)) > requestSequence) {
+      names.invalidate(key); // changed concurrently, so the put may have restored a stale entry
     }
   }
 
@@ -567,11 +577,11 @@ public final class MetadataCache {
    *
    * @param leased the lease stamp, or null if it is not leased
    */
-  void made(
+  void putMutated(
       InodeId parent,
       ByteString name,
       @Nullable InodeId child,
-      HeldLeases.@Nullable Question leased) {
+      HeldLeases.@Nullable LeaseStamp leased) {
     put(new NameKey(parent, name), child, 0, null, leased);
   }
 
@@ -579,35 +589,35 @@ public final class MetadataCache {
       NameKey key,
       @Nullable InodeId child,
       long childVersion,
-      @Nullable Listing listing,
-      HeldLeases.@Nullable Question leased) {
+      @Nullable ListingState listing,
+      HeldLeases.@Nullable LeaseStamp leased) {
     long fresh = child == null ? negativeNanos : entryNanos;
     if (child == null && fresh == 0 && leased == null) {
-      names.forget(key);
+      names.invalidate(key);
       return;
     }
-    KnownName next =
-        new KnownName(
+    CachedDentry next =
+        new CachedDentry(
             key.parent, child, childVersion, nanoTime.getAsLong() + fresh, listing, leased);
     names.put(key, next, listing != null);
   }
 
-  Listing newListing() {
+  ListingState newListing() {
     return newListing(true);
   }
 
   /** Creates a listing for a prefetch, whose results cannot be used after their timeout. */
-  Listing newListingAhead() {
+  ListingState newPrefetchListing() {
     return newListing(false);
   }
 
-  private Listing newListing(boolean isFollowed) {
-    Listing listing = new Listing(isFollowed);
+  private ListingState newListing(boolean allowsLateUse) {
+    ListingState listing = new ListingState(allowsLateUse);
     listing.lastUse = nanoTime.getAsLong();
     return listing;
   }
 
-  void touch(Listing listing) {
+  void touch(ListingState listing) {
     listing.lastUse = nanoTime.getAsLong();
   }
 
@@ -617,27 +627,29 @@ public final class MetadataCache {
    */
   void expire(InodeId inode) {
     changed(inode);
-    outdate(inode);
+    markExpired(inode);
   }
 
-  private void outdate(InodeId inode) {
+  private void markExpired(InodeId inode) {
     long now = nanoTime.getAsLong();
     inodes.replace(
         inode,
-        known -> new KnownInode(known.attributes, now, null, null, known.asked, known.learnt));
+        known ->
+            new CachedInode(
+                known.attributes, now, null, null, known.requestSequence, known.cachedSequence));
   }
 
-  void forget(InodeId inode) {
+  void invalidate(InodeId inode) {
     changed(inode);
-    inodes.forget(inode);
+    inodes.invalidate(inode);
   }
 
-  void forgetName(InodeId parent, ByteString name) {
-    names.forget(new NameKey(parent, name));
+  void invalidateName(InodeId parent, ByteString name) {
+    names.invalidate(new NameKey(parent, name));
   }
 
-  void forgetAll() {
-    inodes.forgetAll();
-    names.forgetAll();
+  void invalidateAll() {
+    inodes.invalidateAll();
+    names.invalidateAll();
   }
 }

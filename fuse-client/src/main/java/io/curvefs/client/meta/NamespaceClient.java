@@ -3,8 +3,8 @@ package io.curvefs.client.meta;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitBlocks;
@@ -37,12 +37,12 @@ public final class NamespaceClient {
 
   private final MetaClient meta;
   private final MetaOptions options;
-  private final MetaChanges changes;
+  private final MutationSender changes;
   private final MetadataCache cache;
-  private final DirectoryReads directories;
-  private final DirectoryNames directoryNames;
-  private final FileOpens files;
-  private final NameChanges names;
+  private final DirectoryReader directories;
+  private final DirectoryCache directoryNames;
+  private final FileOpener files;
+  private final NamespaceMutator mutator;
   private final LockClient locks;
 
   /**
@@ -56,7 +56,7 @@ public final class NamespaceClient {
   public NamespaceClient(MetaClient meta, MetaOptions options) {
     this.meta = meta;
     this.options = options;
-    this.changes = meta.changes();
+    this.changes = meta.mutations();
     this.cache =
         new MetadataCache(
             options.attributeTimeout(),
@@ -65,11 +65,11 @@ public final class NamespaceClient {
             options.knownFiles(),
             System::nanoTime);
     this.directories =
-        new DirectoryReads(meta, options, cache, inode -> removed.getIfPresent(inode) != null);
-    this.directoryNames = directories.names();
-    this.files = new FileOpens(meta, options, cache);
+        new DirectoryReader(meta, options, cache, inode -> removed.getIfPresent(inode) != null);
+    this.directoryNames = directories.directoryCache();
+    this.files = new FileOpener(meta, options, cache);
     this.locks = new LockClient(meta, cache);
-    this.names = new NameChanges(meta, cache, directoryNames, files, removed);
+    this.mutator = new NamespaceMutator(meta, cache, directoryNames, files, removed);
   }
 
   public MetaClient meta() {
@@ -85,16 +85,16 @@ public final class NamespaceClient {
   /**
    * Resolves a name to its inode.
    *
-   * @throws RefusedException ENOENT if the name does not exist; ESTALE if the directory no longer
+   * @throws StatusException ENOENT if the name does not exist; ESTALE if the directory no longer
    *     exists
    */
-  public InodeId child(InodeId parent, ByteString name) throws RefusedException {
+  public InodeId child(InodeId parent, ByteString name) throws StatusException {
     return directories.child(parent, name);
   }
 
   /** Like {@link #child}, but bypasses the cache. */
-  public InodeId ask(InodeId parent, ByteString name) throws RefusedException {
-    return directories.ask(parent, name);
+  public InodeId fetchChild(InodeId parent, ByteString name) throws StatusException {
+    return directories.fetchChild(parent, name);
   }
 
   /** Whether a lease guarantees that the cached result of {@link #child} is current. */
@@ -113,19 +113,19 @@ public final class NamespaceClient {
    *
    * @param version see {@link #versionWithName}
    */
-  public boolean leadsTo(InodeId parent, ByteString name, InodeId child, long version)
-      throws RefusedException {
-    return directories.leadsTo(parent, name, child, version);
+  public boolean resolvesTo(InodeId parent, ByteString name, InodeId child, long version)
+      throws StatusException {
+    return directories.resolvesTo(parent, name, child, version);
   }
 
   /** Invalidates a cached entry and its directory's cached listing. */
-  public void forgetName(InodeId parent, ByteString name) {
-    cache.forgetName(parent, name);
-    directoryNames.forget(parent);
+  public void invalidateName(InodeId parent, ByteString name) {
+    cache.invalidateName(parent, name);
+    directoryNames.invalidate(parent);
   }
 
   /** One page of a directory. */
-  public record Page(List<DirectoryEntry> entries, boolean last) {
+  public record DirectoryPage(List<DirectoryEntry> entries, boolean last) {
     /** The name after which the next page starts, or null if there is no next page. */
     public @Nullable ByteString resumeAfter() {
       return last || entries.isEmpty() ? null : entries.get(entries.size() - 1).getName();
@@ -133,12 +133,12 @@ public final class NamespaceClient {
   }
 
   /** Returns a counter that changes whenever this mount modifies the directory's entries. */
-  public long changesOf(InodeId directory) {
-    return directoryNames.changesOf(directory);
+  public long changeCount(InodeId directory) {
+    return directoryNames.changeCount(directory);
   }
 
   /** Starts an iteration over a directory. */
-  public MetadataCache.Listing beginListing() {
+  public MetadataCache.ListingState beginListing() {
     return cache.newListing();
   }
 
@@ -146,11 +146,11 @@ public final class NamespaceClient {
    * Lists the entries after {@code after}, and caches their attributes for the stat calls that
    * follow.
    *
-   * @throws RefusedException ESTALE if another mount has removed the directory; its name may now
+   * @throws StatusException ESTALE if another mount has removed the directory; its name may now
    *     refer to another directory
    */
-  public Page list(InodeId directory, ByteString after, MetadataCache.Listing listing)
-      throws RefusedException {
+  public DirectoryPage list(InodeId directory, ByteString after, MetadataCache.ListingState listing)
+      throws StatusException {
     return directories.list(directory, after, MetaClient.LIST_PAGE, listing);
   }
 
@@ -158,8 +158,8 @@ public final class NamespaceClient {
    * Returns the attributes that a listing supplied for an entry, or null if they have expired or
    * this mount has changed them. They remain available for a later lookup.
    */
-  public @Nullable Attributes listed(
-      InodeId parent, ByteString name, InodeId child, MetadataCache.Listing listing) {
+  public @Nullable Attributes listedAttributes(
+      InodeId parent, ByteString name, InodeId child, MetadataCache.ListingState listing) {
     return directories.listed(parent, name, child, listing);
   }
 
@@ -168,10 +168,10 @@ public final class NamespaceClient {
    *
    * @param attributes null if the inode has since been deleted
    */
-  public record WholeEntry(ByteString name, @Nullable Attributes attributes) {}
+  public record EntryWithAttributes(ByteString name, @Nullable Attributes attributes) {}
 
   /** One page of a directory with all attributes. */
-  public record WholePage(List<WholeEntry> entries, boolean last) {
+  public record PageWithAttributes(List<EntryWithAttributes> entries, boolean last) {
     /** The name after which the next page starts, or null if there is no next page. */
     public @Nullable ByteString resumeAfter() {
       return last || entries.isEmpty() ? null : entries.get(entries.size() - 1).name();
@@ -183,8 +183,9 @@ public final class NamespaceClient {
    * each other Raft group that stores children. The entries, attributes and page are then cached
    * for the mount's timeouts, so listing the directory needs no request.
    */
-  public WholePage listWhole(InodeId directory, ByteString after) throws RefusedException {
-    return directories.listWhole(directory, after);
+  public PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
+      throws StatusException {
+    return directories.listWithAttributes(directory, after);
   }
 
   // ---- attributes ----
@@ -192,16 +193,16 @@ public final class NamespaceClient {
   /**
    * Returns an inode's attributes, from the cache if possible.
    *
-   * @throws RefusedException ENOENT if the inode no longer exists
+   * @throws StatusException ENOENT if the inode no longer exists
    */
-  public Attributes attributes(InodeId inode) throws RefusedException {
+  public Attributes attributes(InodeId inode) throws StatusException {
     Attributes known = cache.attributes(inode);
     return known != null ? known : freshAttributes(inode);
   }
 
   /** Returns an inode's attributes, or the last cached ones if no metaserver responds. */
-  public Attributes attributesOrLast(InodeId inode) throws RefusedException {
-    return attributesOrLast(inode, meta.operationMax());
+  public Attributes attributesOrLast(InodeId inode) throws StatusException {
+    return attributesOrLast(inode, meta.operationTimeout());
   }
 
   /**
@@ -209,7 +210,7 @@ public final class NamespaceClient {
    *
    * @param max how long to wait for the metaservers
    */
-  public Attributes attributesOrLast(InodeId inode, Duration max) throws RefusedException {
+  public Attributes attributesOrLast(InodeId inode, Duration max) throws StatusException {
     Attributes last = cache.lastAttributes(inode);
     if (last != null && !meta.hasSession()) {
       return last;
@@ -218,46 +219,46 @@ public final class NamespaceClient {
       Attributes known = cache.attributes(inode);
       return known != null
           ? known
-          : freshAttributes(inode, last == null ? meta.operationMax() : max);
-    } catch (RefusedException e) {
-      if (last == null || !Unanswered.isNoAnswer(e)) {
+          : freshAttributes(inode, last == null ? meta.operationTimeout() : max);
+    } catch (StatusException e) {
+      if (last == null || !InDoubtRequests.isInDoubt(e)) {
         throw e;
       }
       return last;
     }
   }
 
-  public Attributes freshAttributes(InodeId inode) throws RefusedException {
-    return freshAttributes(inode, meta.operationMax());
+  public Attributes freshAttributes(InodeId inode) throws StatusException {
+    return freshAttributes(inode, meta.operationTimeout());
   }
 
-  private Attributes freshAttributes(InodeId inode, Duration max) throws RefusedException {
-    long asked = cache.asking();
-    List<MetaClient.Heard> found = meta.inodes(List.of(inode), max);
+  private Attributes freshAttributes(InodeId inode, Duration max) throws StatusException {
+    long requestSequence = cache.currentSequence();
+    List<MetaClient.FetchedAttributes> found = meta.inodes(List.of(inode), max);
     if (found.isEmpty()) {
-      cache.forget(inode);
+      cache.invalidate(inode);
       Attributes last = removed.getIfPresent(inode);
       if (last != null) {
         return last;
       }
-      throw new RefusedException(Refusal.ENOENT);
+      throw new StatusException(ErrorCode.ENOENT);
     }
-    MetaClient.Heard heard = found.get(0);
-    cache.answered(heard.attributes(), heard.leased(), asked);
-    return heard.attributes();
+    MetaClient.FetchedAttributes fetched = found.get(0);
+    cache.putRead(fetched.attributes(), fetched.leased(), requestSequence);
+    return fetched.attributes();
   }
 
   /**
    * Returns the last cached attributes regardless of age, and fetches them if there are none. Under
    * close-to-open consistency, an open file keeps the length that it had at its last open.
    */
-  public Attributes lastKnown(InodeId inode) throws RefusedException {
-    Attributes last = lastSeen(inode);
+  public Attributes lastKnown(InodeId inode) throws StatusException {
+    Attributes last = lastCached(inode);
     return last != null ? last : attributes(inode);
   }
 
   /** Returns the last cached attributes regardless of age, or null if there are none. */
-  public @Nullable Attributes lastSeen(InodeId inode) {
+  public @Nullable Attributes lastCached(InodeId inode) {
     return cache.lastAttributes(inode);
   }
 
@@ -265,13 +266,13 @@ public final class NamespaceClient {
    * Returns the poolset that supplies blocks for a file, or for files created in a directory.
    * Applies only to volumes.
    */
-  public String poolSetOf(InodeId inode) throws RefusedException {
+  public String poolSetOf(InodeId inode) throws StatusException {
     String own = lastKnown(inode).poolSet();
     return own.isEmpty() ? meta.fileSystem().getVolumeStorage().getPoolSet() : own;
   }
 
   /** Returns the usage of the file system; on volumes, that of the inode's poolset. */
-  public MetaClient.Usage usage(InodeId inode) throws RefusedException {
+  public MetaClient.FileSystemUsage usage(InodeId inode) throws StatusException {
     return meta.usage(meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
   }
 
@@ -281,20 +282,20 @@ public final class NamespaceClient {
    * An inode that stays open until {@link #close}, with the metadata needed for the first reads.
    *
    * @param chunks the first chunks
-   * @param asked a monotonic time no later than the request for the chunks
+   * @param requestedAt a monotonic time no later than the request for the chunks
    */
-  public record Opened(Attributes attributes, FileChunks chunks, long asked) {}
+  public record OpenedInode(Attributes attributes, FileChunks chunks, long requestedAt) {}
 
   /**
    * Opens a file for reading from cached metadata that is leased or younger than {@code
    * open_cache}. Otherwise sends a request.
    */
-  public Opened openKnown(InodeId inode) throws RefusedException {
-    return files.openKnown(inode);
+  public OpenedInode openCached(InodeId inode) throws StatusException {
+    return files.openCached(inode);
   }
 
   /** Opens a file with one request, bypassing the cache. Typically used for writing. */
-  public Opened open(InodeId inode) throws RefusedException {
+  public OpenedInode open(InodeId inode) throws StatusException {
     return files.open(inode, true);
   }
 
@@ -303,11 +304,12 @@ public final class NamespaceClient {
   }
 
   /** Like {@link MetaClient#chunks}, and also caches the attributes in the response. */
-  public ReadReply chunks(InodeId inode, int first, int count) throws RefusedException {
-    long asked = cache.asking();
-    MetaClient.Answer answer = meta.askChunks(inode, first, count);
-    cache.put(Attributes.of(answer.reply().getInodes(0)), answer.leased(inode), asked);
-    return answer.reply();
+  public ReadReply chunks(InodeId inode, int first, int count) throws StatusException {
+    long requestSequence = cache.currentSequence();
+    MetaClient.ReadResponse response = meta.fetchChunks(inode, first, count);
+    cache.put(
+        Attributes.of(response.reply().getInodes(0)), response.leased(inode), requestSequence);
+    return response.reply();
   }
 
   /**
@@ -317,9 +319,9 @@ public final class NamespaceClient {
    *
    * @param chunks the number of chunks per file, 1 to 64
    */
-  public List<FileChunks> files(Collection<InodeId> inodes, int chunks) throws RefusedException {
+  public List<FileChunks> files(Collection<InodeId> inodes, int chunks) throws StatusException {
     List<FileChunks> found = new ArrayList<>();
-    files.ask(inodes, chunks, found);
+    files.fetch(inodes, chunks, found);
     return found;
   }
 
@@ -329,16 +331,16 @@ public final class NamespaceClient {
     return locks;
   }
 
-  public NameChanges names() {
-    return names;
+  public NamespaceMutator mutator() {
+    return mutator;
   }
 
   private static MutateRequest.Builder mutation() {
     return MutateRequest.newBuilder();
   }
 
-  public Attributes setAttributes(SetAttributes.Builder set) throws RefusedException {
-    return cache.made(
+  public Attributes setAttributes(SetAttributes.Builder set) throws StatusException {
+    return cache.putMutated(
         changes.change(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
   }
 
@@ -347,25 +349,26 @@ public final class NamespaceClient {
    *
    * @param changed the time of the change
    */
-  public void setAttributes(SetAttributes attributes, Timestamp changed) throws RefusedException {
+  public void setAttributes(SetAttributes attributes, Timestamp changed) throws StatusException {
     InodeId inode = new InodeId(attributes.getInode());
-    cache.made(changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
+    cache.putMutated(
+        changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
   }
 
   /**
    * Sets ACLs and capabilities. Like the next two methods, requires {@link
-   * MetaClient#actsAsOneHost}.
+   * MetaClient#supportsExtendedFeatures}.
    */
-  public void setRights(SetRights.Builder set) throws RefusedException {
-    cache.made(changes.change(new InodeId(set.getInode()), mutation().setSetRights(set)));
+  public void setAcl(SetRights.Builder set) throws StatusException {
+    cache.putMutated(changes.change(new InodeId(set.getInode()), mutation().setSetRights(set)));
   }
 
-  public Attributes promise(Promise.Builder promise) throws RefusedException {
-    return cache.made(
+  public Attributes preallocate(Promise.Builder promise) throws StatusException {
+    return cache.putMutated(
         changes.change(new InodeId(promise.getInode()), mutation().setPromise(promise)));
   }
 
-  public void share(ShareChunks.Builder share) throws RefusedException {
+  public void share(ShareChunks.Builder share) throws StatusException {
     changes.change(new InodeId(share.getInode()), mutation().setShareChunks(share));
   }
 
@@ -374,20 +377,20 @@ public final class NamespaceClient {
    *
    * @param session the session that wrote the objects; after it ends they may be collected as
    *     leaked
-   * @throws RefusedException CHANGED if the chunk now starts with different extents
+   * @throws StatusException CHANGED if the chunk now starts with different extents
    */
-  public void compact(ReplaceExtents.Builder replace, SessionId session) throws RefusedException {
+  public void compact(ReplaceExtents.Builder replace, SessionId session) throws StatusException {
     changes.changeIn(session, new InodeId(replace.getInode()), mutation().setCompact(replace));
   }
 
   /** Frees whole blocks of a file on volumes. */
-  public Attributes punchHole(PunchHole.Builder punch) throws RefusedException {
-    return cache.made(
+  public Attributes punchHole(PunchHole.Builder punch) throws StatusException {
+    return cache.putMutated(
         changes.change(new InodeId(punch.getInode()), mutation().setPunchHole(punch)));
   }
 
   /** {@link #commit(CommitExtents.Builder, SetAttributes)} without attributes. */
-  public Attributes commit(CommitExtents.Builder commit) throws RefusedException {
+  public Attributes commit(CommitExtents.Builder commit) throws StatusException {
     return commit(commit, SetAttributes.getDefaultInstance());
   }
 
@@ -396,17 +399,17 @@ public final class NamespaceClient {
    *
    * @param attributes attributes to change atomically with the commit: only mode, owner and access
    *     time
-   * @throws RefusedException CHANGED if the session was lost and later changes to the file make it
+   * @throws StatusException CHANGED if the session was lost and later changes to the file make it
    *     impossible to determine whether this commit was applied; for journaled slices, if the
    *     commit was already applied
    */
   public Attributes commit(CommitExtents.Builder commit, SetAttributes attributes)
-      throws RefusedException {
+      throws StatusException {
     if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
       Attributes last = cache.lastAttributes(new InodeId(commit.getInode()));
       commit.setKnownVersion(last == null ? 0 : last.dataVersion());
     }
-    return cache.made(
+    return cache.putMutated(
         changes.change(
             new InodeId(commit.getInode()),
             with(attributes, commit.getChanged()).setCommit(commit)));
@@ -419,11 +422,11 @@ public final class NamespaceClient {
    * @param changed the time at which they were set, or later
    */
   private MutateRequest.Builder with(SetAttributes attributes, Timestamp changed)
-      throws RefusedException {
+      throws StatusException {
     if (attributes.equals(SetAttributes.getDefaultInstance())) {
       return mutation();
     }
-    if (!meta.takesAttributesWithCommits()) {
+    if (!meta.supportsAttributesInCommits()) {
       setAttributes(attributes, changed);
       return mutation();
     }
@@ -439,21 +442,21 @@ public final class NamespaceClient {
    */
   public Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
-      throws RefusedException {
+      throws StatusException {
     InodeId inode = new InodeId(commit.getInode());
     MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommitBlocks(commit);
-    return cache.made(
+    return cache.putMutated(
         session == null
             ? changes.change(inode, request)
             : changes.changeIn(session, inode, request));
   }
 
-  public void setXattr(SetXattr.Builder set) throws RefusedException {
-    cache.made(changes.change(new InodeId(set.getInode()), mutation().setSetXattr(set)));
+  public void setXattr(SetXattr.Builder set) throws StatusException {
+    cache.putMutated(changes.change(new InodeId(set.getInode()), mutation().setSetXattr(set)));
   }
 
-  public void removeXattr(InodeId inode, ByteString name) throws RefusedException {
-    cache.made(
+  public void removeXattr(InodeId inode, ByteString name) throws StatusException {
+    cache.putMutated(
         changes.change(
             inode,
             mutation()
@@ -461,9 +464,9 @@ public final class NamespaceClient {
   }
 
   /** Invalidates all cached metadata that can be fetched again. */
-  public void forgetAll() {
-    cache.forgetAll();
-    files.forgetAll();
-    directoryNames.forgetAll();
+  public void invalidateAll() {
+    cache.invalidateAll();
+    files.invalidateAll();
+    directoryNames.invalidateAll();
   }
 }

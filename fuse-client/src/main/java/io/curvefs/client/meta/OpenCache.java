@@ -24,22 +24,22 @@ final class OpenCache {
 
   private final long freshNanos;
   private final LongSupplier nanoTime;
-  private final Cache<InodeId, Known> files;
+  private final Cache<InodeId, CacheEntry> files;
 
   /**
    * The cached chunks of a file.
    *
-   * @param asked the monotonic time at which they were requested or last known to be valid
+   * @param requestedAt the monotonic time at which they were requested or last known to be valid
    */
-  record Answer(FileChunks chunks, long asked) {}
+  record CachedChunks(FileChunks chunks, long requestedAt) {}
 
-  private static final class Known {
+  private static final class CacheEntry {
     final long version;
     final long since;
-    final HeldLeases.@Nullable Question leased;
+    final HeldLeases.@Nullable LeaseStamp leased;
     final byte[] chunks;
 
-    Known(long version, long since, HeldLeases.@Nullable Question leased, byte[] chunks) {
+    CacheEntry(long version, long since, HeldLeases.@Nullable LeaseStamp leased, byte[] chunks) {
       this.version = version;
       this.since = since;
       this.leased = leased;
@@ -58,7 +58,7 @@ final class OpenCache {
     this.files =
         Caffeine.newBuilder()
             .maximumWeight((long) filesMax * FILE_BYTES)
-            .weigher((InodeId id, Known known) -> known.chunks.length + ENTRY_BYTES)
+            .weigher((InodeId id, CacheEntry known) -> known.chunks.length + ENTRY_BYTES)
             .build();
     this.freshNanos = fresh.toNanos();
     this.nanoTime = nanoTime;
@@ -68,25 +68,28 @@ final class OpenCache {
    * Caches a file's first chunks, read at the same moment as its attributes.
    *
    * @param leased the lease stamp, or null if they are not leased
-   * @param asked the monotonic time of the request
+   * @param requestedAt the monotonic time of the request
    * @return whether they were cacheable
    */
   boolean put(
-      Attributes attributes, FileChunks chunks, HeldLeases.@Nullable Question leased, long asked) {
+      Attributes attributes,
+      FileChunks chunks,
+      HeldLeases.@Nullable LeaseStamp leased,
+      long requestedAt) {
     if (freshNanos == 0 && leased == null) {
       return false;
     }
-    Known news =
-        new Known(
+    CacheEntry entry =
+        new CacheEntry(
             attributes.version(),
-            asked,
+            requestedAt,
             leased,
             chunks.toBuilder().clearInode().build().toByteArray());
     files
         .asMap()
         .merge(
             attributes.id(),
-            news,
+            entry,
             (before, later) -> before.version > later.version ? before : later);
     return true;
   }
@@ -97,40 +100,40 @@ final class OpenCache {
    *
    * @param last the newest cached attributes
    */
-  @Nullable Answer find(Attributes last) {
-    Known known = files.getIfPresent(last.id());
+  @Nullable CachedChunks find(Attributes last) {
+    CacheEntry known = files.getIfPresent(last.id());
     if (known == null || known.version != last.version()) {
       return null;
     }
     long now = nanoTime.getAsLong();
-    boolean isTrue = isTrue(last.id(), known);
-    if (!isTrue && now - known.since >= freshNanos) {
+    boolean isLeaseValid = isLeaseValid(last.id(), known);
+    if (!isLeaseValid && now - known.since >= freshNanos) {
       return null;
     }
     try {
-      return new Answer(FileChunks.parseFrom(known.chunks), isTrue ? now : known.since);
+      return new CachedChunks(FileChunks.parseFrom(known.chunks), isLeaseValid ? now : known.since);
     } catch (InvalidProtocolBufferException e) {
       throw new IllegalStateException("written by this process", e);
     }
   }
 
   /** Whether {@link #find} would hit now. */
-  boolean knows(Attributes last) {
-    Known known = files.getIfPresent(last.id());
+  boolean contains(Attributes last) {
+    CacheEntry known = files.getIfPresent(last.id());
     return known != null
         && known.version == last.version()
-        && (isTrue(last.id(), known) || nanoTime.getAsLong() - known.since < freshNanos);
+        && (isLeaseValid(last.id(), known) || nanoTime.getAsLong() - known.since < freshNanos);
   }
 
-  private static boolean isTrue(InodeId file, Known known) {
-    return known.leased != null && known.leased.holds(file);
+  private static boolean isLeaseValid(InodeId file, CacheEntry known) {
+    return known.leased != null && known.leased.isValidFor(file);
   }
 
-  void forget(InodeId file) {
+  void invalidate(InodeId file) {
     files.invalidate(file);
   }
 
-  void forgetAll() {
+  void invalidateAll() {
     files.invalidateAll();
   }
 }

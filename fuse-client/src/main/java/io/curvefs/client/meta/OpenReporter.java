@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.client.lease.HeldLeases;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -35,35 +35,35 @@ final class OpenReporter {
    * The timeout for all groups together, so that unresponsive groups cannot make the session's
    * lease expire.
    */
-  private static final Duration TELL_MAX = Duration.ofSeconds(5);
+  private static final Duration REPORT_TIMEOUT = Duration.ofSeconds(5);
 
   /** See {@code KeepOpenReply.lease}. */
   private static final int LEASE_TERM_SHIFT = 32;
 
   private final LeaderClient leaders;
-  private final Routes routes;
-  private final HeldOpens files;
-  private final MetaRequests requests;
+  private final MountRoutingTable routes;
+  private final OpenFileTracker files;
+  private final MetaRequestMetrics requests;
   private final HeldLeases leases;
 
   /** Groups that have or may have admitted the session. Their leaders wait for its report. */
   private final Set<GroupId> groups = ConcurrentHashMap.newKeySet();
 
   /** For each group, the leader that last received a full report. */
-  private final Map<GroupId, Told> told = new ConcurrentHashMap<>();
+  private final Map<GroupId, AcknowledgedReport> fullReports = new ConcurrentHashMap<>();
 
   /**
    * Identifies an acknowledged full report.
    *
    * @param term the term of the leader that received it
    */
-  private record Told(SessionId session, long term) {}
+  private record AcknowledgedReport(SessionId session, long term) {}
 
   OpenReporter(
       LeaderClient leaders,
-      Routes routes,
-      HeldOpens files,
-      MetaRequests requests,
+      MountRoutingTable routes,
+      OpenFileTracker files,
+      MetaRequestMetrics requests,
       HeldLeases leases) {
     this.leaders = leaders;
     this.routes = routes;
@@ -72,55 +72,55 @@ final class OpenReporter {
     this.leases = leases;
   }
 
-  void used(GroupId group) {
+  void markUsed(GroupId group) {
     groups.add(group);
   }
 
   void report(SessionKeeper.ClientSession session) {
     Map<GroupId, List<OpenInode>> closed = byGroup(files.takeClosed());
-    List<OpenInode> known = new ArrayList<>();
-    List<OpenInode> held = files.tellHeld();
+    List<OpenInode> acknowledged = new ArrayList<>();
+    List<OpenInode> held = files.beginOpenReport();
     try {
-      report(session, closed, byGroup(held), known);
+      report(session, closed, byGroup(held), acknowledged);
     } finally {
-      files.told(known);
-      files.closesTold();
+      files.endOpenReport(acknowledged);
+      files.endCloseReport();
     }
   }
 
   /**
    * Sends one report to each group.
    *
-   * @param known receives the opens in {@code held} that their leaders acknowledged
+   * @param acknowledged receives the opens in {@code held} that their leaders acknowledged
    */
   private void report(
       SessionKeeper.ClientSession session,
       Map<GroupId, List<OpenInode>> closed,
       Map<GroupId, List<OpenInode>> held,
-      List<OpenInode> known) {
-    Deadline deadline = Deadline.in(TELL_MAX);
-    Map<GroupId, CompletableFuture<KeepOpenReply>> asked = new HashMap<>();
+      List<OpenInode> acknowledged) {
+    Deadline deadline = Deadline.in(REPORT_TIMEOUT);
+    Map<GroupId, CompletableFuture<KeepOpenReply>> responses = new HashMap<>();
     for (GroupId group : groups) {
-      boolean silent = !closed.containsKey(group) && !held.containsKey(group);
-      if (silent && leases.hasLease(group) && term(session, group) != 0) {
+      boolean nothingToReport = !closed.containsKey(group) && !held.containsKey(group);
+      if (nothingToReport && leases.hasLease(group) && term(session, group) != 0) {
         continue; // lease polls already keep this leader informed
       }
       KeepOpenRequest.Builder request =
           request(session, group)
               .addAllOpened(held.getOrDefault(group, List.of()))
               .addAllClosed(closed.getOrDefault(group, List.of()));
-      asked.put(group, ask(group, request, deadline));
+      responses.put(group, send(group, request, deadline));
     }
-    asked.forEach(
+    responses.forEach(
         (group, answer) -> {
           try {
-            KeepOpenReply reply = Answers.await(answer);
+            KeepOpenReply reply = RpcFutures.await(answer);
             if (reply.getSendWhole()) {
-              Answers.await(tellWhole(session, group, reply.getTerm(), deadline));
+              RpcFutures.await(sendFullReport(session, group, reply.getTerm(), deadline));
             }
-            known.addAll(held.getOrDefault(group, List.of()));
-          } catch (RefusedException e) {
-            files.closedUntold(closed.getOrDefault(group, List.of()));
+            acknowledged.addAll(held.getOrDefault(group, List.of()));
+          } catch (StatusException e) {
+            files.requeueCloses(closed.getOrDefault(group, List.of()));
             log.debug("cannot report open files to group {}: {}", group, e.getMessage());
           }
         });
@@ -132,18 +132,18 @@ final class OpenReporter {
    *
    * @param term the leader's term
    */
-  CompletableFuture<KeepOpenReply> tellWhole(
+  CompletableFuture<KeepOpenReply> sendFullReport(
       SessionKeeper.ClientSession session, GroupId group, long term, Deadline deadline) {
-    leases.use(session.id);
-    leases.letGo(group, term << LEASE_TERM_SHIFT);
-    files.tellWhole();
-    return ask(group, whole(session, group).setLeaseTermMin(term), deadline)
+    leases.useSession(session.id);
+    leases.release(group, term << LEASE_TERM_SHIFT);
+    files.beginFullReport();
+    return send(group, fullReport(session, group).setLeaseTermMin(term), deadline)
         .whenComplete(
             (reply, failure) -> {
-              files.toldWhole();
+              files.endFullReport();
               // a newer leader requests its own report
               if (reply != null && reply.getTerm() == term) {
-                told.put(group, new Told(session.id, reply.getTerm()));
+                fullReports.put(group, new AcknowledgedReport(session.id, reply.getTerm()));
               }
             });
   }
@@ -151,35 +151,42 @@ final class OpenReporter {
   /**
    * Reports files opened from the cache to a group's leader.
    *
-   * @param forgotten see {@code KeepOpenRequest.forgotten}
+   * @param acknowledgedRecall see {@code KeepOpenRequest.forgotten}
    */
-  CompletableFuture<KeepOpenReply> tellHeld(
-      SessionKeeper.ClientSession session, GroupId group, long forgotten, Deadline deadline) {
-    List<OpenInode> held = byGroup(files.tellHeld()).getOrDefault(group, List.of());
-    return ask(group, request(session, group).addAllOpened(held).setForgotten(forgotten), deadline)
-        .whenComplete((reply, failure) -> files.told(failure == null ? held : List.of()));
+  CompletableFuture<KeepOpenReply> reportLocalOpens(
+      SessionKeeper.ClientSession session,
+      GroupId group,
+      long acknowledgedRecall,
+      Deadline deadline) {
+    List<OpenInode> held = byGroup(files.beginOpenReport()).getOrDefault(group, List.of());
+    return send(
+            group,
+            request(session, group).addAllOpened(held).setForgotten(acknowledgedRecall),
+            deadline)
+        .whenComplete((reply, failure) -> files.endOpenReport(failure == null ? held : List.of()));
   }
 
   /**
    * Reports all unreported opens and waits for the leaders to acknowledge them. May be called by
    * any thread.
    *
-   * @throws RefusedException if a report fails
+   * @throws StatusException if a report fails
    */
-  void tellHeld(SessionKeeper.ClientSession session, Deadline deadline) throws RefusedException {
-    List<OpenInode> known = new ArrayList<>();
-    List<OpenInode> held = files.tellHeld();
+  void reportLocalOpens(SessionKeeper.ClientSession session, Deadline deadline)
+      throws StatusException {
+    List<OpenInode> acknowledged = new ArrayList<>();
+    List<OpenInode> held = files.beginOpenReport();
     try {
       for (Map.Entry<GroupId, List<OpenInode>> group : byGroup(held).entrySet()) {
         KeepOpenRequest.Builder request =
             KeepOpenRequest.newBuilder()
                 .setTarget(target(session, group.getKey()))
                 .addAllOpened(group.getValue());
-        Answers.await(ask(group.getKey(), request, deadline));
-        known.addAll(group.getValue());
+        RpcFutures.await(send(group.getKey(), request, deadline));
+        acknowledged.addAll(group.getValue());
       }
     } finally {
-      files.told(known);
+      files.endOpenReport(acknowledged);
     }
   }
 
@@ -203,7 +210,7 @@ final class OpenReporter {
 
   /** Returns the term of the leader that has this session's full report, or 0 if none has. */
   private long term(SessionKeeper.ClientSession session, GroupId group) {
-    Told last = told.get(group);
+    AcknowledgedReport last = fullReports.get(group);
     return last != null && last.session.equals(session.id) ? last.term : 0;
   }
 
@@ -211,18 +218,18 @@ final class OpenReporter {
     return routes.target(group, session.id.value());
   }
 
-  private KeepOpenRequest.Builder whole(SessionKeeper.ClientSession session, GroupId group) {
-    HeldOpens.Whole whole = files.whole();
+  private KeepOpenRequest.Builder fullReport(SessionKeeper.ClientSession session, GroupId group) {
+    OpenFileTracker.FullReport whole = files.fullReport();
     return request(session, group)
         .addAllOpened(byGroup(whole.opened()).getOrDefault(group, List.of()))
         .setWhole(true)
         .setUpTo(whole.upTo());
   }
 
-  private CompletableFuture<KeepOpenReply> ask(
+  private CompletableFuture<KeepOpenReply> send(
       GroupId group, KeepOpenRequest.Builder request, Deadline deadline) {
     return requests.send(
-        MetaRequests.Kind.KEEP_OPEN,
+        MetaRequestMetrics.OperationLabel.KEEP_OPEN,
         () ->
             leaders.call(
                 group, RpcMethod.KEEP_OPEN, request.build(), KeepOpenReply.class, deadline));

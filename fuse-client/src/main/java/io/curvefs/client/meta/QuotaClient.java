@@ -1,6 +1,6 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.GetQuotas;
@@ -24,9 +24,9 @@ import org.jspecify.annotations.Nullable;
 /** Sets directory quotas and sums their usage across all Raft groups. Thread-safe. */
 public final class QuotaClient {
   private final MetaClient meta;
-  private final Routes routes;
+  private final MountRoutingTable routes;
 
-  QuotaClient(MetaClient meta, Routes routes) {
+  QuotaClient(MetaClient meta, MountRoutingTable routes) {
     this.meta = meta;
     this.routes = routes;
   }
@@ -39,14 +39,14 @@ public final class QuotaClient {
    * @param isRecounting whether a background recount may still raise the usage; reported only when
    *     all quotas are queried
    */
-  public record Counted(Map<InodeId, QuotaUse> uses, boolean isRecounting) {}
+  public record QuotaUsageReport(Map<InodeId, QuotaUse> uses, boolean isRecounting) {}
 
   /**
    * Sums the usage, with one request to each Raft group.
    *
    * @param directories the directories to query; empty for all
    */
-  public Counted count(Collection<Long> directories, Duration max) throws RefusedException {
+  public QuotaUsageReport count(Collection<Long> directories, Duration max) throws StatusException {
     GetQuotas get = GetQuotas.newBuilder().addAllDirectories(directories).build();
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
     for (GroupId group : routes.groups()) {
@@ -56,7 +56,7 @@ public final class QuotaClient {
     Map<InodeId, QuotaUse> uses = new HashMap<>();
     boolean isRecounting = false;
     for (CompletableFuture<ReadReply> asked : replies) {
-      ReadReply reply = Answers.await(asked);
+      ReadReply reply = RpcFutures.await(asked);
       isRecounting |= reply.getRecounting();
       reply
           .getQuotasList()
@@ -64,7 +64,7 @@ public final class QuotaClient {
     }
     uses.values().removeIf(use -> !use.hasQuota());
     uses.replaceAll((directory, use) -> use.toBuilder().setInodes(use.getInodes() - 1).build());
-    return new Counted(uses, isRecounting);
+    return new QuotaUsageReport(uses, isRecounting);
   }
 
   private static QuotaUse sum(QuotaUse one, QuotaUse other) {
@@ -77,23 +77,23 @@ public final class QuotaClient {
 
   /**
    * Sets a quota, and returns before the tree's existing content is counted. Requires {@link
-   * MetaClient#actsAsOneHost}.
+   * MetaClient#supportsExtendedFeatures}.
    *
    * @param quota the new quota, or null to remove it
    */
-  public void set(InodeId directory, @Nullable Quota quota) throws RefusedException {
+  public void set(InodeId directory, @Nullable Quota quota) throws StatusException {
     SetQuota.Builder set = SetQuota.newBuilder().setDirectory(directory.value());
     if (quota != null) {
       set.setQuota(quota);
     }
-    meta.changes().change(directory, MutateRequest.newBuilder().setSetQuota(set));
+    meta.mutations().change(directory, MutateRequest.newBuilder().setSetQuota(set));
   }
 
   /**
    * Starts a background recount of a directory's content against its quotas, as {@link #set} does.
    */
-  public void recount(InodeId directory) throws RefusedException {
+  public void recount(InodeId directory) throws StatusException {
     Recount.Builder recount = Recount.newBuilder().setDirectory(directory.value());
-    meta.changes().change(directory, MutateRequest.newBuilder().setRecount(recount));
+    meta.mutations().change(directory, MutateRequest.newBuilder().setRecount(recount));
   }
 }

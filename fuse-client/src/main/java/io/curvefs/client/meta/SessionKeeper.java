@@ -2,8 +2,8 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.lease.LeaseClock;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metrics.ProcessLabels;
@@ -15,10 +15,10 @@ import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
-import io.curvefs.rpc.ClusterMark;
+import io.curvefs.rpc.ClusterIdTag;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.LeaderClient;
-import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcErrors;
 import io.curvefs.rpc.RpcMethod;
 import java.time.Duration;
 import java.util.Map;
@@ -41,24 +41,24 @@ final class SessionKeeper implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SessionKeeper.class);
 
   /** Heartbeats per lease period, so that several can be lost. */
-  private static final int BEATS_PER_LEASE = 5;
+  private static final int HEARTBEATS_PER_LEASE = 5;
 
   /**
    * The fraction of the lease after which it is treated as expired, because a heartbeat response is
    * already old when it arrives.
    */
-  private static final double LEASE_SHARE = 0.9;
+  private static final double USABLE_LEASE_FRACTION = 0.9;
 
-  private static final Duration BEAT_MAX = Duration.ofSeconds(8);
+  private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(8);
 
   private final LeaderClient leaders;
-  private final Routes routes;
-  private final CacheServers cacheServers;
-  private final MetaRequests requests;
-  private final OwnToken token;
+  private final MountRoutingTable routes;
+  private final MemcachedMembership cacheServers;
+  private final MetaRequestMetrics requests;
+  private final MountTokenAcquirer token;
   private final String fileSystem;
   private final Session description;
-  private final Consumer<ClientSession> onBeat;
+  private final Consumer<ClientSession> onHeartbeat;
   private final ScheduledExecutorService thread;
 
   private volatile LongSupplier stagedBytes = () -> 0;
@@ -78,7 +78,7 @@ final class SessionKeeper implements AutoCloseable {
    * deleted or the token was rejected.
    */
   @GuardedBy("this")
-  private @Nullable RefusedException gone;
+  private @Nullable StatusException fatalError;
 
   @GuardedBy("this")
   private boolean closed;
@@ -90,15 +90,15 @@ final class SessionKeeper implements AutoCloseable {
     private final Map<GroupId, SessionSlots> slots = new ConcurrentHashMap<>();
     private volatile long leaseEnd;
 
-    ClientSession(SessionId id, Duration lease, long askedAt) {
+    ClientSession(SessionId id, Duration lease, long sentAt) {
       this.id = id;
       this.lease = lease;
-      renewed(askedAt);
+      renewed(sentAt);
     }
 
     /** Extends the lease, counting from the time the acknowledged heartbeat was sent. */
-    private void renewed(long askedAt) {
-      leaseEnd = askedAt + (long) (lease.toNanos() * LEASE_SHARE);
+    private void renewed(long sentAt) {
+      leaseEnd = sentAt + (long) (lease.toNanos() * USABLE_LEASE_FRACTION);
     }
 
     boolean isCurrent() {
@@ -118,19 +118,19 @@ final class SessionKeeper implements AutoCloseable {
   /**
    * Creates the keeper.
    *
-   * @param onBeat called on the keeper's thread after each acknowledged heartbeat, and with each
-   *     new session before it is used
+   * @param onHeartbeat called on the keeper's thread after each acknowledged heartbeat, and with
+   *     each new session before it is used
    * @param thread a dedicated executor, shut down when this keeper is closed
    */
   SessionKeeper(
       LeaderClient leaders,
-      Routes routes,
-      CacheServers cacheServers,
-      MetaRequests requests,
-      OwnToken token,
+      MountRoutingTable routes,
+      MemcachedMembership cacheServers,
+      MetaRequestMetrics requests,
+      MountTokenAcquirer token,
       String fileSystem,
       Session description,
-      Consumer<ClientSession> onBeat,
+      Consumer<ClientSession> onHeartbeat,
       ScheduledExecutorService thread) {
     this.leaders = leaders;
     this.routes = routes;
@@ -139,25 +139,25 @@ final class SessionKeeper implements AutoCloseable {
     this.fileSystem = fileSystem;
     this.token = token;
     this.description = description.toBuilder().setVersion(ProcessLabels.version()).build();
-    this.onBeat = onBeat;
+    this.onHeartbeat = onHeartbeat;
     this.thread = thread;
   }
 
   /**
    * Registers the first session and starts sending heartbeats.
    *
-   * @param operationMax how long an operation waits for a routing refresh
+   * @param operationTimeout how long an operation waits for a routing refresh
    */
-  void start(Deadline deadline, Duration operationMax) throws RefusedException {
+  void start(Deadline deadline, Duration operationTimeout) throws StatusException {
     refreshRouting(deadline);
-    routes.ask(() -> refreshRouting(Deadline.in(operationMax)));
+    routes.setRefresher(() -> refreshRouting(Deadline.in(operationTimeout)));
     ClientSession session = register(deadline);
     begin(session);
-    long period = session.lease.toMillis() / BEATS_PER_LEASE;
-    thread.scheduleWithFixedDelay(this::beat, period, period, TimeUnit.MILLISECONDS);
+    long period = session.lease.toMillis() / HEARTBEATS_PER_LEASE;
+    thread.scheduleWithFixedDelay(this::heartbeat, period, period, TimeUnit.MILLISECONDS);
   }
 
-  private void refreshRouting(Deadline deadline) throws RefusedException {
+  private void refreshRouting(Deadline deadline) throws StatusException {
     long before;
     synchronized (refreshing) {
       before = refreshes;
@@ -177,20 +177,20 @@ final class SessionKeeper implements AutoCloseable {
   /**
    * Fetches the current routing without applying it.
    *
-   * @throws RefusedException NO_SUCH_FILE_SYSTEM if the file system was deleted, even if another
-   *     now has its name
+   * @throws StatusException NO_SUCH_FILE_SYSTEM if the file system was deleted, even if another now
+   *     has its name
    */
-  Routing latestRouting(Deadline deadline) throws RefusedException {
+  Routing latestRouting(Deadline deadline) throws StatusException {
     Routing latest =
-        ask(
+        callCoordinator(
                 CoordinateRequest.newBuilder()
                     .setGetRouting(GetRouting.newBuilder().setFileSystem(fileSystem)),
                 deadline)
             .getRouting();
     String uuid = routes.fileSystem().getUuid();
     if (!uuid.isEmpty() && !uuid.equals(latest.getFileSystem().getUuid())) {
-      throw new RefusedException(
-          Refusal.NO_SUCH_FILE_SYSTEM,
+      throw new StatusException(
+          ErrorCode.NO_SUCH_FILE_SYSTEM,
           "file system '"
               + fileSystem
               + "' was deleted and recreated under the same name: unmount the old one");
@@ -198,10 +198,10 @@ final class SessionKeeper implements AutoCloseable {
     return latest;
   }
 
-  private ClientSession register(Deadline deadline) throws RefusedException {
-    long askedAt = LeaseClock.nanos();
+  private ClientSession register(Deadline deadline) throws StatusException {
+    long sentAt = LeaseClock.nanos();
     CoordinateReply reply =
-        ask(
+        callCoordinator(
             CoordinateRequest.newBuilder()
                 .setOpenSession(
                     OpenSessionRequest.newBuilder()
@@ -210,13 +210,13 @@ final class SessionKeeper implements AutoCloseable {
                         .setSession(description)),
             deadline);
     return new ClientSession(
-        new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), askedAt);
+        new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
   }
 
   private void begin(ClientSession session) {
     synchronized (this) {
       current = session;
-      gone = null;
+      fatalError = null;
       notifyAll();
     }
     log.info("session {} of file system '{}'", session.id, fileSystem);
@@ -225,24 +225,24 @@ final class SessionKeeper implements AutoCloseable {
   /**
    * Returns the current session, waiting for one if necessary.
    *
-   * @throws RefusedException BUSY if the lease was lost and there is no new session by the
-   *     deadline; NO_SUCH_FILE_SYSTEM if there will never be one
+   * @throws StatusException BUSY if the lease was lost and there is no new session by the deadline;
+   *     NO_SUCH_FILE_SYSTEM if there will never be one
    */
-  synchronized ClientSession current(Deadline deadline) throws RefusedException {
+  synchronized ClientSession current(Deadline deadline) throws StatusException {
     while (current == null || !current.isCurrent()) {
-      if (gone != null) {
-        throw new RefusedException(gone.refusal(), String.valueOf(gone.getMessage()));
+      if (fatalError != null) {
+        throw new StatusException(fatalError.errorCode(), String.valueOf(fatalError.getMessage()));
       }
       long millis = deadline.left().toMillis();
       if (closed || millis <= 0) {
-        throw new RefusedException(
-            Refusal.BUSY, "the session with the metaservers at " + routes + " is lost");
+        throw new StatusException(
+            ErrorCode.BUSY, "the session with the metaservers at " + routes + " is lost");
       }
       try {
         wait(Math.max(1, millis));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-        throw new RefusedException(Refusal.EINTR);
+        throw new StatusException(ErrorCode.EINTR);
       }
     }
     return current;
@@ -267,7 +267,7 @@ final class SessionKeeper implements AutoCloseable {
    * Whether this session has ended. A session whose lease may have expired has not ended until a
    * metaserver confirms it; an acknowledged heartbeat resumes it.
    */
-  synchronized boolean isOver(SessionId id) {
+  synchronized boolean hasEnded(SessionId id) {
     return current == null || !current.id.equals(id);
   }
 
@@ -275,33 +275,33 @@ final class SessionKeeper implements AutoCloseable {
    * Returns the session with this id even if its lease may have expired, or null if it has ended.
    */
   synchronized @Nullable ClientSession find(SessionId id) {
-    return isOver(id) ? null : current;
+    return hasEnded(id) ? null : current;
   }
 
   /** Marks the session as expired and triggers the registration of a new one. */
-  synchronized void lost(SessionId id) {
+  synchronized void markExpired(SessionId id) {
     if (current != null && current.id.equals(id)) {
       log.warn("session {} has expired; registering a new one", id);
       current.slots.values().forEach(SessionSlots::expire);
       current = null;
-      beatNow();
+      heartbeatNow();
     }
   }
 
-  void tellOfStaged(LongSupplier bytes) {
+  void reportJournalBytes(LongSupplier bytes) {
     stagedBytes = bytes;
   }
 
   /** Sends a heartbeat as soon as possible, ahead of schedule. */
-  void beatNow() {
+  void heartbeatNow() {
     try {
-      thread.execute(this::beat);
+      thread.execute(this::heartbeat);
     } catch (RejectedExecutionException e) {
       // already closed; ending the session makes the report unnecessary
     }
   }
 
-  private void beat() {
+  private void heartbeat() {
     ClientSession session;
     synchronized (this) {
       if (closed) {
@@ -311,45 +311,45 @@ final class SessionKeeper implements AutoCloseable {
     }
     try {
       if (session == null) {
-        refreshRouting(Deadline.in(BEAT_MAX));
-        ClientSession next = register(Deadline.in(BEAT_MAX));
+        refreshRouting(Deadline.in(HEARTBEAT_TIMEOUT));
+        ClientSession next = register(Deadline.in(HEARTBEAT_TIMEOUT));
         // The metaservers have dropped the previous session's open files. Report them before any
         // removal can be sent.
-        onBeat.accept(next);
+        onHeartbeat.accept(next);
         begin(next);
         return;
       }
-      long askedAt = LeaseClock.nanos();
+      long sentAt = LeaseClock.nanos();
       CoordinateReply reply =
-          ask(
+          callCoordinator(
               CoordinateRequest.newBuilder()
                   .setHeartbeat(
                       HeartbeatRequest.newBuilder()
                           .setSession(session.id.value())
                           .setRoutingEpoch(routes.epoch())
                           .setStagedBytes(stagedBytes.getAsLong())),
-              Deadline.in(BEAT_MAX));
-      session.renewed(askedAt);
+              Deadline.in(HEARTBEAT_TIMEOUT));
+      session.renewed(sentAt);
       synchronized (this) {
-        gone = null;
+        fatalError = null;
         notifyAll();
       }
       if (reply.getClosing()) {
-        token.take(fileSystem, description, BEAT_MAX);
+        token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
       }
       if (reply.getClosing() || reply.getRoutingEpoch() != routes.epoch()) {
-        refreshRouting(Deadline.in(BEAT_MAX));
+        refreshRouting(Deadline.in(HEARTBEAT_TIMEOUT));
       }
-      onBeat.accept(session);
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.SESSION_EXPIRED && session != null) {
-        lost(session.id);
+      onHeartbeat.accept(session);
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.SESSION_EXPIRED && session != null) {
+        markExpired(session.id);
       } else {
         log.warn("no response to a heartbeat: {}", e.getMessage());
       }
-      if (e.refusal() == Refusal.NO_SUCH_FILE_SYSTEM || RefusalReply.isOfToken(e)) {
+      if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM || RpcErrors.isAuthFailure(e)) {
         synchronized (this) {
-          gone = e;
+          fatalError = e;
           notifyAll();
         }
       }
@@ -358,15 +358,15 @@ final class SessionKeeper implements AutoCloseable {
     }
   }
 
-  private CoordinateReply ask(CoordinateRequest.Builder request, Deadline deadline)
-      throws RefusedException {
-    request.setCluster(ClusterMark.of(routes.cluster()));
-    return Answers.await(
+  private CoordinateReply callCoordinator(CoordinateRequest.Builder request, Deadline deadline)
+      throws StatusException {
+    request.setCluster(ClusterIdTag.of(routes.cluster()));
+    return RpcFutures.await(
         requests.send(
             request.getKindCase(),
             () ->
                 leaders.call(
-                    Routes.COORDINATOR,
+                    MountRoutingTable.COORDINATOR,
                     RpcMethod.COORDINATE,
                     request.build(),
                     CoordinateReply.class,
@@ -385,11 +385,11 @@ final class SessionKeeper implements AutoCloseable {
     thread.shutdownNow();
     if (session != null) {
       try {
-        ask(
+        callCoordinator(
             CoordinateRequest.newBuilder()
                 .setCloseSession(CloseSessionRequest.newBuilder().setSession(session.id.value())),
             Deadline.in(Duration.ofSeconds(3)));
-      } catch (RefusedException e) {
+      } catch (StatusException e) {
         log.info("cannot close session {}; it will expire: {}", session.id, e.getMessage());
       }
     }

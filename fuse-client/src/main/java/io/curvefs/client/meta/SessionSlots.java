@@ -1,8 +1,8 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.rpc.Deadline;
 import java.security.SecureRandom;
 import java.util.ArrayDeque;
@@ -27,17 +27,20 @@ final class SessionSlots {
   private static final SecureRandom RANDOM = new SecureRandom();
 
   @GuardedBy("this")
-  private final Deque<Slot> free = new ArrayDeque<>();
+  private final Deque<RequestSlot> free = new ArrayDeque<>();
 
   @GuardedBy("this")
   private boolean expired;
 
-  /** Carries one request at a time, from {@link SessionSlots#take} to {@link SessionSlots#give}. */
-  static final class Slot {
+  /**
+   * Carries one request at a time, from {@link SessionSlots#acquire} to {@link
+   * SessionSlots#release}.
+   */
+  static final class RequestSlot {
     final int number;
     private long sequence;
 
-    private Slot(int number, long sequence) {
+    private RequestSlot(int number, long sequence) {
       this.number = number;
       this.sequence = sequence;
     }
@@ -50,29 +53,29 @@ final class SessionSlots {
   SessionSlots() {
     long first = RANDOM.nextLong(FIRST_SEQUENCE_MIN, FIRST_SEQUENCE_MAX);
     for (int i = 0; i < COUNT; i++) {
-      free.add(new Slot(i, first));
+      free.add(new RequestSlot(i, first));
     }
   }
 
   /**
    * Acquires a slot for the caller, waiting while all are in use.
    *
-   * @throws RefusedException SESSION_EXPIRED after {@link #expire}; BUSY at the deadline
+   * @throws StatusException SESSION_EXPIRED after {@link #expire}; BUSY at the deadline
    */
-  synchronized Slot take(Deadline deadline) throws RefusedException {
+  synchronized RequestSlot acquire(Deadline deadline) throws StatusException {
     while (!expired && free.isEmpty()) {
       if (deadline.hasPassed()) {
-        throw new RefusedException(Refusal.BUSY, COUNT + " requests are waiting for a metaserver");
+        throw new StatusException(ErrorCode.BUSY, COUNT + " requests are waiting for a metaserver");
       }
       try {
         wait(Math.max(1, deadline.left().toMillis()));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-        throw new RefusedException(Refusal.EINTR);
+        throw new StatusException(ErrorCode.EINTR);
       }
     }
     if (expired) {
-      throw new RefusedException(Refusal.SESSION_EXPIRED);
+      throw new StatusException(ErrorCode.SESSION_EXPIRED);
     }
     return free.pop(); // LIFO: using few slots keeps few rows on the server
   }
@@ -86,7 +89,7 @@ final class SessionSlots {
     notifyAll();
   }
 
-  synchronized void give(Slot slot) {
+  synchronized void release(RequestSlot slot) {
     free.push(slot);
     notify();
   }

@@ -2,7 +2,7 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -29,34 +29,38 @@ public final class SpaceClient {
    * How long it takes for this mount's closes to take effect in every Raft group. For half of this
    * time, a group caches the result that other groups have no blocks to lend.
    */
-  public static final Duration CLOSES_SHOW = Duration.ofSeconds(1);
+  public static final Duration CLOSE_PROPAGATION_DELAY = Duration.ofSeconds(1);
 
   /** The timeout for requests that can be retried at any time. */
-  private static final Duration RETURN_MAX = Duration.ofSeconds(4);
+  private static final Duration RETURN_TIMEOUT = Duration.ofSeconds(4);
 
   /** The timeout for a heartbeat and the close report that follows it. */
-  private static final Duration TELL_MAX = Duration.ofSeconds(10);
+  private static final Duration REPORT_TIMEOUT = Duration.ofSeconds(10);
 
-  private final AtomicLong closingsSeen = new AtomicLong();
+  private final AtomicLong closeReportsSeen = new AtomicLong();
   private final MetaClient meta;
-  private final Routes routes;
-  private final HeldOpens openFiles;
+  private final MountRoutingTable routes;
+  private final OpenFileTracker openFiles;
   private final SessionKeeper sessions;
-  private final MetaChanges changes;
+  private final MutationSender changes;
 
   /** When a close report was last observed while a volume was full; null if never. */
-  private volatile @Nullable Long closesTold;
+  private volatile @Nullable Long closesReportedAt;
 
-  SpaceClient(MetaClient meta, Routes routes, HeldOpens openFiles, SessionKeeper sessions) {
+  SpaceClient(
+      MetaClient meta,
+      MountRoutingTable routes,
+      OpenFileTracker openFiles,
+      SessionKeeper sessions) {
     this.meta = meta;
     this.routes = routes;
     this.openFiles = openFiles;
     this.sessions = sessions;
-    this.changes = meta.changes();
+    this.changes = meta.mutations();
   }
 
   /** Returns the Raft group that stores an inode and allocates its blocks. */
-  public GroupId groupOf(InodeId inode) throws RefusedException {
+  public GroupId groupOf(InodeId inode) throws StatusException {
     return routes.groupOf(inode);
   }
 
@@ -78,15 +82,15 @@ public final class SpaceClient {
   /**
    * Waits until the mount has a valid lease, in the same session or a new one.
    *
-   * @throws RefusedException BUSY if the operation timeout expires first
+   * @throws StatusException BUSY if the operation timeout expires first
    */
-  public void awaitSession() throws RefusedException {
+  public void awaitSession() throws StatusException {
     changes.inSession(session -> session);
   }
 
   /** Whether the session has ended, which releases its reservations. */
-  public boolean isOver(SessionId session) {
-    return sessions.isOver(session);
+  public boolean hasEnded(SessionId session) {
+    return sessions.hasEnded(session);
   }
 
   /**
@@ -95,16 +99,17 @@ public final class SpaceClient {
    * @param number higher than that of every earlier reservation in the group
    * @param scarce whether space is low, so that blocks not needed soon should be returned
    */
-  public record Reserved(SessionId session, long number, List<BlockRange> ranges, boolean scarce) {}
+  public record ReserveResult(
+      SessionId session, long number, List<BlockRange> ranges, boolean scarce) {}
 
   /**
    * Reserves blocks.
    *
-   * @throws RefusedException ENOSPC if there is no space; SPACE_RESTS if space is quarantined and a
+   * @throws StatusException ENOSPC if there is no space; SPACE_RESTS if space is quarantined and a
    *     retry may succeed; SPACE_HELD_OPEN if a retry may succeed after a file is closed, see
-   *     {@link #tellClosed}
+   *     {@link #reportCloses}
    */
-  public Reserved reserve(Reserve.Builder reserve) throws RefusedException {
+  public ReserveResult reserve(Reserve.Builder reserve) throws StatusException {
     GroupId group = routes.groupOf(new InodeId(reserve.getInode()));
     meta.use(group);
     return reserve(group, reserve);
@@ -112,65 +117,65 @@ public final class SpaceClient {
 
   /**
    * Reports this mount's closed files, because a removed file keeps its blocks until its close is
-   * reported. Waits for the report for up to {@link #TELL_MAX}.
+   * reported. Waits for the report for up to {@link #REPORT_TIMEOUT}.
    *
    * @return whether any closes were reported, so that space may be freed within {@link
-   *     #CLOSES_SHOW}
+   *     #CLOSE_PROPAGATION_DELAY}
    */
-  public boolean tellClosed() {
-    if (openFiles.hasClosed()) {
-      sessions.beatNow();
+  public boolean reportCloses() {
+    if (openFiles.hasUnreportedCloses()) {
+      sessions.heartbeatNow();
       try {
-        openFiles.awaitClosesTold(Deadline.in(TELL_MAX));
+        openFiles.awaitClosesReported(Deadline.in(REPORT_TIMEOUT));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt(); // the interrupt ends the writer's next pause
       }
     }
     // Also count closes reported by a regular heartbeat between the failed reservation and this
     // call.
-    long ended = openFiles.closingsEnded();
-    if (closingsSeen.getAndSet(ended) != ended) {
-      closesTold = System.nanoTime();
+    long ended = openFiles.closeReportsEnded();
+    if (closeReportsSeen.getAndSet(ended) != ended) {
+      closesReportedAt = System.nanoTime();
     }
-    Long told = closesTold;
-    return told != null && System.nanoTime() - told < CLOSES_SHOW.toNanos();
+    Long reportedAt = closesReportedAt;
+    return reportedAt != null && System.nanoTime() - reportedAt < CLOSE_PROPAGATION_DELAY.toNanos();
   }
 
-  private Reserved reserve(GroupId group, Reserve.Builder reserve) throws RefusedException {
+  private ReserveResult reserve(GroupId group, Reserve.Builder reserve) throws StatusException {
     return changes.inSession(
         session -> {
           MutateReply reply =
               changes.mutate(group, session, MutateRequest.newBuilder().setReserve(reserve));
-          return new Reserved(
+          return new ReserveResult(
               session.id, reply.getNumber(), reply.getReservedList(), reply.getScarce());
         });
   }
 
   /**
    * Returns blocks that a session has reserved, as the end of the session would. Uses a short
-   * timeout; {@link #settle} resolves a request that times out.
+   * timeout; {@link #resolveInDoubt} resolves a request that times out.
    *
    * @param numberMax reservations with a higher number are kept
    */
-  public void giveBack(GroupId group, SessionId owner, long numberMax, List<BlockRange> ranges)
-      throws RefusedException {
+  public void returnBlocks(GroupId group, SessionId owner, long numberMax, List<BlockRange> ranges)
+      throws StatusException {
     SessionKeeper.ClientSession session = sessions.find(owner);
     if (session != null) {
-      giveBack(group, session, numberMax, ranges);
+      returnBlocks(group, session, numberMax, ranges);
     }
   }
 
   @CanIgnoreReturnValue
-  private MutateReply giveBack(
+  private MutateReply returnBlocks(
       GroupId group, SessionKeeper.ClientSession session, long numberMax, List<BlockRange> ranges)
-      throws RefusedException {
+      throws StatusException {
     return changes.mutate(
         group,
         session,
         MutateRequest.newBuilder()
             .setReturnBlocks(
                 ReturnBlocks.newBuilder().addAllRanges(ranges).setNumberMax(numberMax)),
-        Deadline.in(RETURN_MAX));
+        Deadline.in(RETURN_TIMEOUT));
   }
 
   /**
@@ -178,23 +183,24 @@ public final class SpaceClient {
    * such a reservation obtained. After another timeout, leaves the remaining requests for the next
    * call.
    */
-  public void settle() {
-    Unanswered.Request request = changes.unanswered().next();
+  public void resolveInDoubt() {
+    InDoubtRequests.SlottedRequest request = changes.inDoubtRequests().next();
     while (request != null) {
-      if (!sessions.isOver(request.session().id)) { // otherwise the blocks are already free
+      if (!sessions.hasEnded(request.session().id)) { // otherwise the blocks are already free
         try {
-          MutateReply late = changes.send(request, Deadline.in(RETURN_MAX));
+          MutateReply late = changes.send(request, Deadline.in(RETURN_TIMEOUT));
           if (late.getReservedCount() > 0) {
-            giveBack(request.group(), request.session(), late.getNumber(), late.getReservedList());
+            returnBlocks(
+                request.group(), request.session(), late.getNumber(), late.getReservedList());
           }
-        } catch (RefusedException e) {
-          if (Unanswered.isNoAnswer(e)) {
+        } catch (StatusException e) {
+          if (InDoubtRequests.isInDoubt(e)) {
             return; // the request has been requeued
           }
           // Nothing was reserved, or the session has ended.
         }
       }
-      request = changes.unanswered().next();
+      request = changes.inDoubtRequests().next();
     }
   }
 
@@ -205,7 +211,7 @@ public final class SpaceClient {
    * @param done keys given to this session that it has discarded or will not discard
    */
   public Discards discards(GroupId group, List<ByteString> done, int rangesMax)
-      throws RefusedException {
+      throws StatusException {
     return changes.inSession(
         session ->
             meta.read(

@@ -1,7 +1,7 @@
 package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.EmptyTrash;
@@ -24,14 +24,14 @@ public final class TrashClient {
   public static final int INODES_MAX = 500;
 
   private final MetaClient meta;
-  private final Routes routes;
+  private final MountRoutingTable routes;
 
-  TrashClient(MetaClient meta, Routes routes) {
+  TrashClient(MetaClient meta, MountRoutingTable routes) {
     this.meta = meta;
     this.routes = routes;
   }
 
-  private CompletableFuture<ReadReply> ask(GroupId group, ListTrash.Builder list) {
+  private CompletableFuture<ReadReply> send(GroupId group, ListTrash.Builder list) {
     return meta.send(group, ReadRequest.newBuilder().setListTrash(list), 0);
   }
 
@@ -39,18 +39,19 @@ public final class TrashClient {
    * Returns the directories from which entries were moved to the trash, except directories that are
    * in the trash themselves. The result may include directories that no longer exist.
    */
-  public List<InodeId> directories() throws RefusedException {
+  public List<InodeId> directories() throws StatusException {
     Set<Long> found = new TreeSet<>();
     for (GroupId group : routes.groups()) {
       ByteString after = ByteString.EMPTY;
       do {
-        ReadReply reply = Answers.await(ask(group, ListTrash.newBuilder().setAfter(after)));
+        ReadReply reply = RpcFutures.await(send(group, ListTrash.newBuilder().setAfter(after)));
         reply.getInodesList().forEach(inode -> found.add(inode.getTrashed().getParent()));
         after = reply.getTrashAfter();
       } while (!after.isEmpty());
     }
-    for (MetaClient.Heard heard : meta.inodes(found.stream().map(InodeId::new).toList())) {
-      Attributes known = heard.attributes();
+    for (MetaClient.FetchedAttributes fetched :
+        meta.inodes(found.stream().map(InodeId::new).toList())) {
+      Attributes known = fetched.attributes();
       if (known.nlink() == 0) {
         found.remove(known.id().value());
       }
@@ -59,23 +60,24 @@ public final class TrashClient {
   }
 
   /** Returns the trashed entries of a directory, which need not exist any more. */
-  public TrashedNames names(InodeId directory) {
+  public TrashEntryIterator names(InodeId directory) {
     return names(ListTrash.newBuilder().setParent(directory.value()));
   }
 
   /**
    * Returns the trashed inodes that had a given name in a directory, most recently removed first.
    */
-  public List<Inode> named(InodeId directory, ByteString name) throws RefusedException {
+  public List<Inode> named(InodeId directory, ByteString name) throws StatusException {
     return names(ListTrash.newBuilder().setParent(directory.value()).setName(name)).next();
   }
 
-  private TrashedNames names(ListTrash.Builder list) {
-    List<TrashedNames.Pages> pages = new ArrayList<>();
+  private TrashEntryIterator names(ListTrash.Builder list) {
+    List<TrashEntryIterator.GroupCursor> pages = new ArrayList<>();
     for (GroupId group : routes.groups()) {
-      pages.add(new TrashedNames.Pages(after -> ask(group, list.clone().setAfter(after))));
+      pages.add(
+          new TrashEntryIterator.GroupCursor(after -> send(group, list.clone().setAfter(after))));
     }
-    return new TrashedNames(pages);
+    return new TrashEntryIterator(pages);
   }
 
   /**
@@ -83,13 +85,13 @@ public final class TrashClient {
    * restored empty.
    *
    * @param inodes at most {@link #INODES_MAX}; those of one Raft group are restored in one step
-   * @throws RefusedException EEXIST if a name is in use, ESTALE if the directory does not exist,
+   * @throws StatusException EEXIST if a name is in use, ESTALE if the directory does not exist,
    *     ENOENT if an inode is no longer in the trash
    */
-  public void restore(InodeId directory, Collection<InodeId> inodes) throws RefusedException {
+  public void restore(InodeId directory, Collection<InodeId> inodes) throws StatusException {
     Restore.Builder restore = Restore.newBuilder().setParent(directory.value());
     inodes.forEach(inode -> restore.addInodes(inode.value()));
-    meta.changes().change(directory, MutateRequest.newBuilder().setRestore(restore));
+    meta.mutations().change(directory, MutateRequest.newBuilder().setRestore(restore));
   }
 
   /**
@@ -98,20 +100,20 @@ public final class TrashClient {
    *
    * @param inodes between 1 and {@link #INODES_MAX} inodes of one Raft group
    */
-  public void empty(List<Inode> inodes) throws RefusedException {
+  public void empty(List<Inode> inodes) throws StatusException {
     EmptyTrash.Builder empty = EmptyTrash.newBuilder();
     for (Inode inode : inodes) {
       empty
           .addInodes(inode.getId())
           .setUntil(Math.max(empty.getUntil(), inode.getTrashed().getTime()));
     }
-    meta.changes()
+    meta.mutations()
         .change(
             new InodeId(inodes.get(0).getId()), MutateRequest.newBuilder().setEmptyTrash(empty));
   }
 
   /** Returns the Raft group that stores an inode. */
-  public GroupId groupOf(InodeId inode) throws RefusedException {
+  public GroupId groupOf(InodeId inode) throws StatusException {
     return routes.groupOf(inode);
   }
 }

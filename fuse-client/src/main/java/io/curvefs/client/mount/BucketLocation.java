@@ -10,14 +10,14 @@ import java.util.function.Supplier;
  * may change while it is mounted. Thread-safe.
  */
 final class BucketLocation implements Supplier<S3Location> {
-  private record Known(ObjectStoreConfig config, S3Location location) {
-    static Known of(ObjectStoreConfig config) {
-      return new Known(config, S3Location.of(config));
+  private record CachedLocation(ObjectStoreConfig config, S3Location location) {
+    static CachedLocation of(ObjectStoreConfig config) {
+      return new CachedLocation(config, S3Location.of(config));
     }
   }
 
   private final Supplier<FileSystem> fileSystem;
-  private volatile Known known;
+  private volatile CachedLocation known;
 
   /**
    * Creates the supplier.
@@ -26,15 +26,15 @@ final class BucketLocation implements Supplier<S3Location> {
    */
   BucketLocation(Supplier<FileSystem> fileSystem) {
     this.fileSystem = fileSystem;
-    this.known = Known.of(fileSystem.get().getObjectStore());
+    this.known = CachedLocation.of(fileSystem.get().getObjectStore());
   }
 
   @Override
   public S3Location get() {
     ObjectStoreConfig config = fileSystem.get().getObjectStore();
-    Known last = known;
+    CachedLocation last = known;
     if (!last.config.equals(config)) {
-      last = Known.of(config);
+      last = CachedLocation.of(config);
       known = last;
     }
     return last.location;

@@ -1,7 +1,7 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.LastingTiers;
-import io.curvefs.client.content.Contents;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.client.content.FileIoProvider;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
@@ -17,9 +17,9 @@ interface DataPath extends AutoCloseable {
   Duration COMMIT_AGE = Duration.ofSeconds(5);
 
   /** Returns a human-readable description of where the data is stored. */
-  String place();
+  String location();
 
-  Contents contents();
+  FileIoProvider fileIoProvider();
 
   /** Returns one warning line for each requested feature that is currently unavailable. */
   default List<String> warnings() {
@@ -27,7 +27,7 @@ interface DataPath extends AutoCloseable {
   }
 
   /** Returns the cache tiers that a warmup fills, or null if there are none. */
-  @Nullable LastingTiers tiers();
+  @Nullable WarmupTiers tiers();
 
   /**
    * Drops the caches.
@@ -40,7 +40,7 @@ interface DataPath extends AutoCloseable {
   /** Registers the data path's metrics. */
   void register(MeterRegistry registry);
 
-  /** Closes the data path. Call {@link Contents#flushAll} first. */
+  /** Closes the data path. Call {@link FileIoProvider#flushAll} first. */
   @Override
   void close();
 }

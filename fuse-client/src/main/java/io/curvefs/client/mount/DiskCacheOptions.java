@@ -1,7 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.disk.DiskTierOptions;
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashSet;
@@ -54,15 +54,15 @@ public record DiskCacheOptions(
    * @throws IllegalArgumentException if an option is invalid; the message names it
    */
   static DiskCacheOptions from(Map<String, String> given, Path directoryDefault) {
-    KeptFree free = OptionList.CACHE_FREE.in(given);
+    MinFreeSpace free = MountOptionCatalog.CACHE_FREE.valueIn(given);
     return new DiskCacheOptions(
-        OptionList.CACHE_DIR.in(given, RawText.of(directoryDefault)),
-        OptionList.CACHE_SIZE.in(given),
-        OptionList.CACHE_FILES.in(given),
+        MountOptionCatalog.CACHE_DIR.valueIn(given, FileNameCodec.of(directoryDefault)),
+        MountOptionCatalog.CACHE_SIZE.valueIn(given),
+        MountOptionCatalog.CACHE_FILES.valueIn(given),
         free.ratio(),
         free.bytes(),
-        OptionList.CACHE_POPULATE.in(given),
-        MountOptions.isOn(OptionList.CACHE_DUPLICATES, given));
+        MountOptionCatalog.CACHE_POPULATE.valueIn(given),
+        MountOptions.isOn(MountOptionCatalog.CACHE_DUPLICATES, given));
   }
 
   /**

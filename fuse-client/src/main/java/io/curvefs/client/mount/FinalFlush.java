@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -18,19 +18,19 @@ final class FinalFlush {
 
   private final Runnable flush;
   private final LongSupplier dirtyBytes;
-  private final Duration stallMax;
-  private volatile boolean hasGivenUp;
+  private final Duration stallTimeout;
+  private volatile boolean isAbandoned;
 
   /**
    * Creates the flush.
    *
-   * @param stallMax how long the amount of dirty data may stay unchanged before the flush is
+   * @param stallTimeout how long the amount of dirty data may stay unchanged before the flush is
    *     abandoned
    */
-  FinalFlush(Runnable flush, LongSupplier dirtyBytes, Duration stallMax) {
+  FinalFlush(Runnable flush, LongSupplier dirtyBytes, Duration stallTimeout) {
     this.flush = flush;
     this.dirtyBytes = dirtyBytes;
-    this.stallMax = stallMax;
+    this.stallTimeout = stallTimeout;
   }
 
   /**
@@ -40,17 +40,17 @@ final class FinalFlush {
   boolean run() {
     long before = dirtyBytes.getAsLong();
     CompletableFuture<Boolean> done =
-        OwnThread.begin("final-flush", Executors.callable(flush, true));
-    while (!hasGivenUp) {
+        DaemonThreads.start("final-flush", Executors.callable(flush, true));
+    while (!isAbandoned) {
       try {
-        return OwnThread.await("the final flush", done, stallMax);
-      } catch (OwnThread.NoAnswerException e) {
+        return DaemonThreads.await("the final flush", done, stallTimeout);
+      } catch (DaemonThreads.WorkTimeoutException e) {
         long now = dirtyBytes.getAsLong();
         if (now == before) {
-          hasGivenUp = true;
+          isAbandoned = true;
           log.error(
               "the final flush made no progress for {} s: data that was written but not yet fsynced or closed is lost",
-              stallMax.toSeconds());
+              stallTimeout.toSeconds());
         }
         before = now;
       } catch (IOException e) {

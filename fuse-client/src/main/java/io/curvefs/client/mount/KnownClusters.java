@@ -1,7 +1,7 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.rpc.HostPort;
@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
 public final class KnownClusters {
   private static final Logger log = LoggerFactory.getLogger(KnownClusters.class);
   private static final int LINES_MAX = 200;
-  private static final Duration HELLO_MAX = Duration.ofSeconds(2);
+  private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(2);
 
   private final Path file;
 
@@ -39,14 +39,14 @@ public final class KnownClusters {
   /** Returns the host-wide record for root, or the per-user record for other users. */
   public static KnownClusters ofThisUser() {
     return new KnownClusters(
-        MountOptions.state(
+        MountOptions.stateDirectory(
                 System.getProperty("user.name").equals("root"),
                 Path.of(System.getProperty("user.home")))
             .resolve("clusters"));
   }
 
   /** Records the cluster in which a file system was found at these addresses. */
-  public void note(List<HostPort> servers, String cluster) {
+  public void recordCluster(List<HostPort> servers, String cluster) {
     try {
       List<String> lines = new ArrayList<>(lines());
       List<String> now = servers.stream().map(server -> server + " " + cluster).toList();
@@ -76,12 +76,12 @@ public final class KnownClusters {
    * Adds a hint to a NO_SUCH_FILE_SYSTEM error if a different cluster now responds at these
    * addresses. Returns other errors unchanged.
    */
-  public RefusedException explain(RefusedException refused, List<HostPort> servers) {
-    if (refused.refusal() != Refusal.NO_SUCH_FILE_SYSTEM) {
+  public StatusException explain(StatusException refused, List<HostPort> servers) {
+    if (refused.errorCode() != ErrorCode.NO_SUCH_FILE_SYSTEM) {
       return refused;
     }
     return otherCluster(servers)
-        .map(other -> new RefusedException(refused.refusal(), other + "; " + refused.getMessage()))
+        .map(other -> new StatusException(refused.errorCode(), other + "; " + refused.getMessage()))
         .orElse(refused);
   }
 
@@ -120,7 +120,7 @@ public final class KnownClusters {
               RpcMethod.HELLO,
               HelloRequest.getDefaultInstance(),
               HelloReply.class,
-              HELLO_MAX)
+              HELLO_TIMEOUT)
           .join()
           .getClusterUuid();
     } catch (CompletionException e) {

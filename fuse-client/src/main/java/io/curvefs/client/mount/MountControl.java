@@ -1,10 +1,10 @@
 package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.content.Backlog;
+import io.curvefs.client.content.UploadBacklog;
 import io.curvefs.client.vfs.ControlAttributes;
-import io.curvefs.client.warmup.CurveFsAttributes;
-import io.curvefs.client.warmup.WarmupMessages;
+import io.curvefs.client.warmup.WarmupProtocol;
+import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.id.InodeId;
 import io.curvefs.metrics.MeterValues;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -26,7 +26,7 @@ final class MountControl implements ControlAttributes {
    * The getxattr variant of {@link #DROP_CACHES}, for read-only mounts. The rest of the attribute
    * name selects what to drop.
    */
-  static final String DROP_CACHES_BY_ASKING = DROP_CACHES + ".";
+  static final String DROP_CACHES_VIA_GET = DROP_CACHES + ".";
 
   /**
    * Reports the write-back backlog. Setting it to {@link #LEAVE} leaves the backlog in the journal
@@ -37,16 +37,16 @@ final class MountControl implements ControlAttributes {
   static final String LEAVE = "leave";
 
   /** Reports why warmup is currently unavailable; empty if it is available. */
-  static final String PROBLEM = WarmupMessages.PREFIX + "problem";
+  static final String PROBLEM = WarmupProtocol.PREFIX + "problem";
 
   private final String bucket;
   private final String accessLog;
 
   private final MeterRegistry registry;
-  private final Backlog backlog;
+  private final UploadBacklog backlog;
   private final MountWarmup warmup;
-  private final Dropper dropper;
-  private final Runnable leaver;
+  private final CacheDropper dropper;
+  private final Runnable leaveBacklog;
 
   /**
    * The value of {@link #DROP_CACHES} that drops only the memory tier. Any other value drops all
@@ -56,7 +56,7 @@ final class MountControl implements ControlAttributes {
 
   /** Drops the mount's caches. */
   @FunctionalInterface
-  interface Dropper {
+  interface CacheDropper {
     /**
      * Drops the caches.
      *
@@ -71,43 +71,44 @@ final class MountControl implements ControlAttributes {
    *
    * @param bucket the endpoint and bucket, for display
    * @param accessLog the path of the access log; empty if there is none
-   * @param leaver makes the mount leave its backlog in the journal at unmount
+   * @param leaveBacklog makes the mount leave its backlog in the journal at unmount
    */
   MountControl(
       String bucket,
       String accessLog,
       MeterRegistry registry,
-      Backlog backlog,
+      UploadBacklog backlog,
       MountWarmup warmup,
-      Dropper dropper,
-      Runnable leaver) {
+      CacheDropper dropper,
+      Runnable leaveBacklog) {
     this.bucket = bucket;
     this.accessLog = accessLog;
     this.registry = registry;
     this.backlog = backlog;
     this.warmup = warmup;
     this.dropper = dropper;
-    this.leaver = leaver;
+    this.leaveBacklog = leaveBacklog;
   }
 
   @Override
-  public @Nullable ByteString get(Asker asker, InodeId inode, String name) throws IOException {
-    if (name.startsWith(DROP_CACHES_BY_ASKING)) {
-      warmup.rights().require(asker); // the kernel checks only read permission
-      drop(name.substring(DROP_CACHES_BY_ASKING.length()));
+  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
+      throws IOException {
+    if (name.startsWith(DROP_CACHES_VIA_GET)) {
+      warmup.rights().require(caller); // the kernel checks only read permission
+      drop(name.substring(DROP_CACHES_VIA_GET.length()));
       return ByteString.EMPTY;
     }
-    if (name.startsWith(WarmupMessages.PREFIX)) {
+    if (name.startsWith(WarmupProtocol.PREFIX)) {
       return switch (name) {
-        case CurveFsAttributes.OP -> warmup.curveFs().get(inode);
-        case CurveFsAttributes.LIST -> warmup.curveFs().list();
-        case PROBLEM -> ByteString.copyFromUtf8(warmup.problem());
+        case WarmupXattrs.OP -> warmup.curveFs().get(inode);
+        case WarmupXattrs.LIST -> warmup.curveFs().list();
+        case PROBLEM -> ByteString.copyFromUtf8(warmup.unavailableReason());
         default -> {
-          String asked = name.substring(WarmupMessages.PREFIX.length());
-          if (WarmupMessages.commandsOrNames(asked)) {
-            warmup.rights().require(asker); // the kernel checks only read permission
+          String command = name.substring(WarmupProtocol.PREFIX.length());
+          if (WarmupProtocol.isPrivileged(command)) {
+            warmup.rights().require(caller); // the kernel checks only read permission
           }
-          yield warmup.attributes().get(asked);
+          yield warmup.attributes().get(command);
         }
       };
     }
@@ -122,26 +123,27 @@ final class MountControl implements ControlAttributes {
         yield ByteString.copyFromUtf8(text.toString());
       }
       case WRITEBACK -> {
-        backlog.hurry(); // umount polls until the backlog is empty; stats reads it once
-        yield ByteString.copyFromUtf8(backlog.staged().map(StagedText::of).orElse(""));
+        backlog.expedite(); // umount polls until the backlog is empty; stats reads it once
+        yield ByteString.copyFromUtf8(backlog.staged().map(BacklogStatusFormat::of).orElse(""));
       }
       default -> null;
     };
   }
 
   @Override
-  public boolean set(Asker asker, InodeId inode, String name, ByteString value) throws IOException {
+  public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws IOException {
     // the kernel checks only this inode's permissions, which is not enough
-    warmup.rights().require(asker);
-    if (name.equals(CurveFsAttributes.OP)) {
+    warmup.rights().require(caller);
+    if (name.equals(WarmupXattrs.OP)) {
       warmup.curveFs().set(inode, value);
       return true;
     }
-    if (name.startsWith(WarmupMessages.PREFIX)) {
-      return warmup.attributes().set(name.substring(WarmupMessages.PREFIX.length()), value);
+    if (name.startsWith(WarmupProtocol.PREFIX)) {
+      return warmup.attributes().set(name.substring(WarmupProtocol.PREFIX.length()), value);
     }
     if (name.equals(WRITEBACK) && value.toStringUtf8().equals(LEAVE)) {
-      leaver.run();
+      leaveBacklog.run();
       return true;
     }
     return name.equals(DROP_CACHES) && drop(value.toStringUtf8());

@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.libc.Errno;
 import io.curvefs.libc.LibC;
 import java.io.IOException;
@@ -34,7 +34,7 @@ public final class MountHandle {
   static final int READ_ONLY = 30;
 
   /** O_PATH and O_CLOEXEC. */
-  private static final int PLACE_ONLY = 0x280000;
+  private static final int PATH_ONLY_FLAGS = 0x280000;
 
   private static final LibC LIBC = LibC.INSTANCE;
 
@@ -53,12 +53,12 @@ public final class MountHandle {
    *     visible here
    */
   public static MountHandle containing(Path path) throws IOException {
-    Optional<MountTable.Entry> entry = MountTable.containing(path);
+    Optional<MountTable.MountEntry> entry = MountTable.containing(path);
     if (entry.isEmpty()) {
       throw new IOException(
           path + " is not in a CurveFS mount: 'grep fuse.curvefs /proc/mounts' lists them");
     }
-    MountTable.Entry whole = MountTable.whole(entry.get());
+    MountTable.MountEntry whole = MountTable.requireRootMount(entry.get());
     return new MountHandle(whole.point(), whole.source());
   }
 
@@ -77,11 +77,11 @@ public final class MountHandle {
    * An open reference to a mount, through which it can be queried even after a lazy unmount. The
    * mount does not end until this is closed.
    */
-  public static final class Held implements AutoCloseable {
+  public static final class MountReference implements AutoCloseable {
     private final int descriptor;
     private final MountHandle mount;
 
-    private Held(int descriptor, String source) {
+    private MountReference(int descriptor, String source) {
       this.descriptor = descriptor;
       this.mount = new MountHandle(Path.of("/proc/self/fd/" + descriptor), source);
     }
@@ -103,12 +103,12 @@ public final class MountHandle {
   }
 
   /** Opens a reference that keeps the mount alive. */
-  public Held hold() throws IOException {
-    int descriptor = LIBC.open(nulEnded(root), PLACE_ONLY, 0);
+  public MountReference hold() throws IOException {
+    int descriptor = LIBC.open(nulTerminated(root), PATH_ONLY_FLAGS, 0);
     if (descriptor < 0) {
-      throw failed();
+      throw lastError();
     }
-    return new Held(descriptor, source);
+    return new MountReference(descriptor, source);
   }
 
   /**
@@ -132,7 +132,7 @@ public final class MountHandle {
    * @throws IOException if it is not, with a one-line message
    */
   public void requirePresent() throws IOException {
-    if (MountTable.at(root).filter(MountTable.Entry::isCurveFs).isEmpty()) {
+    if (MountTable.at(root).filter(MountTable.MountEntry::isCurveFs).isEmpty()) {
       throw new IOException("the mount at " + root + " is gone: it was unmounted");
     }
   }
@@ -160,8 +160,8 @@ public final class MountHandle {
   }
 
   /** Returns the write-back backlog, or empty if the mount has no journal. */
-  public Optional<Staged> staged() throws IOException {
-    return StagedText.parse(get(MountControl.WRITEBACK));
+  public Optional<BacklogStatus> backlog() throws IOException {
+    return BacklogStatusFormat.parse(get(MountControl.WRITEBACK));
   }
 
   /**
@@ -171,11 +171,11 @@ public final class MountHandle {
    * @param failure why the last upload attempt failed; empty if it succeeded
    * @param damaged descriptions of the first ranges that were lost on the journal's disk
    */
-  public record Staged(
+  public record BacklogStatus(
       long files, long bytes, String directory, String failure, List<String> damaged) {}
 
   /** Makes the mount leave its backlog in the journal at unmount. */
-  public void leaveStaged() throws IOException {
+  public void leaveBacklog() throws IOException {
     setAttribute(MountControl.WRITEBACK, MountControl.LEAVE.getBytes(StandardCharsets.UTF_8));
   }
 
@@ -199,7 +199,7 @@ public final class MountHandle {
       if (e.errno != READ_ONLY) {
         throw e;
       }
-      attribute(MountControl.DROP_CACHES_BY_ASKING + what);
+      attribute(MountControl.DROP_CACHES_VIA_GET + what);
     }
   }
 
@@ -225,9 +225,9 @@ public final class MountHandle {
    */
   byte[] attribute(String name) throws IOException {
     byte[] value = new byte[VALUE_BYTES_MAX];
-    long length = LIBC.getxattr(nulEnded(root), name, value, value.length);
+    long length = LIBC.getxattr(nulTerminated(root), name, value, value.length);
     if (length < 0) {
-      throw failed();
+      throw lastError();
     }
     return Arrays.copyOf(value, (int) length);
   }
@@ -238,17 +238,17 @@ public final class MountHandle {
    * @throws AttributeException with the errno
    */
   void setAttribute(String name, byte[] value) throws IOException {
-    if (LIBC.setxattr(nulEnded(root), name, value, value.length, 0) != 0) {
-      throw failed();
+    if (LIBC.setxattr(nulTerminated(root), name, value, value.length, 0) != 0) {
+      throw lastError();
     }
   }
 
-  private static byte[] nulEnded(Path path) {
-    byte[] bytes = RawText.bytes(path);
+  private static byte[] nulTerminated(Path path) {
+    byte[] bytes = FileNameCodec.bytes(path);
     return Arrays.copyOf(bytes, bytes.length + 1);
   }
 
-  private IOException failed() {
+  private IOException lastError() {
     int errno = Errno.last();
     if (errno == NOT_CONNECTED) {
       return new DeadMountException(root);

@@ -8,18 +8,19 @@ import java.util.Map;
  *
  * @param name the text before the {@code =}
  * @param form the syntax of the value
- * @param standard the default, in option syntax, or a description if it depends on the mount
- * @param least the smallest accepted value; empty if there is no minimum
+ * @param defaultText the default, in option syntax, or a description if it depends on the mount
+ * @param minimumText the smallest accepted value; empty if there is no minimum
  * @param help a one-line description of any length
  */
-record MountOption<T>(String name, OptionForm<T> form, String standard, String least, String help) {
+record MountOption<T>(
+    String name, OptionSyntax<T> form, String defaultText, String minimumText, String help) {
 
   /** Returns the usage syntax, such as {@code cache_size=SIZE}. */
   String usage() {
-    return form.sign().isEmpty() ? name : name + "=" + form.sign();
+    return form.placeholder().isEmpty() ? name : name + "=" + form.placeholder();
   }
 
-  boolean isIn(Map<String, String> given) {
+  boolean isSetIn(Map<String, String> given) {
     return given.containsKey(name);
   }
 
@@ -29,17 +30,17 @@ record MountOption<T>(String name, OptionForm<T> form, String standard, String l
    * @param given unparsed values by option name
    * @throws IllegalArgumentException if the value is invalid; the message names this option
    */
-  T in(Map<String, String> given) {
-    return in(given, standard);
+  T valueIn(Map<String, String> given) {
+    return valueIn(given, defaultText);
   }
 
-  /** Like {@link #in(Map)}, for an option whose default depends on the mount. */
-  T in(Map<String, String> given, String otherwise) {
+  /** Like {@link #valueIn(Map)}, for an option whose default depends on the mount. */
+  T valueIn(Map<String, String> given, String otherwise) {
     return parse(given.getOrDefault(name, otherwise));
   }
 
-  T leastValue() {
-    return parse(least);
+  T minimumValue() {
+    return parse(minimumText);
   }
 
   private T parse(String text) {

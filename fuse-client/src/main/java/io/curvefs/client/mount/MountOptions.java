@@ -12,7 +12,7 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The parsed {@code -o} options of a mount, as defined in {@link OptionList}.
+ * The parsed {@code -o} options of a mount, as defined in {@link MountOptionCatalog}.
  *
  * @param diskCache the options of the disk cache
  * @param memoryBudgetBytes the total buffer memory; this and the next three may be {@link #AUTO}
@@ -69,15 +69,16 @@ public record MountOptions(
   public MountOptions {
     passed = List.copyOf(passed);
     given = Map.copyOf(given);
-    if (isTooSmall(memoryBudgetBytes, OptionList.MEMORY_BUDGET)) {
+    if (isTooSmall(memoryBudgetBytes, MountOptionCatalog.MEMORY_BUDGET)) {
       throw new IllegalArgumentException(
-          "option memory_budget must be at least " + OptionList.MEMORY_BUDGET.least());
+          "option memory_budget must be at least "
+              + MountOptionCatalog.MEMORY_BUDGET.minimumText());
     }
-    if (isTooSmall(writeBufferBytes, OptionList.WRITE_BUFFER)
-        || isTooSmall(memoryCacheBytes, OptionList.MEMORY_CACHE)) {
+    if (isTooSmall(writeBufferBytes, MountOptionCatalog.WRITE_BUFFER)
+        || isTooSmall(memoryCacheBytes, MountOptionCatalog.MEMORY_CACHE)) {
       throw new IllegalArgumentException(
           "options write_buffer and memory_cache must be at least %s each"
-              .formatted(OptionList.MEMORY_CACHE.least()));
+              .formatted(MountOptionCatalog.MEMORY_CACHE.minimumText()));
     }
     if (objectStoreMax.isZero()) {
       throw new IllegalArgumentException("option s3_timeout must be more than 0 seconds");
@@ -101,7 +102,7 @@ public record MountOptions(
    * Returns the directory for persistent mount state, which no option changes: host-wide for root,
    * per user otherwise.
    */
-  static Path state(boolean privileged, Path home) {
+  static Path stateDirectory(boolean privileged, Path home) {
     return privileged ? Path.of("/var/lib/curvefs-client") : home.resolve(".local/state/curvefs");
   }
 
@@ -119,9 +120,9 @@ public record MountOptions(
     for (String option : text.split(",", -1)) {
       int equals = option.indexOf('=');
       String name = equals < 0 ? option : option.substring(0, equals);
-      if (GeneralOptions.PASSED.contains(option)) {
+      if (GenericMountOptions.PASSED.contains(option)) {
         passed.add(option);
-      } else if (!option.isEmpty() && !GeneralOptions.isForOthers(name)) {
+      } else if (!option.isEmpty() && !GenericMountOptions.isHandledExternally(name)) {
         given.put(name, equals < 0 ? "" : option.substring(equals + 1));
       }
     }
@@ -130,40 +131,45 @@ public record MountOptions(
     MountOptions options =
         new MountOptions(
             diskCache,
-            sizeOrAuto(OptionList.MEMORY_BUDGET, given),
-            sizeOrAuto(OptionList.MEMORY_CACHE, given),
-            sizeOrAuto(OptionList.WRITE_BUFFER, given),
-            sizeOrAuto(OptionList.READ_AHEAD, given),
-            isOn(OptionList.READ_ONLY, given),
-            isOn(OptionList.NO_OPEN, given),
-            isOn(OptionList.PASSTHROUGH, given),
-            OptionList.SUBDIR.in(given),
-            !isOn(OptionList.NO_MEMCACHED, given),
-            OptionList.MEMCACHED_POPULATE.in(given),
+            sizeOrAuto(MountOptionCatalog.MEMORY_BUDGET, given),
+            sizeOrAuto(MountOptionCatalog.MEMORY_CACHE, given),
+            sizeOrAuto(MountOptionCatalog.WRITE_BUFFER, given),
+            sizeOrAuto(MountOptionCatalog.READ_AHEAD, given),
+            isOn(MountOptionCatalog.READ_ONLY, given),
+            isOn(MountOptionCatalog.NO_OPEN, given),
+            isOn(MountOptionCatalog.PASSTHROUGH, given),
+            MountOptionCatalog.SUBDIR.valueIn(given),
+            !isOn(MountOptionCatalog.NO_MEMCACHED, given),
+            MountOptionCatalog.MEMCACHED_POPULATE.valueIn(given),
             new MetaOptions(
-                OptionList.ATTR_TIMEOUT.in(given),
-                OptionList.ENTRY_TIMEOUT.in(given),
-                OptionList.NEGATIVE_TIMEOUT.in(given),
-                OptionList.OPEN_CACHE.in(given),
-                OptionList.META_TIMEOUT.in(given),
-                OptionList.KNOWN_FILES.in(given),
-                !isOn(OptionList.NO_LEASES, given),
-                OptionList.TOKEN_FILE.isIn(given)
-                    ? TokenSource.of(OptionList.TOKEN_FILE.in(given))
+                MountOptionCatalog.ATTR_TIMEOUT.valueIn(given),
+                MountOptionCatalog.ENTRY_TIMEOUT.valueIn(given),
+                MountOptionCatalog.NEGATIVE_TIMEOUT.valueIn(given),
+                MountOptionCatalog.OPEN_CACHE.valueIn(given),
+                MountOptionCatalog.META_TIMEOUT.valueIn(given),
+                MountOptionCatalog.KNOWN_FILES.valueIn(given),
+                !isOn(MountOptionCatalog.NO_LEASES, given),
+                MountOptionCatalog.TOKEN_FILE.isSetIn(given)
+                    ? TokenSource.of(MountOptionCatalog.TOKEN_FILE.valueIn(given))
                     : null),
-            OptionList.S3_TIMEOUT.in(given),
-            OptionList.MOUNT_WAIT.in(given),
-            OptionList.THREADS.in(given),
+            MountOptionCatalog.S3_TIMEOUT.valueIn(given),
+            MountOptionCatalog.MOUNT_WAIT.valueIn(given),
+            MountOptionCatalog.THREADS.valueIn(given),
             allowOther(given, privileged),
-            isOn(OptionList.LOCAL_LOCKS, given),
-            !isOn(OptionList.NO_ACL, given),
-            WritebackOptions.from(given, diskCache.directories().get(0), state(privileged, home)),
+            isOn(MountOptionCatalog.LOCAL_LOCKS, given),
+            !isOn(MountOptionCatalog.NO_ACL, given),
+            WritebackOptions.from(
+                given, diskCache.directories().get(0), stateDirectory(privileged, home)),
             passed,
-            OptionList.METRICS.isIn(given) ? OptionList.METRICS.in(given) : null,
-            OptionList.ACCESS_LOG.isIn(given) ? OptionList.ACCESS_LOG.in(given) : null,
+            MountOptionCatalog.METRICS.isSetIn(given)
+                ? MountOptionCatalog.METRICS.valueIn(given)
+                : null,
+            MountOptionCatalog.ACCESS_LOG.isSetIn(given)
+                ? MountOptionCatalog.ACCESS_LOG.valueIn(given)
+                : null,
             given);
     for (String name : given.keySet()) {
-      if (!OptionList.isKnown(name)) {
+      if (!MountOptionCatalog.isKnown(name)) {
         throw new IllegalArgumentException(
             "unknown mount option '" + name + "': see 'mount.curvefs --help'");
       }
@@ -172,15 +178,15 @@ public record MountOptions(
   }
 
   private static long sizeOrAuto(MountOption<Long> option, Map<String, String> given) {
-    return option.isIn(given) ? option.in(given) : AUTO;
+    return option.isSetIn(given) ? option.valueIn(given) : AUTO;
   }
 
   private static boolean isTooSmall(long bytes, MountOption<Long> option) {
-    return bytes != AUTO && bytes < option.leastValue();
+    return bytes != AUTO && bytes < option.minimumValue();
   }
 
   static boolean isOn(MountOption<Boolean> option, Map<String, String> given) {
-    return option.isIn(given) && option.in(given);
+    return option.isSetIn(given) && option.valueIn(given);
   }
 
   /**
@@ -188,12 +194,12 @@ public record MountOptions(
    * permissions control access.
    */
   private static boolean allowOther(Map<String, String> given, boolean privileged) {
-    boolean asked = isOn(OptionList.ALLOW_OTHER, given);
-    boolean refused = isOn(OptionList.NO_ALLOW_OTHER, given);
-    if (asked && refused) {
+    boolean allowed = isOn(MountOptionCatalog.ALLOW_OTHER, given);
+    boolean denied = isOn(MountOptionCatalog.NO_ALLOW_OTHER, given);
+    if (allowed && denied) {
       throw new IllegalArgumentException(
           "options allow_other and noallow_other are mutually exclusive");
     }
-    return asked || (privileged && !refused);
+    return allowed || (privileged && !denied);
   }
 }

@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryNotEmptyException;
@@ -24,7 +24,7 @@ public final class MountPoint {
    * A shell script that decodes its first argument from octal escapes and appends it to the command
    * formed by the other arguments.
    */
-  private static final String NAMED =
+  private static final String APPEND_PATH_SCRIPT =
       "LC_ALL=C; name=$(printf '%b.' \"$0\"); exec \"$@\" \"${name%.}\"";
 
   private MountPoint() {}
@@ -37,7 +37,7 @@ public final class MountPoint {
    */
   public static Path prepare(Path directory) throws IOException {
     Path absolute = directory.toAbsolutePath().normalize();
-    Optional<MountTable.Entry> mounted = MountTable.at(absolute);
+    Optional<MountTable.MountEntry> mounted = MountTable.at(absolute);
     if (mounted.isPresent() && mounted.get().isCurveFs()) {
       Path point = mounted.get().point();
       if (!isDead(point)) {
@@ -134,10 +134,10 @@ public final class MountPoint {
    */
   private static boolean run(Path directory, String... command) throws IOException {
     StringBuilder octal = new StringBuilder();
-    for (byte b : RawText.bytes(directory)) {
+    for (byte b : FileNameCodec.bytes(directory)) {
       octal.append("\\0%03o".formatted(b & 0xFF));
     }
-    List<String> shell = new ArrayList<>(List.of("sh", "-c", NAMED, octal.toString()));
+    List<String> shell = new ArrayList<>(List.of("sh", "-c", APPEND_PATH_SCRIPT, octal.toString()));
     shell.addAll(List.of(command));
     Process process;
     try {

@@ -3,21 +3,21 @@ package io.curvefs.client.mount;
 import com.google.protobuf.ByteString;
 import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import io.curvefs.client.accesslog.AccessLog;
-import io.curvefs.client.content.Backlog;
-import io.curvefs.client.content.Contents;
-import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.content.FileIoProvider;
+import io.curvefs.client.content.UploadBacklog;
+import io.curvefs.client.content.WriteBackUsage;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.fuse.jnr.FuseOptions;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metrics.MetricsEndpoint;
 import io.curvefs.metrics.ProcessLabels;
@@ -46,32 +46,32 @@ import org.slf4j.LoggerFactory;
 public final class MountProcess implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
 
-  private static final Duration PATIENCE_MARGIN = Duration.ofSeconds(10);
+  private static final Duration BUFFER_WAIT_MARGIN = Duration.ofSeconds(10);
 
   /** How long files that are open at SIGTERM are still served. */
   private static final Duration GRACE = Duration.ofSeconds(10);
 
   /** How long the process continues to upload the write-back journal after unmount. */
-  private static final Duration UPLOAD_MAX = Duration.ofMinutes(4);
+  private static final Duration UPLOAD_TIMEOUT = Duration.ofMinutes(4);
 
   /** How long shutdown waits for an unresponsive object store or metaservers. */
-  private static final Duration FLUSH_STALL_MAX = Duration.ofSeconds(60);
+  private static final Duration FLUSH_STALL_TIMEOUT = Duration.ofSeconds(60);
 
-  private static final Duration UPLOAD_LOOK = Duration.ofSeconds(1);
+  private static final Duration UPLOAD_POLL_INTERVAL = Duration.ofSeconds(1);
 
   /** The timeout for closing one component, longer than any needs unless its disk hangs. */
-  private static final Duration CLOSE_MAX = Duration.ofSeconds(60);
+  private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(60);
 
   private static final String OLDER_SERVERS =
       "file locks apply to this host only, because some metaservers run an earlier"
           + " version: upgrade them, then mount again";
 
-  private final Deque<AutoCloseable> open = new ArrayDeque<>();
+  private final Deque<AutoCloseable> resources = new ArrayDeque<>();
   private final Path mountPoint;
   private final JnrFuseMount fuse;
-  private final MountTable.Entry entry;
+  private final MountTable.MountEntry entry;
   private final DataPath path;
-  private final Contents data;
+  private final FileIoProvider data;
   private final FinalFlush finalFlush;
   private final Vfs vfs;
   private final MountWarmup warmup;
@@ -80,12 +80,12 @@ public final class MountProcess implements AutoCloseable {
   /**
    * Whether the backlog stays in the write-back journal at shutdown, for the next mount to upload.
    */
-  private volatile boolean leaveStaged;
+  private volatile boolean leaveBacklog;
 
   /**
    * Mounts the file system, which is serving requests when this returns.
    *
-   * @param watcher receives progress and warnings during startup
+   * @param listener receives progress and warnings during startup
    * @throws IOException with a one-line message that names the problem and the fix
    */
   public MountProcess(
@@ -93,7 +93,7 @@ public final class MountProcess implements AutoCloseable {
       Path mountPoint,
       MountOptions options,
       PrometheusMeterRegistry registry,
-      Watcher watcher)
+      StartupListener listener)
       throws IOException {
     this.mountPoint = MountPoint.prepare(mountPoint);
     if (options.diskCache().bytesMax() > 0) {
@@ -102,8 +102,8 @@ public final class MountProcess implements AutoCloseable {
     if (options.writeback().enabled()) {
       requireOutside(List.of(options.writeback().directory()), "writeback_dir");
     }
-    warn(watcher, OptionWarnings.of(options, Runtime.getRuntime().maxMemory(), memoryBytes()));
-    ProcessLabels.ofMount(registry, spec.fileSystem(), this.mountPoint.toString());
+    warn(listener, OptionWarnings.of(options, Runtime.getRuntime().maxMemory(), memoryBytes()));
+    ProcessLabels.registerMount(registry, spec.fileSystem(), this.mountPoint.toString());
     boolean mounted = false;
     try {
       if (options.metrics() != null) {
@@ -115,16 +115,17 @@ public final class MountProcess implements AutoCloseable {
           options.accessLog() == null ? null : opened(accessLog(options.accessLog()));
       MetaClient meta = opened(connect(spec, options, registry));
       FileSystem fileSystem = meta.fileSystem();
-      if (!meta.actsAsOneHost() && !options.localLocks()) {
-        warn(watcher, List.of(OLDER_SERVERS));
+      if (!meta.supportsExtendedFeatures() && !options.localLocks()) {
+        warn(listener, List.of(OLDER_SERVERS));
       }
       NamespaceClient namespace = new NamespaceClient(meta, options.meta());
       MemoryBudget budget = MemoryBudget.of(options, memoryBytes(), fileSystem.hasVolumeStorage());
       PagePool pool = opened(new BufferMemory(budget.totalBytes())).pool();
-      WriteBuffer writeBuffer = new WriteBuffer(pool, budget.writeBytes(), patience(options));
-      Vfs.Seen seen = new Vfs.Seen(options.meta().knownFiles());
+      WriteBuffer writeBuffer =
+          new WriteBuffer(pool, budget.writeBytes(), bufferWaitTimeout(options));
+      Vfs.KernelCacheState seen = new Vfs.KernelCacheState(options.meta().knownFiles());
       if (fileSystem.hasVolumeStorage()) {
-        warn(watcher, OptionWarnings.onVolumes(options));
+        warn(listener, OptionWarnings.onVolumes(options));
       }
       this.path =
           opened(
@@ -137,12 +138,12 @@ public final class MountProcess implements AutoCloseable {
                       budget,
                       writeBuffer,
                       seen.listener(),
-                      watcher::goesOn));
-      warn(watcher, path.warnings());
-      this.data = path.contents();
-      this.finalFlush = new FinalFlush(data::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_MAX);
-      Backlog backlog = data.backlog();
-      meta.tellOfStaged(() -> backlog.staged().map(StagedUsage::bytes).orElse(0L));
+                      listener::onProgress));
+      warn(listener, path.warnings());
+      this.data = path.fileIoProvider();
+      this.finalFlush = new FinalFlush(data::flushAll, writeBuffer::bytesUsed, FLUSH_STALL_TIMEOUT);
+      UploadBacklog backlog = data.backlog();
+      meta.reportJournalBytes(() -> backlog.staged().map(WriteBackUsage::bytes).orElse(0L));
       InodeId root = root(namespace, options);
       this.warmup =
           opened(
@@ -156,18 +157,18 @@ public final class MountProcess implements AutoCloseable {
                   registry));
       MountControl control =
           new MountControl(
-              path.place(),
+              path.location(),
               accessLog == null ? "" : accessLog.file().toString(),
               registry,
               data.backlog(),
               warmup,
               this::drop,
-              () -> leaveStaged = true);
-      VfsOptions shown = new VfsOptions(root, options.readOnly(), budget.streamBytes());
-      this.vfs = new Vfs(namespace, data, seen, control, shown);
+              () -> leaveBacklog = true);
+      VfsOptions vfsOptions = new VfsOptions(root, options.readOnly(), budget.streamBytes());
+      this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
       opened(vfs::closeUnopened);
       opened(vfs.locks());
-      vfs.listen(warmup);
+      vfs.setOpenListener(warmup);
       path.register(registry);
       MountStatistics statistics = new MountStatistics(registry);
       statistics.register(writeBuffer, vfs, accessLog);
@@ -185,7 +186,7 @@ public final class MountProcess implements AutoCloseable {
                   options.noOpen(),
                   options.passthrough() ? options.diskCache().directories() : List.of(),
                   options.allowOther(),
-                  options.localLocks() || options.noOpen() || !meta.actsAsOneHost(),
+                  options.localLocks() || options.noOpen() || !meta.supportsExtendedFeatures(),
                   options.acls(),
                   options.threads(),
                   options.passed()),
@@ -209,9 +210,9 @@ public final class MountProcess implements AutoCloseable {
   }
 
   /** Receives progress and warnings while a mount starts. */
-  public interface Watcher {
+  public interface StartupListener {
     /** Called periodically while a slow startup is making progress. */
-    void goesOn();
+    void onProgress();
 
     /** Reports, in one line, an option that was accepted but does not have its stated effect. */
     void warning(String line);
@@ -220,14 +221,14 @@ public final class MountProcess implements AutoCloseable {
   private void drop(boolean memoryOnly) throws IOException {
     path.drop(memoryOnly);
     if (!memoryOnly) {
-      vfs.forgetCached();
+      vfs.invalidateCaches();
     }
   }
 
-  private static void warn(Watcher watcher, List<String> lines) {
+  private static void warn(StartupListener listener, List<String> lines) {
     for (String line : lines) {
       log.warn(line);
-      watcher.warning(line);
+      listener.warning(line);
     }
   }
 
@@ -242,14 +243,15 @@ public final class MountProcess implements AutoCloseable {
    * Returns how long a write waits for buffer space. That must cover a PUT over a slow link, where
    * many PUTs may finish at the same time, and a commit that is retried once in a new session.
    */
-  private static Duration patience(MountOptions options) {
-    Duration put = S3Limits.DEFAULTS.withTotalBound(options.objectStoreMax()).movingPutBound();
+  private static Duration bufferWaitTimeout(MountOptions options) {
+    Duration put =
+        S3Limits.DEFAULTS.withTotalTimeout(options.objectStoreMax()).progressingPutTimeout();
     Duration commit = options.meta().operationMax().multipliedBy(2);
-    return (put.compareTo(commit) > 0 ? put : commit).plus(PATIENCE_MARGIN);
+    return (put.compareTo(commit) > 0 ? put : commit).plus(BUFFER_WAIT_MARGIN);
   }
 
   private MetaClient connect(MountSpec spec, MountOptions options, MeterRegistry registry)
-      throws RefusedException {
+      throws StatusException {
     Session description =
         Session.newBuilder()
             .setHost(hostName())
@@ -268,9 +270,9 @@ public final class MountProcess implements AutoCloseable {
               options.startMax(),
               WallClock.SYSTEM,
               registry);
-      clusters.note(spec.servers(), meta.cluster());
+      clusters.recordCluster(spec.servers(), meta.cluster());
       return meta;
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       throw clusters.explain(e, spec.servers());
     }
   }
@@ -317,8 +319,8 @@ public final class MountProcess implements AutoCloseable {
         continue;
       }
       try {
-        at = namespace.child(at, ByteString.copyFrom(RawText.bytes(name)));
-      } catch (RefusedException e) {
+        at = namespace.child(at, ByteString.copyFrom(FileNameCodec.bytes(name)));
+      } catch (StatusException e) {
         throw new IOException(
             "option subdir=" + options.subDirectory() + ": '" + name + "': " + e.getMessage(), e);
       }
@@ -331,7 +333,7 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private <T extends AutoCloseable> T opened(T resource) {
-    open.push(resource);
+    resources.push(resource);
     return resource;
   }
 
@@ -357,8 +359,8 @@ public final class MountProcess implements AutoCloseable {
     if (ended.getCount() == 0) {
       return;
     }
-    leaveStaged = true;
-    if (!isMountedStill()) {
+    leaveBacklog = true;
+    if (!isStillMounted()) {
       log.info("{} is already unmounted; exiting", mountPoint);
     } else if (!MountPoint.unmount(mountPoint)) {
       log.warn("{} is in use; detaching it (lazy unmount)", mountPoint);
@@ -375,7 +377,7 @@ public final class MountProcess implements AutoCloseable {
    * Whether this mount is still at the mount point, where another file system may have been mounted
    * since.
    */
-  private boolean isMountedStill() throws IOException {
+  private boolean isStillMounted() throws IOException {
     return MountTable.at(mountPoint).filter(there -> there.isSame(entry)).isPresent();
   }
 
@@ -387,9 +389,9 @@ public final class MountProcess implements AutoCloseable {
     finalFlush.run();
     // Stop warmup first, so that it does not compete with the uploads and the next mount can resume
     // its jobs.
-    open.remove(warmup);
+    resources.remove(warmup);
     close(warmup);
-    uploadStaged();
+    uploadBacklog();
     closeAll();
     log.info("{} is unmounted", mountPoint);
     ended.countDown();
@@ -399,12 +401,12 @@ public final class MountProcess implements AutoCloseable {
    * Uploads the journal's backlog unless it is to be left for the next mount, and logs what
    * remains.
    */
-  private void uploadStaged() {
-    long bound = System.nanoTime() + UPLOAD_MAX.toNanos();
+  private void uploadBacklog() {
+    long deadline = System.nanoTime() + UPLOAD_TIMEOUT.toNanos();
     try {
-      while (!leaveStaged
-          && System.nanoTime() < bound
-          && !data.backlog().awaitUploaded(UPLOAD_LOOK)) {}
+      while (!leaveBacklog
+          && System.nanoTime() < deadline
+          && !data.backlog().awaitUploaded(UPLOAD_POLL_INTERVAL)) {}
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
@@ -422,8 +424,8 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void closeAll() {
-    while (!open.isEmpty()) {
-      close(open.pop());
+    while (!resources.isEmpty()) {
+      close(resources.pop());
     }
   }
 
@@ -439,7 +441,7 @@ public final class MountProcess implements AutoCloseable {
             part.close();
             return true;
           };
-      OwnThread.await(name, OwnThread.begin("mount-end", closing), CLOSE_MAX);
+      DaemonThreads.await(name, DaemonThreads.start("mount-end", closing), CLOSE_TIMEOUT);
     } catch (IOException e) {
       log.warn("closing {} failed", name, e);
     }

@@ -6,8 +6,8 @@ import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memcached.ServerCapacity;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.accesslog.AccessLog;
-import io.curvefs.client.content.Backlog;
-import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.content.UploadBacklog;
+import io.curvefs.client.content.WriteBackUsage;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.metrics.ProcessMeters;
@@ -56,19 +56,19 @@ final class MountStatistics {
   }
 
   /** Registers the write-back metrics, which are all 0 without a journal. */
-  void register(Backlog backlog, WritebackOptions options) {
-    Function<ToDoubleFunction<StagedUsage>, DoubleSupplier> staged =
+  void register(UploadBacklog backlog, WritebackOptions options) {
+    Function<ToDoubleFunction<WriteBackUsage>, DoubleSupplier> staged =
         value -> () -> backlog.staged().map(value::applyAsDouble).orElse(0.0);
-    gauge("curvefs.writeback.files", staged.apply(StagedUsage::files));
-    gauge("curvefs.writeback.blocks", staged.apply(StagedUsage::blocks));
-    gauge("curvefs.writeback.bytes", staged.apply(StagedUsage::bytes));
-    gauge("curvefs.writeback.journal.bytes", staged.apply(StagedUsage::storedBytes));
+    gauge("curvefs.writeback.files", staged.apply(WriteBackUsage::files));
+    gauge("curvefs.writeback.blocks", staged.apply(WriteBackUsage::blocks));
+    gauge("curvefs.writeback.bytes", staged.apply(WriteBackUsage::bytes));
+    gauge("curvefs.writeback.journal.bytes", staged.apply(WriteBackUsage::storedBytes));
     gauge("curvefs.writeback.journal.bytes.max", () -> options.enabled() ? options.bytesMax() : 0);
     gauge(
         "curvefs.writeback.oldest.seconds",
         staged.apply(usage -> usage.oldest().toMillis() / 1000.0));
-    counter("curvefs.writeback.throttled", staged.apply(StagedUsage::throttled));
-    counter("curvefs.writeback.failures", staged.apply(StagedUsage::failures));
+    counter("curvefs.writeback.throttled", staged.apply(WriteBackUsage::throttled));
+    counter("curvefs.writeback.failures", staged.apply(WriteBackUsage::failures));
     gauge("curvefs.writeback.failing", staged.apply(usage -> usage.failure() == null ? 0 : 1));
     gauge("curvefs.writeback.damaged", staged.apply(usage -> usage.damaged().size()));
   }

@@ -2,7 +2,7 @@ package io.curvefs.client.mount;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -33,7 +33,7 @@ public final class MountTable {
    * @param root the directory of the file system that is visible at the mount point; differs from /
    *     only for a bind mount
    */
-  public record Entry(Path point, String type, String source, String device, String root) {
+  public record MountEntry(Path point, String type, String source, String device, String root) {
     public boolean isCurveFs() {
       return type.equals(TYPE);
     }
@@ -42,11 +42,11 @@ public final class MountTable {
      * Whether both entries are the same mount. The device number alone is not enough, because it is
      * soon reused.
      */
-    boolean isSame(Entry other) {
+    boolean isSame(MountEntry other) {
       return device.equals(other.device) && type.equals(other.type) && source.equals(other.source);
     }
 
-    private boolean isWhole() {
+    private boolean isRootMount() {
       return root.equals("/");
     }
 
@@ -56,8 +56,8 @@ public final class MountTable {
   }
 
   /** Returns the topmost mount exactly at a directory, following symbolic links. */
-  public static Optional<Entry> at(Path directory) throws IOException {
-    List<Entry> entries = entries();
+  public static Optional<MountEntry> at(Path directory) throws IOException {
+    List<MountEntry> entries = entries();
     return find(
         directory,
         wanted ->
@@ -67,24 +67,25 @@ public final class MountTable {
   }
 
   /** Returns the CurveFS mount that contains a path, following symbolic links. */
-  public static Optional<Entry> containing(Path path) throws IOException {
-    List<Entry> entries = entries();
+  public static Optional<MountEntry> containing(Path path) throws IOException {
+    List<MountEntry> entries = entries();
     return find(
         path,
         wanted ->
             entries.stream()
                 .filter(entry -> wanted.startsWith(entry.point))
                 .reduce((one, next) -> next.depth() >= one.depth() ? next : one)
-                .filter(Entry::isCurveFs));
+                .filter(MountEntry::isCurveFs));
   }
 
   /**
    * Finds the entry for a path. Follows links one at a time, and only if the path does not match as
    * it is, because stat fails on the root of a dead mount.
    */
-  private static Optional<Entry> find(Path path, Function<Path, Optional<Entry>> look) {
+  private static Optional<MountEntry> find(
+      Path path, Function<Path, Optional<MountEntry>> matcher) {
     Path at = path.toAbsolutePath().normalize();
-    Optional<Entry> found = look.apply(at);
+    Optional<MountEntry> found = matcher.apply(at);
     try {
       for (int links = 0; links < LINKS_MAX && found.isEmpty(); links++) {
         Path parent = at.getParent();
@@ -92,7 +93,7 @@ public final class MountTable {
           break;
         }
         Path real = parent.toRealPath().resolve(at.getFileName()).normalize();
-        found = look.apply(real);
+        found = matcher.apply(real);
         if (found.isPresent() || !Files.isSymbolicLink(real)) {
           break;
         }
@@ -105,12 +106,12 @@ public final class MountTable {
   }
 
   /** Returns each CurveFS mount once, ignoring its additional bind mounts. */
-  public static List<Entry> all() throws IOException {
-    Map<Path, Entry> topmost = new LinkedHashMap<>();
+  public static List<MountEntry> all() throws IOException {
+    Map<Path, MountEntry> topmost = new LinkedHashMap<>();
     entries().forEach(entry -> topmost.put(entry.point, entry));
-    Map<String, Entry> first = new LinkedHashMap<>();
+    Map<String, MountEntry> first = new LinkedHashMap<>();
     topmost.values().stream()
-        .filter(entry -> entry.isCurveFs() && entry.isWhole())
+        .filter(entry -> entry.isCurveFs() && entry.isRootMount())
         .forEach(entry -> first.putIfAbsent(entry.device, entry));
     return List.copyOf(first.values());
   }
@@ -121,13 +122,13 @@ public final class MountTable {
    *
    * @throws IOException if the root is not visible at this entry, with a one-line message
    */
-  static Entry whole(Entry entry) throws IOException {
-    if (entry.isWhole()) {
+  static MountEntry requireRootMount(MountEntry entry) throws IOException {
+    if (entry.isRootMount()) {
       return entry;
     }
     String what =
         entry.point + " is a bind mount of " + entry.root + " in a CurveFS mount: run the command ";
-    for (Entry other : all()) {
+    for (MountEntry other : all()) {
       if (other.device.equals(entry.device)) {
         throw new IOException(what + "at " + other.point);
       }
@@ -141,22 +142,22 @@ public final class MountTable {
    *
    * @param process a process that sees the mount there, possibly in a container
    */
-  public record Other(Path point, ProcessHandle process) {}
+  public record RemainingMount(Path point, ProcessHandle process) {}
 
   /**
    * Finds another mount of the same file system. Empty if no process that can be inspected has one.
    */
-  public static Optional<Other> elsewhere(Entry gone) {
+  public static Optional<RemainingMount> elsewhere(MountEntry unmounted) {
     return Stream.concat(Stream.of(ProcessHandle.current()), ProcessHandle.allProcesses())
         .flatMap(
             process ->
                 entriesOf(process).stream()
-                    .filter(entry -> entry.isSame(gone))
-                    .map(entry -> new Other(entry.point, process)))
+                    .filter(entry -> entry.isSame(unmounted))
+                    .map(entry -> new RemainingMount(entry.point, process)))
         .findFirst();
   }
 
-  private static List<Entry> entriesOf(ProcessHandle process) {
+  private static List<MountEntry> entriesOf(ProcessHandle process) {
     try {
       return entries(Path.of("/proc", "" + process.pid(), "mountinfo"));
     } catch (IOException e) {
@@ -164,23 +165,27 @@ public final class MountTable {
     }
   }
 
-  private static List<Entry> entries() throws IOException {
+  private static List<MountEntry> entries() throws IOException {
     return entries(MOUNT_INFO);
   }
 
-  static List<Entry> entries(Path mountInfo) throws IOException {
+  static List<MountEntry> entries(Path mountInfo) throws IOException {
     return Stream.of(Files.readString(mountInfo, ISO_8859_1).split("\n"))
         .filter(line -> !line.isEmpty()) // a process in a chroot may see no mount
         .map(MountTable::parse)
         .toList();
   }
 
-  private static Entry parse(String line) {
+  private static MountEntry parse(String line) {
     String[] halves = line.split(" - ", 2);
     String[] place = halves[0].split(" ");
     String[] what = halves[1].split(" ");
-    return new Entry(
-        RawText.path(unescape(place[4])), what[0], unescape(what[1]), place[2], unescape(place[3]));
+    return new MountEntry(
+        FileNameCodec.path(unescape(place[4])),
+        what[0],
+        unescape(what[1]),
+        place[2],
+        unescape(place[3]));
   }
 
   /**
@@ -199,6 +204,6 @@ public final class MountTable {
         plain.append(c);
       }
     }
-    return RawText.of(plain.toString().getBytes(ISO_8859_1));
+    return FileNameCodec.of(plain.toString().getBytes(ISO_8859_1));
   }
 }

@@ -2,19 +2,19 @@ package io.curvefs.client.mount;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.LastingTiers;
-import io.curvefs.cache.queue.OwnThread;
-import io.curvefs.client.content.Contents;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.client.content.FileIo;
+import io.curvefs.client.content.FileIoProvider;
 import io.curvefs.client.content.ReadStream;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.OpenListener;
-import io.curvefs.client.warmup.CurveFsAttributes;
-import io.curvefs.client.warmup.WarmupAttributes;
-import io.curvefs.client.warmup.WarmupJobs;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.warmup.WarmupControlHandler;
+import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupXattrs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.netty.util.concurrent.DefaultThreadFactory;
@@ -38,11 +38,11 @@ final class MountWarmup implements OpenListener, AutoCloseable {
   private static final String NOTHING_TO_WARM =
       "its files are on volumes, which mounts read directly: there is no cache to warm";
   private static final int READ_BYTES = 1 << 20;
-  private static final long OPEN_AGAIN_NANOS = TimeUnit.SECONDS.toNanos(10);
+  private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final NamespaceClient namespace;
-  private final Contents data;
-  private final @Nullable LastingTiers tiers;
+  private final FileIoProvider data;
+  private final @Nullable WarmupTiers tiers;
   private final InodeId root;
   private final Path mountPoint;
   private final Path directory;
@@ -50,21 +50,22 @@ final class MountWarmup implements OpenListener, AutoCloseable {
   private final long transferBytes;
   private final MeterRegistry registry;
 
-  private final WarmupRights rights;
+  private final MountControlAuthorizer rights;
 
-  private volatile @Nullable Open open;
+  private volatile @Nullable ActiveWarmup open;
 
   /**
    * The last attempt to open the job store, or null if there was none. It may never complete if the
    * disk hangs.
    */
   @GuardedBy("this")
-  private @Nullable CompletableFuture<Open> opening;
+  private @Nullable CompletableFuture<ActiveWarmup> opening;
 
   @GuardedBy("this")
   private boolean closed;
 
-  private record Open(WarmupJobs jobs, WarmupAttributes attributes, CurveFsAttributes curveFs) {}
+  private record ActiveWarmup(
+      WarmupJobScheduler jobs, WarmupControlHandler attributes, WarmupXattrs curveFs) {}
 
   MountWarmup(
       NamespaceClient namespace,
@@ -75,9 +76,9 @@ final class MountWarmup implements OpenListener, AutoCloseable {
       long transferBytes,
       MeterRegistry registry)
       throws IOException {
-    this.rights = WarmupRights.ofThisProcess(() -> namespace.attributes(root));
+    this.rights = MountControlAuthorizer.ofThisProcess(() -> namespace.attributes(root));
     this.namespace = namespace;
-    this.data = path.contents();
+    this.data = path.fileIoProvider();
     this.tiers = path.tiers();
     this.root = root;
     this.mountPoint = mountPoint;
@@ -99,16 +100,16 @@ final class MountWarmup implements OpenListener, AutoCloseable {
 
   /** Resumes the jobs of earlier mounts, now or as soon as the job store can be opened. */
   void start() {
-    String problem = problem();
+    String problem = unavailableReason();
     if (!problem.isEmpty() && tiers != null) {
       log.warn("warmup is unavailable for now: {}", problem);
-      new DefaultThreadFactory("warmup-retry", true).newThread(this::openLater).start();
+      new DefaultThreadFactory("warmup-retry", true).newThread(this::retryOpen).start();
     }
   }
 
-  private void openLater() {
+  private void retryOpen() {
     try {
-      while (!awaitClosed() && !problem().isEmpty()) {}
+      while (!awaitClosed() && !unavailableReason().isEmpty()) {}
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
@@ -117,13 +118,13 @@ final class MountWarmup implements OpenListener, AutoCloseable {
   /** Waits one retry interval for the mount to close, and returns whether it has. */
   private synchronized boolean awaitClosed() throws InterruptedException {
     if (!closed) {
-      TimeUnit.NANOSECONDS.timedWait(this, OPEN_AGAIN_NANOS);
+      TimeUnit.NANOSECONDS.timedWait(this, RETRY_NANOS);
     }
     return closed;
   }
 
   /** Returns a one-line reason why warmup is unavailable, or an empty string if it is available. */
-  String problem() {
+  String unavailableReason() {
     try {
       open();
       return "";
@@ -132,14 +133,14 @@ final class MountWarmup implements OpenListener, AutoCloseable {
     }
   }
 
-  WarmupRights rights() {
+  MountControlAuthorizer rights() {
     return rights;
   }
 
-  private Open open() throws IOException {
-    Open opened = open;
+  private ActiveWarmup open() throws IOException {
+    ActiveWarmup opened = open;
     return opened == null
-        ? OwnThread.await("the disk of " + directory, opening(), OwnThread.ANSWER_MAX)
+        ? DaemonThreads.await("the disk of " + directory, opening(), DaemonThreads.RESPONSE_TIMEOUT)
         : opened;
   }
 
@@ -147,30 +148,31 @@ final class MountWarmup implements OpenListener, AutoCloseable {
    * Returns the pending or successful attempt to open the job store, and starts a new one if
    * necessary.
    */
-  private synchronized CompletableFuture<Open> opening() throws IOException {
+  private synchronized CompletableFuture<ActiveWarmup> opening() throws IOException {
     if (closed) {
       throw new IOException("the mount is shutting down");
     }
-    LastingTiers filled = tiers;
+    WarmupTiers filled = tiers;
     if (filled == null) {
       throw new IOException(NOTHING_TO_WARM);
     }
-    CompletableFuture<Open> attempt = opening;
+    CompletableFuture<ActiveWarmup> attempt = opening;
     if (attempt == null || attempt.isCompletedExceptionally()) {
-      attempt = OwnThread.begin("warmup-open", () -> openNow(filled));
+      attempt = DaemonThreads.start("warmup-open", () -> openNow(filled));
       opening = attempt;
     }
     return attempt;
   }
 
-  private Open openNow(LastingTiers filled) throws IOException {
-    WarmupJobs jobs =
-        WarmupJobs.open(namespace, root, mountPoint, filled, directory, transferBytes, registry);
-    Open opened =
-        new Open(
+  private ActiveWarmup openNow(WarmupTiers filled) throws IOException {
+    WarmupJobScheduler jobs =
+        WarmupJobScheduler.open(
+            namespace, root, mountPoint, filled, directory, transferBytes, registry);
+    ActiveWarmup opened =
+        new ActiveWarmup(
             jobs,
-            new WarmupAttributes(jobs, readOnly),
-            new CurveFsAttributes(jobs, mountPoint.toString(), this::read));
+            new WarmupControlHandler(jobs, readOnly),
+            new WarmupXattrs(jobs, mountPoint.toString(), this::read));
     synchronized (this) {
       if (!closed) {
         open = opened;
@@ -181,17 +183,17 @@ final class MountWarmup implements OpenListener, AutoCloseable {
     throw new IOException("the mount has shut down");
   }
 
-  WarmupAttributes attributes() throws IOException {
+  WarmupControlHandler attributes() throws IOException {
     return open().attributes;
   }
 
-  CurveFsAttributes curveFs() throws IOException {
+  WarmupXattrs curveFs() throws IOException {
     return open().curveFs;
   }
 
   @Override
   public void opened(InodeId inode) {
-    Open opened = open;
+    ActiveWarmup opened = open;
     if (opened != null) {
       opened.jobs.opened(inode);
     }
@@ -199,19 +201,20 @@ final class MountWarmup implements OpenListener, AutoCloseable {
 
   @Override
   public void closed(InodeId inode) {
-    Open opened = open;
+    ActiveWarmup opened = open;
     if (opened != null) {
       opened.jobs.closed(inode);
     }
   }
 
-  private void read(InodeId inode, CurveFsAttributes.FileReader.Part part) throws IOException {
+  private void read(InodeId inode, WarmupXattrs.MountFileReader.ContentConsumer part)
+      throws IOException {
     if (!namespace.attributes(inode).isRegular()) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
-    NamespaceClient.Opened opened = namespace.open(inode);
+    NamespaceClient.OpenedInode opened = namespace.open(inode);
     try {
-      FileContent file = data.open(inode);
+      FileIo file = data.open(inode);
       try {
         file.opened(opened);
         Attributes attributes = file.withUncommitted(opened::attributes);
@@ -238,7 +241,7 @@ final class MountWarmup implements OpenListener, AutoCloseable {
       closed = true;
       notifyAll();
     }
-    Open opened = open;
+    ActiveWarmup opened = open;
     if (opened != null) {
       opened.jobs.close();
     }

@@ -1,7 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.BlockSource;
-import io.curvefs.cache.LastingTiers;
+import io.curvefs.cache.WarmupTiers;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memcached.MemcachedOptions;
@@ -10,16 +10,16 @@ import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.TieredBlockCache;
-import io.curvefs.cache.tier.TieredOptions;
-import io.curvefs.client.content.ContentListener;
-import io.curvefs.client.content.Contents;
+import io.curvefs.cache.tier.TieredCacheOptions;
+import io.curvefs.client.content.FileDataListener;
+import io.curvefs.client.content.FileIoProvider;
 import io.curvefs.client.content.WriteBuffer;
-import io.curvefs.client.data.BlockPlaces;
-import io.curvefs.client.data.DataClient;
+import io.curvefs.client.data.BlockSinkProvider;
+import io.curvefs.client.data.ObjectIoProvider;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.staging.Journal;
 import io.curvefs.client.writeback.Writeback;
-import io.curvefs.objectstore.ClaimingStore;
+import io.curvefs.objectstore.JournalClaimingStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -58,14 +58,14 @@ final class ObjectDataPath implements DataPath {
   private static final Duration PAGE_WAIT_MARGIN = Duration.ofSeconds(10);
 
   /** In the order in which they were opened. */
-  private final Deque<AutoCloseable> open = new ArrayDeque<>();
+  private final Deque<AutoCloseable> resources = new ArrayDeque<>();
 
   private final Supplier<FileSystem> fileSystem;
   private final ObjectStore objects;
   private final @Nullable DiskTier disk;
   private final MemcachedTier memcached;
   private final TieredBlockCache cache;
-  private final DataClient data;
+  private final ObjectIoProvider data;
 
   /**
    * Opens the data path to the file system's bucket.
@@ -79,7 +79,7 @@ final class ObjectDataPath implements DataPath {
       MountOptions options,
       MemoryBudget budget,
       WriteBuffer writeBuffer,
-      ContentListener listener,
+      FileDataListener listener,
       Runnable progress)
       throws IOException {
     this.fileSystem = namespace.meta()::fileSystem;
@@ -89,23 +89,23 @@ final class ObjectDataPath implements DataPath {
     boolean opened = false;
     try {
       ObjectStore store = opened(bucket(fileSystem, new BucketLocation(this.fileSystem), options));
-      Journal journal = new WritebackJournal(options, fileSystem, mountPoint, progress).open();
+      Journal journal = new JournalOpener(options, fileSystem, mountPoint, progress).open();
       this.objects =
           journal == null
               ? store
               : opened(
-                  new ClaimingStore(
+                  new JournalClaimingStore(
                       store, uuid.toString(), journal.name(), () -> journal.usage().blocks() == 0));
       this.memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
-      BlockSource bucket = DataClient.source(objects, fileSystem.getUuid());
+      BlockSource bucket = ObjectIoProvider.source(objects, fileSystem.getUuid());
       BlockSource source = journal == null ? bucket : Writeback.source(journal, bucket);
       MemoryTier memory =
           new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
-      TieredOptions tiers =
-          TieredOptions.DEFAULTS.with(
+      TieredCacheOptions tiers =
+          TieredCacheOptions.DEFAULTS.with(
               pageWaitMax,
               options.diskCache().writtenThrough(),
               options.writtenToMemcached(),
@@ -117,16 +117,16 @@ final class ObjectDataPath implements DataPath {
       }
       if (options.memcached()) {
         namespace.meta().onCacheKey(key -> memcached.signWith(key, OpenSslGcmTag.fastest()));
-        namespace.meta().onCacheServers(servers -> memcached.use(members(servers)));
+        namespace.meta().onCacheServers(servers -> memcached.setServers(members(servers)));
       }
-      BlockPlaces.Opener places =
+      BlockSinkProvider.SinkProviderFactory places =
           journal == null
-              ? BlockPlaces.BUCKET
+              ? BlockSinkProvider.BUCKET
               : Writeback.over(
                   journal, options.writeback().deadline(), budget.transferBytes() / 4 * 3);
       this.data =
           opened(
-              new DataClient(
+              new ObjectIoProvider(
                   namespace,
                   objects,
                   cache,
@@ -144,17 +144,17 @@ final class ObjectDataPath implements DataPath {
   }
 
   private <T extends AutoCloseable> T opened(T resource) {
-    open.push(resource);
+    resources.push(resource);
     return resource;
   }
 
   @Override
-  public String place() {
+  public String location() {
     return display(fileSystem.get().getObjectStore());
   }
 
   @Override
-  public Contents contents() {
+  public FileIoProvider fileIoProvider() {
     return data;
   }
 
@@ -163,7 +163,7 @@ final class ObjectDataPath implements DataPath {
     if (disk == null) {
       return List.of();
     }
-    return disk.leftOut().entrySet().stream()
+    return disk.unavailableDirectories().entrySet().stream()
         .map(
             left ->
                 "cache_dir %s is unusable; nothing is cached there until it works: %s"
@@ -172,7 +172,7 @@ final class ObjectDataPath implements DataPath {
   }
 
   @Override
-  public LastingTiers tiers() {
+  public WarmupTiers tiers() {
     return cache.tiers();
   }
 
@@ -195,8 +195,8 @@ final class ObjectDataPath implements DataPath {
 
   @Override
   public void close() {
-    while (!open.isEmpty()) {
-      AutoCloseable next = open.pop();
+    while (!resources.isEmpty()) {
+      AutoCloseable next = resources.pop();
       try {
         next.close();
       } catch (Exception e) { // still close the remaining resources
@@ -212,10 +212,10 @@ final class ObjectDataPath implements DataPath {
   private static ObjectStore bucket(
       FileSystem fileSystem, Supplier<S3Location> location, MountOptions options)
       throws IOException {
-    S3Limits limits = S3Limits.forMount().withTotalBound(options.objectStoreMax());
+    S3Limits limits = S3Limits.forMount().withTotalTimeout(options.objectStoreMax());
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     try (ObjectStore check =
-        S3ObjectStore.open(location, limits.withTotalBound(options.startMax()))) {
+        S3ObjectStore.open(location, limits.withTotalTimeout(options.startMax()))) {
       if (check.list(marker, null, 1).objects().isEmpty()) {
         throw new IOException(
             ("bucket %s has no objects of file system '%s' (%s): check whether it was emptied"

@@ -17,39 +17,39 @@ public final class OptionHelp {
   public static List<String> lines() {
     List<String> lines = new ArrayList<>();
     Set<String> forms = new LinkedHashSet<>();
-    for (OptionList.Section section : OptionList.SECTIONS) {
+    for (MountOptionCatalog.OptionSection section : MountOptionCatalog.SECTIONS) {
       lines.add("");
       lines.add(section.title() + ":");
       for (MountOption<?> option : section.options()) {
-        add(lines, USAGE.formatted(option.usage()), option.help() + " " + standard(option));
-        if (!option.form().meaning().isEmpty()) {
-          forms.add(option.form().sign() + ": " + option.form().meaning());
+        add(lines, USAGE.formatted(option.usage()), option.help() + " " + defaultNote(option));
+        if (!option.form().description().isEmpty()) {
+          forms.add(option.form().placeholder() + ": " + option.form().description());
         }
       }
     }
     lines.add("");
     forms.forEach(form -> add(lines, INDENT, form));
-    for (String paragraph : GeneralOptions.PARAGRAPHS) {
+    for (String paragraph : GenericMountOptions.HELP_PARAGRAPHS) {
       lines.add("");
       add(lines, INDENT, paragraph);
     }
     return lines;
   }
 
-  private static String standard(MountOption<?> option) {
-    String least = option.least().isEmpty() ? "" : "; at least " + option.least();
-    return "(" + option.standard() + least + ")";
+  private static String defaultNote(MountOption<?> option) {
+    String least = option.minimumText().isEmpty() ? "" : "; at least " + option.minimumText();
+    return "(" + option.defaultText() + least + ")";
   }
 
   /** Appends text after a prefix, wrapping it onto indented lines. */
-  private static void add(List<String> lines, String beginning, String text) {
-    StringBuilder line = new StringBuilder(beginning);
+  private static void add(List<String> lines, String prefix, String text) {
+    StringBuilder line = new StringBuilder(prefix);
     for (String word : text.split(" ")) {
       if (line.length() + 1 + word.length() > WIDTH) {
         lines.add(line.toString());
-        line = new StringBuilder(" ".repeat(beginning.length()));
+        line = new StringBuilder(" ".repeat(prefix.length()));
       }
-      line.append(line.length() > beginning.length() ? " " : "").append(word);
+      line.append(line.length() > prefix.length() ? " " : "").append(word);
     }
     lines.add(line.toString());
   }

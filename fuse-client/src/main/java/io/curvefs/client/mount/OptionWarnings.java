@@ -17,27 +17,30 @@ final class OptionWarnings {
   private static final long BLOCK_BYTES_MAX = 4L << 20;
 
   private static final List<MountOption<?>> SIZES =
-      List.of(OptionList.CACHE_SIZE, OptionList.CACHE_FREE, OptionList.READ_AHEAD);
+      List.of(
+          MountOptionCatalog.CACHE_SIZE,
+          MountOptionCatalog.CACHE_FREE,
+          MountOptionCatalog.READ_AHEAD);
 
   private static final List<MountOption<?>> MEMORY =
       List.of(
-          OptionList.MEMORY_BUDGET,
-          OptionList.MEMORY_CACHE,
-          OptionList.WRITE_BUFFER,
-          OptionList.KNOWN_FILES,
-          OptionList.CACHE_FILES);
+          MountOptionCatalog.MEMORY_BUDGET,
+          MountOptionCatalog.MEMORY_CACHE,
+          MountOptionCatalog.WRITE_BUFFER,
+          MountOptionCatalog.KNOWN_FILES,
+          MountOptionCatalog.CACHE_FILES);
 
   private static final List<MountOption<?>> WRITEBACK_ONLY =
-      List.of(OptionList.WRITEBACK_SIZE, OptionList.WRITEBACK_DEADLINE);
+      List.of(MountOptionCatalog.WRITEBACK_SIZE, MountOptionCatalog.WRITEBACK_DEADLINE);
 
   private static final List<MountOption<?>> BUCKETS_ONLY =
       List.of(
-          OptionList.CACHE_SIZE,
-          OptionList.CACHE_FILES,
-          OptionList.CACHE_FREE,
-          OptionList.CACHE_POPULATE,
-          OptionList.CACHE_DUPLICATES,
-          OptionList.MEMCACHED_POPULATE);
+          MountOptionCatalog.CACHE_SIZE,
+          MountOptionCatalog.CACHE_FILES,
+          MountOptionCatalog.CACHE_FREE,
+          MountOptionCatalog.CACHE_POPULATE,
+          MountOptionCatalog.CACHE_DUPLICATES,
+          MountOptionCatalog.MEMCACHED_POPULATE);
 
   private OptionWarnings() {}
 
@@ -61,12 +64,12 @@ final class OptionWarnings {
                     name,
                     value,
                     text(bytes),
-                    option.equals(OptionList.CACHE_FREE) ? "10% or 50G" : "500M or 100G"));
+                    option.equals(MountOptionCatalog.CACHE_FREE) ? "10% or 50G" : "500M or 100G"));
       }
     }
     DiskCacheOptions disk = options.diskCache();
     long inFiles = disk.filesMax() * BLOCK_BYTES_MAX;
-    if (OptionList.CACHE_SIZE.isIn(given) && disk.bytesMax() > inFiles) {
+    if (MountOptionCatalog.CACHE_SIZE.isSetIn(given) && disk.bytesMax() > inFiles) {
       warnings.add(
           "option cache_size=%s is never reached: cache_files=%d blocks hold at most %s; raise cache_files to %d"
               .formatted(
@@ -77,7 +80,7 @@ final class OptionWarnings {
     }
     MemoryBudget budget = MemoryBudget.of(options, memoryBytes, false);
     long buffers = budget.totalBytes() - budget.transferBytes();
-    if (MEMORY.stream().anyMatch(option -> option.isIn(given))
+    if (MEMORY.stream().anyMatch(option -> option.isSetIn(given))
         && heapBytes + buffers > memoryBytes) {
       warnings.add(
           ("memory_cache and write_buffer (%s) plus the heap for known_files and cache_files"
@@ -85,7 +88,7 @@ final class OptionWarnings {
               .formatted(text(buffers), text(heapBytes), text(memoryBytes)));
     }
     if (!options.writeback().enabled()) {
-      addUseless(warnings, given, WRITEBACK_ONLY, "without option writeback");
+      addIneffective(warnings, given, WRITEBACK_ONLY, "without option writeback");
     }
     return warnings;
   }
@@ -93,17 +96,17 @@ final class OptionWarnings {
   /** Returns warnings for options that have no effect on a file system that uses volumes. */
   static List<String> onVolumes(MountOptions options) {
     List<String> warnings = new ArrayList<>();
-    addUseless(warnings, options.given(), BUCKETS_ONLY, "here: volumes are read directly");
+    addIneffective(warnings, options.given(), BUCKETS_ONLY, "here: volumes are read directly");
     return warnings;
   }
 
-  private static void addUseless(
+  private static void addIneffective(
       List<String> warnings,
       Map<String, String> given,
       List<MountOption<?>> options,
       String where) {
     for (MountOption<?> option : options) {
-      if (option.isIn(given)) {
+      if (option.isSetIn(given)) {
         warnings.add("option " + option.name() + " has no effect " + where);
       }
     }

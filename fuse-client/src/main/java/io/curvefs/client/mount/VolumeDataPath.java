@@ -1,15 +1,15 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.LastingTiers;
-import io.curvefs.client.content.ContentListener;
-import io.curvefs.client.content.Contents;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.client.content.FileDataListener;
+import io.curvefs.client.content.FileIoProvider;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.volume.KnownVolumes;
-import io.curvefs.client.volume.VolumeContents;
+import io.curvefs.client.volume.RegisteredVolumeOpener;
+import io.curvefs.client.volume.VolumeIoProvider;
 import io.curvefs.client.volume.VolumeMeters;
 import io.curvefs.rpc.Deadline;
-import io.curvefs.space.device.DeviceRefusedException;
+import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -21,9 +21,9 @@ import org.jspecify.annotations.Nullable;
 final class VolumeDataPath implements DataPath {
   private static final long RETRY_MILLIS = 500;
 
-  private final KnownVolumes volumes;
+  private final RegisteredVolumeOpener volumes;
   private final VolumeMeters meters = new VolumeMeters();
-  private final VolumeContents contents;
+  private final VolumeIoProvider contents;
 
   /**
    * Opens the data path to the file system's volumes.
@@ -34,7 +34,7 @@ final class VolumeDataPath implements DataPath {
       NamespaceClient namespace,
       MountOptions options,
       WriteBuffer writeBuffer,
-      ContentListener listener)
+      FileDataListener listener)
       throws IOException {
     if (options.passthrough()) {
       throw new IOException(
@@ -48,9 +48,9 @@ final class VolumeDataPath implements DataPath {
               + namespace.meta().fileSystem().getName()
               + "' are written directly; mount without it");
     }
-    this.volumes = new KnownVolumes(namespace.meta());
+    this.volumes = new RegisteredVolumeOpener(namespace.meta());
     this.contents =
-        new VolumeContents(
+        new VolumeIoProvider(
             namespace,
             options.readOnly() ? volumes : volumes.forWriting(),
             writeBuffer,
@@ -64,7 +64,7 @@ final class VolumeDataPath implements DataPath {
       for (int number : volumes.numbers()) {
         openVolume(number, deadline, options.readOnly());
       }
-      contents.beginUpkeep();
+      contents.startMaintenance();
       opened = true;
     } finally {
       if (!opened) {
@@ -97,7 +97,7 @@ final class VolumeDataPath implements DataPath {
       try {
         contents.openVolume(number);
         return;
-      } catch (DeviceRefusedException e) {
+      } catch (UnusableDeviceException e) {
         throw e;
       } catch (IOException e) {
         if (deadline.hasPassed()) {
@@ -114,17 +114,17 @@ final class VolumeDataPath implements DataPath {
   }
 
   @Override
-  public String place() {
+  public String location() {
     return String.join(",", volumes.uris());
   }
 
   @Override
-  public Contents contents() {
+  public FileIoProvider fileIoProvider() {
     return contents;
   }
 
   @Override
-  public @Nullable LastingTiers tiers() {
+  public @Nullable WarmupTiers tiers() {
     return null;
   }
 

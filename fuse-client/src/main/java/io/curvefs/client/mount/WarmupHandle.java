@@ -4,10 +4,10 @@ import static io.curvefs.client.mount.MountHandle.NO_DATA;
 import static io.curvefs.client.mount.MountHandle.READ_ONLY;
 
 import io.curvefs.client.mount.MountHandle.AttributeException;
-import io.curvefs.client.warmup.JobRequest;
-import io.curvefs.client.warmup.JobStatus;
-import io.curvefs.client.warmup.WarmupJobs;
-import io.curvefs.client.warmup.WarmupMessages;
+import io.curvefs.client.warmup.WarmupJobRequest;
+import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupProtocol;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 public final class WarmupHandle {
 
   /** EIO. */
-  private static final int FAILED = 5;
+  private static final int EIO = 5;
 
   private final MountHandle mount;
   private boolean readOnly;
@@ -36,12 +36,12 @@ public final class WarmupHandle {
   }
 
   /** A job request whose paths are being sent to the mount. */
-  public final class Request {
+  public final class JobSubmission {
     private final String token = UUID.randomUUID().toString().replace("-", "");
-    private final ByteArrayOutputStream waiting = new ByteArrayOutputStream();
+    private final ByteArrayOutputStream buffered = new ByteArrayOutputStream();
 
-    private Request(JobRequest request) throws IOException {
-      add(WarmupMessages.json(request));
+    private JobSubmission(WarmupJobRequest request) throws IOException {
+      add(WarmupProtocol.json(request));
     }
 
     /**
@@ -50,9 +50,9 @@ public final class WarmupHandle {
      * @param path in the format of {@link io.curvefs.client.warmup.PathList}, without the NUL
      */
     public void add(byte[] path) throws IOException {
-      waiting.write(path);
-      waiting.write(0);
-      if (waiting.size() >= WarmupMessages.PART_BYTES) {
+      buffered.write(path);
+      buffered.write(0);
+      if (buffered.size() >= WarmupProtocol.PART_BYTES) {
         flush();
       }
     }
@@ -63,27 +63,28 @@ public final class WarmupHandle {
      */
     private IOException explained(AttributeException failure) {
       try {
-        WarmupMessages.Answer answer = answer();
+        WarmupProtocol.AddResponse answer = response();
         return answer.refusal().isEmpty() ? failure : new IOException(answer.refusal(), failure);
       } catch (IOException e) {
         return failure;
       }
     }
 
-    private WarmupMessages.Answer answer() throws IOException {
-      return WarmupMessages.parse(
-          get(WarmupMessages.PREFIX + WarmupMessages.ANSWER + token), WarmupMessages.Answer.class);
+    private WarmupProtocol.AddResponse response() throws IOException {
+      return WarmupProtocol.parse(
+          get(WarmupProtocol.PREFIX + WarmupProtocol.ANSWER + token),
+          WarmupProtocol.AddResponse.class);
     }
 
     private void flush() throws IOException {
-      byte[] bytes = waiting.toByteArray();
-      waiting.reset();
+      byte[] bytes = buffered.toByteArray();
+      buffered.reset();
       int at = 0;
       while (at < bytes.length) {
-        int most = readOnly ? WarmupMessages.SAID_BYTES : WarmupMessages.PART_BYTES;
+        int most = readOnly ? WarmupProtocol.NAME_PAYLOAD_BYTES : WarmupProtocol.PART_BYTES;
         int to = Math.min(bytes.length, at + most - token.length() - 1);
         try {
-          if (tell(WarmupMessages.PART, WarmupMessages.part(token, bytes, at, to))) {
+          if (sendCommand(WarmupProtocol.PART, WarmupProtocol.part(token, bytes, at, to))) {
             at = to;
           }
         } catch (AttributeException e) {
@@ -101,8 +102,8 @@ public final class WarmupHandle {
     public int begin() throws IOException {
       flush();
       byte[] ascii = token.getBytes(StandardCharsets.US_ASCII);
-      while (!tell(WarmupMessages.ADD, ascii)) {}
-      WarmupMessages.Answer answer = answer();
+      while (!sendCommand(WarmupProtocol.ADD, ascii)) {}
+      WarmupProtocol.AddResponse answer = response();
       if (answer.job() == 0) {
         throw new IOException(answer.refusal());
       }
@@ -110,15 +111,15 @@ public final class WarmupHandle {
     }
   }
 
-  public Request request(JobRequest request) throws IOException {
-    return new Request(request);
+  public JobSubmission request(WarmupJobRequest request) throws IOException {
+    return new JobSubmission(request);
   }
 
   private byte[] get(String name) throws IOException {
     try {
       return mount.attribute(name);
     } catch (AttributeException e) {
-      throw withProblem(e);
+      throw withReason(e);
     }
   }
 
@@ -126,7 +127,7 @@ public final class WarmupHandle {
     try {
       mount.setAttribute(name, value);
     } catch (AttributeException e) {
-      throw withProblem(e);
+      throw withReason(e);
     }
   }
 
@@ -134,8 +135,8 @@ public final class WarmupHandle {
    * Adds the mount's explanation to an EIO, with which all requests fail while warmup is
    * unavailable.
    */
-  private IOException withProblem(AttributeException failure) {
-    if (failure.errno != FAILED) {
+  private IOException withReason(AttributeException failure) {
+    if (failure.errno != EIO) {
       return failure;
     }
     try {
@@ -152,13 +153,13 @@ public final class WarmupHandle {
    * Sends a command. Returns false if the mount has just turned out to be read-only, in which case
    * the caller must resend it.
    */
-  private boolean tell(String verb, byte[] value) throws IOException {
+  private boolean sendCommand(String verb, byte[] value) throws IOException {
     if (readOnly) {
-      get(WarmupMessages.said(verb, value));
+      get(WarmupProtocol.readOnlyCommandName(verb, value));
       return true;
     }
     try {
-      set(WarmupMessages.PREFIX + verb, value);
+      set(WarmupProtocol.PREFIX + verb, value);
       return true;
     } catch (AttributeException e) {
       if (e.errno != READ_ONLY) {
@@ -170,20 +171,20 @@ public final class WarmupHandle {
   }
 
   /** Returns the mount's jobs, oldest first. */
-  public List<JobStatus> jobs() throws IOException {
-    return WarmupMessages.jobs(this::find);
+  public List<WarmupJobStatus> jobs() throws IOException {
+    return WarmupProtocol.jobs(this::find);
   }
 
-  public Optional<JobStatus> job(int id) throws IOException {
-    byte[] json = find(WarmupMessages.JOB + id);
+  public Optional<WarmupJobStatus> job(int id) throws IOException {
+    byte[] json = find(WarmupProtocol.JOB + id);
     return json == null
         ? Optional.empty()
-        : Optional.of(WarmupMessages.parse(json, JobStatus.class));
+        : Optional.of(WarmupProtocol.parse(json, WarmupJobStatus.class));
   }
 
   private byte @Nullable [] find(String name) throws IOException {
     try {
-      return get(WarmupMessages.PREFIX + name);
+      return get(WarmupProtocol.PREFIX + name);
     } catch (AttributeException e) {
       if (e.errno == NO_DATA) {
         return null;
@@ -196,7 +197,7 @@ public final class WarmupHandle {
   public boolean cancel(int id) throws IOException {
     byte[] value = Integer.toString(id).getBytes(StandardCharsets.US_ASCII);
     try {
-      while (!tell(WarmupMessages.CANCEL, value)) {}
+      while (!sendCommand(WarmupProtocol.CANCEL, value)) {}
       return true;
     } catch (AttributeException e) {
       if (e.errno == NO_DATA) {
@@ -207,16 +208,17 @@ public final class WarmupHandle {
   }
 
   /** Returns a page of the files that failed. */
-  public WarmupJobs.Records failed(int id, long offset) throws IOException {
-    return records(WarmupMessages.FAILED, id, offset);
+  public WarmupJobScheduler.ResultPage failed(int id, long offset) throws IOException {
+    return records(WarmupProtocol.FAILED, id, offset);
   }
 
   /** Returns a page of the files that were skipped. */
-  public WarmupJobs.Records skipped(int id, long offset) throws IOException {
-    return records(WarmupMessages.SKIPPED, id, offset);
+  public WarmupJobScheduler.ResultPage skipped(int id, long offset) throws IOException {
+    return records(WarmupProtocol.SKIPPED, id, offset);
   }
 
-  private WarmupJobs.Records records(String what, int id, long offset) throws IOException {
-    return WarmupMessages.parseRecords(get(WarmupMessages.PREFIX + what + id + "." + offset));
+  private WarmupJobScheduler.ResultPage records(String what, int id, long offset)
+      throws IOException {
+    return WarmupProtocol.parseRecords(get(WarmupProtocol.PREFIX + what + id + "." + offset));
   }
 }

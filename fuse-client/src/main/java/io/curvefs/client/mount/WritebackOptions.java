@@ -1,6 +1,6 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
@@ -14,14 +14,15 @@ import java.util.Map;
  * @param bytesMax the journal's size limit on disk
  * @param deadline the age of the oldest data at which writers are throttled
  * @param register the directory in which this host registers its journals; see {@link
- *     JournalRegister}
+ *     JournalRegistry}
  */
 public record WritebackOptions(
     boolean enabled, Path directory, long bytesMax, Duration deadline, Path register) {
   public WritebackOptions {
-    if (bytesMax < OptionList.WRITEBACK_SIZE.leastValue()) {
+    if (bytesMax < MountOptionCatalog.WRITEBACK_SIZE.minimumValue()) {
       throw new IllegalArgumentException(
-          "option writeback_size must be at least " + OptionList.WRITEBACK_SIZE.least());
+          "option writeback_size must be at least "
+              + MountOptionCatalog.WRITEBACK_SIZE.minimumText());
     }
   }
 
@@ -34,15 +35,16 @@ public record WritebackOptions(
    */
   static WritebackOptions from(Map<String, String> given, Path cacheDirectory, Path state) {
     return new WritebackOptions(
-        MountOptions.isOn(OptionList.WRITEBACK, given),
-        OptionList.WRITEBACK_DIR.in(given, RawText.of(cacheDirectory.resolve("writeback"))),
-        OptionList.WRITEBACK_SIZE.in(given),
-        OptionList.WRITEBACK_DEADLINE.in(given),
+        MountOptions.isOn(MountOptionCatalog.WRITEBACK, given),
+        MountOptionCatalog.WRITEBACK_DIR.valueIn(
+            given, FileNameCodec.of(cacheDirectory.resolve("writeback"))),
+        MountOptionCatalog.WRITEBACK_SIZE.valueIn(given),
+        MountOptionCatalog.WRITEBACK_DEADLINE.valueIn(given),
         state.resolve("journals"));
   }
 
   /** Returns the journal directory of one file system. */
-  Path of(String fileSystemUuid) {
+  Path journalDirectory(String fileSystemUuid) {
     return directory.resolve(fileSystemUuid);
   }
 }

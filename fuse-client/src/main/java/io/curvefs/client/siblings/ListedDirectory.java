@@ -24,12 +24,12 @@ final class ListedDirectory {
   /**
    * Returns the inode at a position below {@link #size}, or 0 if that entry is not a regular file.
    */
-  long at(int place) {
-    return inodes[place];
+  long at(int position) {
+    return inodes[position];
   }
 
   /** Returns the position of the inode, or -1. */
-  int placeOf(long inode) {
+  int positionOf(long inode) {
     for (int slot = slotOf(inode); table[slot] != 0; slot = next(slot)) {
       if (inodes[table[slot] - 1] == inode) {
         return table[slot] - 1;
@@ -38,18 +38,18 @@ final class ListedDirectory {
     return -1;
   }
 
-  boolean hasAt(int place, long[] listed) {
-    return place + listed.length <= size
-        && Arrays.equals(inodes, place, place + listed.length, listed, 0, listed.length);
+  boolean hasAt(int position, long[] listed) {
+    return position + listed.length <= size
+        && Arrays.equals(inodes, position, position + listed.length, listed, 0, listed.length);
   }
 
   void append(long[] listed) {
     if (size + listed.length > inodes.length) {
-      int room = Math.max(2 * inodes.length, Integer.highestOneBit(size + listed.length) * 2);
-      inodes = Arrays.copyOf(inodes, room);
-      table = new int[2 * room];
-      for (int place = 0; place < size; place++) {
-        index(place);
+      int capacity = Math.max(2 * inodes.length, Integer.highestOneBit(size + listed.length) * 2);
+      inodes = Arrays.copyOf(inodes, capacity);
+      table = new int[2 * capacity];
+      for (int position = 0; position < size; position++) {
+        index(position);
       }
     }
     for (long inode : listed) {
@@ -59,16 +59,16 @@ final class ListedDirectory {
   }
 
   /** Removes all entries from a position onward. */
-  void truncate(int place) {
-    size = place;
+  void truncate(int position) {
+    size = position;
     Arrays.fill(table, 0);
     for (int i = 0; i < size; i++) {
       index(i);
     }
   }
 
-  private void index(int place) {
-    long inode = inodes[place];
+  private void index(int position) {
+    long inode = inodes[position];
     if (inode == 0) {
       return;
     }
@@ -76,7 +76,7 @@ final class ListedDirectory {
     while (table[slot] != 0) {
       slot = next(slot);
     }
-    table[slot] = place + 1;
+    table[slot] = position + 1;
   }
 
   private int slotOf(long inode) {

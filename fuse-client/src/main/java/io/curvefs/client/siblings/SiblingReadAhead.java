@@ -3,7 +3,7 @@ package io.curvefs.client.siblings;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
@@ -30,7 +30,7 @@ public final class SiblingReadAhead implements AutoCloseable {
   private final ThreadPoolExecutor threads;
 
   @GuardedBy("this")
-  private final ReadOrder order = new ReadOrder();
+  private final SiblingReadPredictor order = new SiblingReadPredictor();
 
   /**
    * Creates the prefetcher.
@@ -74,10 +74,10 @@ public final class SiblingReadAhead implements AutoCloseable {
    * Records the start of a read of a file. Not called for an open alone, because a reopened file
    * may be entirely in the kernel's page cache.
    */
-  public void begun(InodeId inode) {
+  public void onRead(InodeId inode) {
     List<Long> next;
     synchronized (this) {
-      next = order.begun(inode.value(), this::knownLength);
+      next = order.onRead(inode.value(), this::knownLength);
     }
     if (next.isEmpty()) {
       return;
@@ -90,18 +90,18 @@ public final class SiblingReadAhead implements AutoCloseable {
   }
 
   private long knownLength(long inode) {
-    Attributes attributes = namespace.lastSeen(new InodeId(inode));
+    Attributes attributes = namespace.lastCached(new InodeId(inode));
     return attributes == null ? -1 : attributes.length();
   }
 
   private void fetch(List<Long> inodes) {
     try {
       for (FileChunks file : namespace.files(inodes.stream().map(InodeId::new).toList(), 1)) {
-        if (file.getInode().getLength() <= ReadOrder.SMALL_BYTES_MAX) {
+        if (file.getInode().getLength() <= SiblingReadPredictor.SMALL_BYTES_MAX) {
           fetch.accept(file);
         }
       }
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       // An open of these files reports the error.
     }
   }

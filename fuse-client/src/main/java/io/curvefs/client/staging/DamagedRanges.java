@@ -1,7 +1,7 @@
 package io.curvefs.client.staging;
 
 import io.curvefs.proto.Timestamp;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -25,7 +25,7 @@ final class DamagedRanges {
   private static final Logger log = LoggerFactory.getLogger(DamagedRanges.class);
 
   /** How often to check whether the operator has deleted notes. */
-  private static final Duration LOOK_EVERY = Duration.ofMinutes(1);
+  private static final Duration RESCAN_INTERVAL = Duration.ofMinutes(1);
 
   private final SegmentStore store;
   private final LongSupplier nanoTime;
@@ -36,12 +36,12 @@ final class DamagedRanges {
   /** The text of each note, by its name. */
   private final NavigableMap<String, String> notes = new ConcurrentSkipListMap<>();
 
-  private long lookedAt;
+  private long scannedAt;
 
   DamagedRanges(SegmentStore store, LongSupplier nanoTime) {
     this.store = store;
     this.nanoTime = nanoTime;
-    look();
+    scanNotes();
   }
 
   /** Returns the note for each damaged range that the operator has not deleted yet. */
@@ -50,14 +50,14 @@ final class DamagedRanges {
   }
 
   /** Periodically checks which notes have been deleted. Runs on the journal's thread. */
-  void lookAgain() {
-    if (!notes.isEmpty() && nanoTime.getAsLong() - lookedAt > LOOK_EVERY.toNanos()) {
-      look();
+  void rescanIfDue() {
+    if (!notes.isEmpty() && nanoTime.getAsLong() - scannedAt > RESCAN_INTERVAL.toNanos()) {
+      scanNotes();
     }
   }
 
-  private void look() {
-    lookedAt = nanoTime.getAsLong();
+  private void scanNotes() {
+    scannedAt = nanoTime.getAsLong();
     try {
       Set<String> before = Set.copyOf(notes.keySet());
       Map<String, String> found = store.notes();
@@ -78,10 +78,11 @@ final class DamagedRanges {
    *
    * @throws IOException if that fails, in which case the journal still holds the only copy
    */
-  void keep(JournalState.Stored stored) throws IOException {
+  void setAside(JournalState.StoredBlock stored) throws IOException {
     StagedBlock block = stored.block();
-    long from = (long) block.chunk() * Layout.CHUNK_BYTES + block.extents().get(0).getChunkOffset();
-    String kept = store.keep(stored.segment());
+    long from =
+        (long) block.chunk() * ChunkLayout.CHUNK_BYTES + block.extents().get(0).getChunkOffset();
+    String kept = store.setAside(stored.segment());
     String source =
         String.format(
             Locale.ROOT,
@@ -90,7 +91,7 @@ final class DamagedRanges {
             stored.contentAt(),
             block.id().length());
     boolean inOnePiece = block.extents().size() == 1;
-    note(
+    writeNote(
         kept,
         stored.contentAt(),
         String.format(
@@ -115,10 +116,10 @@ final class DamagedRanges {
    *
    * @param written when the preceding record was written; 0 if unknown
    */
-  void keep(long segment, long from, long to, Timestamp written) {
+  void setAside(long segment, long from, long to, Timestamp written) {
     try {
-      String kept = store.keep(segment);
-      note(
+      String kept = store.setAside(segment);
+      writeNote(
           kept,
           from,
           String.format(
@@ -146,9 +147,9 @@ final class DamagedRanges {
     }
   }
 
-  private void note(String kept, long at, String text) throws IOException {
+  private void writeNote(String kept, long at, String text) throws IOException {
     String name = kept + String.format(Locale.ROOT, ".%08d", at);
-    store.note(name, text);
+    store.writeNote(name, text);
     log.error("{}", text);
     notes.put(name, text);
   }

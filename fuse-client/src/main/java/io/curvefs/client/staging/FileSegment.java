@@ -15,7 +15,7 @@ import java.util.List;
  */
 final class FileSegment implements SegmentStore.Segment {
   private final FileChannel channel;
-  private final Opener opener;
+  private final ChannelOpener opener;
 
   @GuardedBy("this")
   private FileChannel reading;
@@ -25,7 +25,7 @@ final class FileSegment implements SegmentStore.Segment {
 
   /** Opens the file for reading, if it still exists. */
   @FunctionalInterface
-  interface Opener {
+  interface ChannelOpener {
     FileChannel open() throws IOException;
   }
 
@@ -36,7 +36,7 @@ final class FileSegment implements SegmentStore.Segment {
    * @param reading the channel for reading; must be a separate one if the segment will still be
    *     written
    */
-  FileSegment(FileChannel channel, FileChannel reading, Opener opener) {
+  FileSegment(FileChannel channel, FileChannel reading, ChannelOpener opener) {
     this.channel = channel;
     this.reading = reading;
     this.opener = opener;

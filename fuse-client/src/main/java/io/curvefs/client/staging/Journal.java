@@ -41,13 +41,13 @@ public final class Journal implements AutoCloseable {
 
   private final SegmentStore store;
   private final WallClock clock;
-  private final long writer;
+  private final long writerId;
   private final DamagedRanges damaged;
   private final SegmentLog segments;
   private final JournalAppender appender;
 
   /** Whether new blocks are accepted. False if the mount does not use write-back. */
-  private final boolean taking;
+  private final boolean acceptsBlocks;
 
   /** Its monitor is the journal's lock. */
   private final JournalState state = new JournalState();
@@ -60,7 +60,7 @@ public final class Journal implements AutoCloseable {
   private long nextSequence;
 
   @GuardedBy("state")
-  private long lastTaken;
+  private long lastAccepted;
 
   @GuardedBy("state")
   private boolean closed;
@@ -69,7 +69,7 @@ public final class Journal implements AutoCloseable {
    * Called when a record is durable or has failed. Runs on the journal's thread and must not block.
    */
   @FunctionalInterface
-  public interface Completion {
+  public interface AppendCallback {
     void done(@Nullable IOException failure);
   }
 
@@ -78,7 +78,7 @@ public final class Journal implements AutoCloseable {
     private static final long serialVersionUID = 1;
 
     private UnreadableException(
-        String journal, JournalState.Stored stored, @Nullable IOException failure) {
+        String journal, JournalState.StoredBlock stored, @Nullable IOException failure) {
       super(
           String.format(
               Locale.ROOT,
@@ -94,7 +94,7 @@ public final class Journal implements AutoCloseable {
     }
 
     /** Whether the failure is permanent: the read succeeded but returned different data. */
-    public boolean isFinal() {
+    public boolean isPermanent() {
       return getCause() == null;
     }
   }
@@ -102,7 +102,7 @@ public final class Journal implements AutoCloseable {
   /**
    * Describes a block to append; its data is passed separately.
    *
-   * @param born the file's {@code Inode.born}; negative if unknown
+   * @param generation the file's {@code Inode.born}; negative if unknown
    */
   public record NewBlock(
       InodeId inode,
@@ -111,23 +111,23 @@ public final class Journal implements AutoCloseable {
       List<Extent> extents,
       long fileEnd,
       Timestamp mtime,
-      int born) {}
+      int generation) {}
 
   /** Like {@link #open}, with the caller's monotonic clock. */
   Journal(
       SegmentStore store,
       UUID fileSystem,
       long bytesMax,
-      boolean taking,
+      boolean acceptsBlocks,
       WallClock clock,
       LongSupplier nanoTime,
       RandomGenerator random,
       Runnable progress)
       throws IOException {
     this.store = store;
-    this.taking = taking;
+    this.acceptsBlocks = acceptsBlocks;
     this.clock = clock;
-    this.writer =
+    this.writerId =
         LongStream.generate(random::nextLong).filter(drawn -> drawn != 0).findFirst().orElseThrow();
     this.damaged = new DamagedRanges(store, nanoTime);
     this.segments =
@@ -136,7 +136,7 @@ public final class Journal implements AutoCloseable {
         new JournalRecovery(store, fileSystem, damaged, segments, state).read(progress);
     this.recovered = state.blocks();
     this.appender =
-        new JournalAppender(store.name(), segments, state, bytesMax, nanoTime, this::tidy);
+        new JournalAppender(store.name(), segments, state, bytesMax, nanoTime, this::cleanUp);
     appender.start();
   }
 
@@ -145,7 +145,8 @@ public final class Journal implements AutoCloseable {
    *
    * @param store owned by the journal, unless this method throws
    * @param bytesMax the size limit of all segments together
-   * @param taking whether new blocks are accepted; if false, the existing ones are only drained
+   * @param acceptsBlocks whether new blocks are accepted; if false, the existing ones are only
+   *     drained
    * @param random generates the globally unique id of this journal instance
    * @param progress called periodically during recovery
    * @throws IOException with a one-line message for the user if the journal belongs to another file
@@ -156,13 +157,13 @@ public final class Journal implements AutoCloseable {
       SegmentStore store,
       UUID fileSystem,
       long bytesMax,
-      boolean taking,
+      boolean acceptsBlocks,
       WallClock clock,
       RandomGenerator random,
       Runnable progress)
       throws IOException {
     return new Journal(
-        store, fileSystem, bytesMax, taking, clock, System::nanoTime, random, progress);
+        store, fileSystem, bytesMax, acceptsBlocks, clock, System::nanoTime, random, progress);
   }
 
   /**
@@ -182,17 +183,17 @@ public final class Journal implements AutoCloseable {
    * sequence number, because another opening may reuse sequence numbers after the disk has lost
    * records.
    */
-  public long writer() {
-    return writer;
+  public long writerId() {
+    return writerId;
   }
 
   /**
    * Returns the sequence number of the last block accepted since opening, durable or not, or 0 if
    * none.
    */
-  public long lastTaken() {
+  public long lastAccepted() {
     synchronized (state) {
-      return lastTaken;
+      return lastAccepted;
     }
   }
 
@@ -206,12 +207,12 @@ public final class Journal implements AutoCloseable {
    * @return the block's sequence number; empty if the block is rejected, in which case the
    *     completion is not called
    */
-  public OptionalLong append(NewBlock block, List<ByteBuffer> content, Completion completion) {
+  public OptionalLong append(NewBlock block, List<ByteBuffer> content, AppendCallback completion) {
     synchronized (state) {
-      if (!taking || !appender.admits(block)) {
+      if (!acceptsBlocks || !appender.admits(block)) {
         return OptionalLong.empty();
       }
-      JournalBlock.Builder told =
+      JournalBlock.Builder message =
           JournalBlock.newBuilder()
               .setInode(block.inode().value())
               .setChunk(block.chunk())
@@ -221,18 +222,18 @@ public final class Journal implements AutoCloseable {
               .setFileEnd(block.fileEnd())
               .setMtime(block.mtime())
               .setStaged(clock.now())
-              .setWriter(writer);
-      if (block.born() >= 0) {
-        told.setBorn(block.born());
+              .setWriter(writerId);
+      if (block.generation() >= 0) {
+        message.setBorn(block.generation());
       }
-      JournalRecord record = JournalRecord.newBuilder().setBlock(told).build();
+      JournalRecord record = JournalRecord.newBuilder().setBlock(message).build();
       if (record.getSerializedSize() > JournalFormat.RECORD_BYTES_MAX) {
         return OptionalLong.empty();
       }
       long sequence = nextSequence++;
       StagedBlock staged = StagedBlock.of(record.getBlock(), sequence, block.id().length());
-      lastTaken = sequence;
-      appender.add(new JournalAppender.Entry(sequence, record, staged, content, completion));
+      lastAccepted = sequence;
+      appender.add(new JournalAppender.QueuedRecord(sequence, record, staged, content, completion));
       return OptionalLong.of(sequence);
     }
   }
@@ -242,7 +243,7 @@ public final class Journal implements AutoCloseable {
    * deleted, the journal accepts no more blocks, but the existing ones can still be read and
    * uploaded.
    */
-  public boolean protects(InodeId inode) {
+  public boolean isCrashSafe(InodeId inode) {
     List<Long> holding;
     synchronized (state) {
       holding = state.segmentsOf(inode);
@@ -270,7 +271,7 @@ public final class Journal implements AutoCloseable {
     return !exists && isNeeded(segment); // otherwise the journal removed the segment itself
   }
 
-  /** Whether {@link #protects} has found segments deleted. */
+  /** Whether {@link #isCrashSafe} has found segments deleted. */
   public boolean isDeleted() {
     return segments.isDeleted();
   }
@@ -285,7 +286,7 @@ public final class Journal implements AutoCloseable {
    *
    * @return a future that fails if the record cannot be made durable or the journal is full
    */
-  public CompletableFuture<Void> times(InodeId inode, long upTo, Timestamp mtime) {
+  public CompletableFuture<Void> appendMtime(InodeId inode, long upTo, Timestamp mtime) {
     JournalTimes times =
         JournalTimes.newBuilder().setInode(inode.value()).setUpTo(upTo).setMtime(mtime).build();
     synchronized (state) {
@@ -293,17 +294,17 @@ public final class Journal implements AutoCloseable {
         return CompletableFuture.failedFuture(
             new IOException("the journal is full or closed, or its disk is failing"));
       }
-      CompletableFuture<Void> safe = new CompletableFuture<>();
+      CompletableFuture<Void> durable = new CompletableFuture<>();
       add(
           JournalRecord.newBuilder().setTimes(times),
           failure -> {
             if (failure == null) {
-              safe.complete(null);
+              durable.complete(null);
             } else {
-              safe.completeExceptionally(failure);
+              durable.completeExceptionally(failure);
             }
           });
-      return safe;
+      return durable;
     }
   }
 
@@ -312,7 +313,7 @@ public final class Journal implements AutoCloseable {
    *
    * @param completion called when the record is durable
    */
-  public void done(InodeId inode, long upTo, Completion completion) {
+  public void done(InodeId inode, long upTo, AppendCallback completion) {
     JournalDone done = JournalDone.newBuilder().setInode(inode.value()).setUpTo(upTo).build();
     synchronized (state) {
       state.done(inode, upTo);
@@ -321,9 +322,10 @@ public final class Journal implements AutoCloseable {
   }
 
   @GuardedBy("state")
-  private void add(JournalRecord.Builder record, Completion completion) {
+  private void add(JournalRecord.Builder record, AppendCallback completion) {
     appender.add(
-        new JournalAppender.Entry(nextSequence++, record.build(), null, List.of(), completion));
+        new JournalAppender.QueuedRecord(
+            nextSequence++, record.build(), null, List.of(), completion));
   }
 
   /** Records, in memory only, that the block is uploaded under a different id. */
@@ -353,7 +355,7 @@ public final class Journal implements AutoCloseable {
    */
   public boolean read(BlockId id, int offset, int length, List<ByteBuffer> into)
       throws UnreadableException {
-    JournalState.Stored stored = find(id);
+    JournalState.StoredBlock stored = find(id);
     SegmentStore.Segment segment = stored == null ? null : segments.find(stored.segment());
     if (stored == null || segment == null) {
       return false;
@@ -372,7 +374,7 @@ public final class Journal implements AutoCloseable {
     throw new UnreadableException(store.name(), stored, failure);
   }
 
-  private JournalState.@Nullable Stored find(BlockId id) {
+  private JournalState.@Nullable StoredBlock find(BlockId id) {
     synchronized (state) {
       return state.find(id);
     }
@@ -381,7 +383,7 @@ public final class Journal implements AutoCloseable {
   /** Reads a stored block. Returns false on a checksum mismatch. */
   private static boolean read(
       SegmentStore.Segment segment,
-      JournalState.Stored stored,
+      JournalState.StoredBlock stored,
       int offset,
       int length,
       List<ByteBuffer> into)
@@ -425,9 +427,9 @@ public final class Journal implements AutoCloseable {
    * @throws IOException if the block cannot be set aside now
    */
   public void setAside(BlockId id) throws IOException {
-    JournalState.Stored stored = find(id);
+    JournalState.StoredBlock stored = find(id);
     if (stored != null) {
-      damaged.keep(stored);
+      damaged.setAside(stored);
     }
   }
 
@@ -438,7 +440,7 @@ public final class Journal implements AutoCloseable {
    * @param oldest when the oldest block was appended; null if there is none
    * @param damaged the note for each range that was set aside
    */
-  public record Usage(
+  public record JournalUsage(
       int files,
       int blocks,
       long bytes,
@@ -446,10 +448,10 @@ public final class Journal implements AutoCloseable {
       @Nullable Timestamp oldest,
       List<String> damaged) {}
 
-  public Usage usage() {
+  public JournalUsage usage() {
     synchronized (state) {
       StagedBlock oldest = state.oldest();
-      return new Usage(
+      return new JournalUsage(
           state.files(),
           state.count(),
           state.bytes(),
@@ -467,9 +469,9 @@ public final class Journal implements AutoCloseable {
   // ---- cleanup ----
 
   /** Removes finished segments. Runs on the writer thread. */
-  private void tidy() {
+  private void cleanUp() {
     segments.dropFinished(this::isNeeded);
-    damaged.lookAgain();
+    damaged.rescanIfDue();
   }
 
   private boolean isNeeded(long segment) {
@@ -491,8 +493,8 @@ public final class Journal implements AutoCloseable {
       closed = true;
     }
     try {
-      if (appender.end()) {
-        segments.end();
+      if (appender.shutDown()) {
+        segments.stopAppending();
         segments.dropFinished(this::isNeeded);
       }
     } catch (InterruptedException e) {

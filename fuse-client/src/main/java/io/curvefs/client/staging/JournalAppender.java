@@ -42,12 +42,12 @@ final class JournalAppender {
   private static final Duration PAUSE = Duration.ofSeconds(10);
 
   /** A disk that takes longer for one batch is considered hung. */
-  private static final Duration ANSWER_MAX = Duration.ofSeconds(5);
+  private static final Duration HANG_TIMEOUT = Duration.ofSeconds(5);
 
   /** The pause before retrying the records that mark blocks as done. */
   private static final Duration RETRY = Duration.ofSeconds(1);
 
-  private static final Duration CLOSE_MAX = Duration.ofSeconds(30);
+  private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
   private final String name;
   private final SegmentLog segments;
@@ -60,7 +60,7 @@ final class JournalAppender {
   private final JournalState state;
 
   @GuardedBy("state")
-  private final Deque<Entry> queue = new ArrayDeque<>();
+  private final Deque<QueuedRecord> queue = new ArrayDeque<>();
 
   @GuardedBy("state")
   private int queuedBlocks;
@@ -101,7 +101,7 @@ final class JournalAppender {
 
   /** The disk has failed permanently, so no more records are accepted. */
   @GuardedBy("state")
-  private boolean refusing;
+  private boolean failedPermanently;
 
   @GuardedBy("state")
   private boolean closed;
@@ -114,12 +114,12 @@ final class JournalAppender {
    *
    * @param block null for a record that only refers to other blocks
    */
-  record Entry(
+  record QueuedRecord(
       long sequence,
       JournalRecord record,
       @Nullable StagedBlock block,
       List<ByteBuffer> content,
-      Journal.Completion completion) {
+      Journal.AppendCallback completion) {
     /** Returns the space needed on disk. A block's record is written twice. */
     long bytes() {
       long recordBytes = (long) JournalFormat.FRAME_BYTES + record.getSerializedSize();
@@ -174,7 +174,7 @@ final class JournalAppender {
         paused = false;
       }
       return !closed
-          && !refusing
+          && !failedPermanently
           && !segments.isDeleted()
           && !failed
           && !paused
@@ -199,7 +199,7 @@ final class JournalAppender {
     }
   }
 
-  void add(Entry entry) {
+  void add(QueuedRecord entry) {
     synchronized (state) {
       queue.add(entry);
       count(entry, 1);
@@ -209,7 +209,7 @@ final class JournalAppender {
 
   /** Updates the queue counters when an entry is added (1) or removed (-1). */
   @GuardedBy("state")
-  private void count(Entry entry, int sign) {
+  private void count(QueuedRecord entry, int sign) {
     queuedBytes += sign * entry.bytes();
     if (entry.block != null) {
       queuedBlocks += sign;
@@ -221,7 +221,7 @@ final class JournalAppender {
 
   private void run() {
     try {
-      for (List<Entry> batch = take(); !batch.isEmpty(); batch = take()) {
+      for (List<QueuedRecord> batch = take(); !batch.isEmpty(); batch = take()) {
         IOException failure = write(batch);
         if (failure != null) {
           failed(batch, failure);
@@ -234,16 +234,16 @@ final class JournalAppender {
   }
 
   /** Waits for the next batch. Returns an empty list once the appender is closed and drained. */
-  private List<Entry> take() throws InterruptedException {
+  private List<QueuedRecord> take() throws InterruptedException {
     synchronized (state) {
       writing = false;
       while (queue.isEmpty() && !closed) {
         state.wait();
       }
-      List<Entry> batch = new ArrayList<>();
+      List<QueuedRecord> batch = new ArrayList<>();
       long bytes = 0;
       while (!queue.isEmpty() && bytes < BATCH_BYTES) {
-        Entry entry = queue.remove();
+        QueuedRecord entry = queue.remove();
         bytes += entry.bytes();
         batch.add(entry);
       }
@@ -259,20 +259,20 @@ final class JournalAppender {
    * @return the failure, or null on success; after a failure the batch contains only the entries
    *     that are not durable
    */
-  private @Nullable IOException write(List<Entry> batch) {
-    List<JournalState.@Nullable Stored> stored = new ArrayList<>();
+  private @Nullable IOException write(List<QueuedRecord> batch) {
+    List<JournalState.@Nullable StoredBlock> stored = new ArrayList<>();
     int from = 0;
     try {
       for (int to = 0; to < batch.size(); to++) {
-        Entry entry = batch.get(to);
+        QueuedRecord entry = batch.get(to);
         if (!segments.hasRoom(entry.bytes())) {
-          settle(batch.subList(from, to), stored);
+          syncBatch(batch.subList(from, to), stored);
           from = to;
           segments.rotate();
         }
         stored.add(put(entry));
       }
-      settle(batch.subList(from, batch.size()), stored);
+      syncBatch(batch.subList(from, batch.size()), stored);
       failing = false;
       return null;
     } catch (IOException e) {
@@ -281,44 +281,45 @@ final class JournalAppender {
     }
   }
 
-  private JournalState.@Nullable Stored put(Entry entry) throws IOException {
+  private JournalState.@Nullable StoredBlock put(QueuedRecord entry) throws IOException {
     int checksum = JournalFormat.checksum(entry.content);
     long contentAt = segments.append(entry.sequence, entry.record, entry.content, checksum);
     StagedBlock block = entry.block;
     return block == null
         ? null
-        : new JournalState.Stored(block, segments.number(), contentAt, checksum);
+        : new JournalState.StoredBlock(block, segments.number(), contentAt, checksum);
   }
 
   /** Fsyncs the appended entries and calls their callbacks. */
-  private void settle(List<Entry> written, List<JournalState.@Nullable Stored> stored)
+  private void syncBatch(
+      List<QueuedRecord> written, List<JournalState.@Nullable StoredBlock> stored)
       throws IOException {
     if (written.isEmpty()) {
       return;
     }
     long from = segments.force();
-    segments.appendUnforced(again(from, written, stored));
+    segments.appendUnforced(batchSummary(from, written, stored));
     synchronized (state) {
       for (int i = 0; i < written.size(); i++) {
         count(written.get(i), -1);
-        JournalState.Stored block = stored.get(i);
+        JournalState.StoredBlock block = stored.get(i);
         if (block != null) {
           state.add(block);
         } else if (written.get(i).record.hasTimes()) {
-          state.times(written.get(i).record.getTimes());
+          state.applyMtime(written.get(i).record.getTimes());
         }
       }
     }
     stored.clear();
-    written.forEach(entry -> tell(entry, null));
+    written.forEach(entry -> complete(entry, null));
   }
 
   /** Builds the summary record that follows each fsynced batch and repeats its block records. */
-  private static JournalRecord again(
-      long from, List<Entry> written, List<JournalState.@Nullable Stored> stored) {
+  private static JournalRecord batchSummary(
+      long from, List<QueuedRecord> written, List<JournalState.@Nullable StoredBlock> stored) {
     JournalBatch.Builder batch = JournalBatch.newBuilder().setFrom(from);
     for (int i = 0; i < written.size(); i++) {
-      JournalState.Stored block = stored.get(i);
+      JournalState.StoredBlock block = stored.get(i);
       if (block != null) {
         batch.addBlocks(
             JournalCopy.newBuilder()
@@ -341,7 +342,7 @@ final class JournalAppender {
    * Calls an entry's callback. An exception from the callback is logged and does not stop the
    * journal.
    */
-  private static void tell(Entry entry, @Nullable IOException failure) {
+  private static void complete(QueuedRecord entry, @Nullable IOException failure) {
     try {
       entry.completion.done(failure);
     } catch (RuntimeException e) {
@@ -353,7 +354,7 @@ final class JournalAppender {
    * Handles a failed or full disk: fails all pending records and rejects new ones for a while.
    * Records that mark blocks as done are retried.
    */
-  private void failed(List<Entry> batch, IOException failure) {
+  private void failed(List<QueuedRecord> batch, IOException failure) {
     if (!failing) {
       log.error(
           "write-back journal {} cannot be written; writes go through to the object store: {}",
@@ -361,15 +362,15 @@ final class JournalAppender {
           String.valueOf(failure.getMessage()));
     }
     failing = true;
-    List<Entry> lost = new ArrayList<>();
-    List<Entry> kept = new ArrayList<>();
+    List<QueuedRecord> lost = new ArrayList<>();
+    List<QueuedRecord> kept = new ArrayList<>();
     synchronized (state) {
       failed = true;
       batch.addAll(queue);
       queue.clear();
       batch.forEach(entry -> count(entry, -1));
     }
-    for (Entry entry : batch) {
+    for (QueuedRecord entry : batch) {
       if (entry.record.hasDone() && !segments.isDead()) {
         kept.add(entry);
       } else {
@@ -379,29 +380,29 @@ final class JournalAppender {
     boolean repaired = segments.repair();
     // Accept nothing until all callbacks have run, or a writer unaware of the failure could append
     // a block after a lost one.
-    lost.forEach(entry -> tell(entry, failure));
-    boolean again;
+    lost.forEach(entry -> complete(entry, failure));
+    boolean retries;
     synchronized (state) {
       failed = false;
-      refusing |= !repaired;
+      failedPermanently |= !repaired;
       paused = true;
       pausedUntil = nanoTime.getAsLong() + PAUSE.toNanos();
-      again = repaired && !closed;
-      if (again) {
+      retries = repaired && !closed;
+      if (retries) {
         kept.forEach(this::add);
-        pauseOfThread();
+        pauseBeforeRetry();
       }
     }
-    if (!again) {
-      kept.forEach(entry -> tell(entry, failure));
+    if (!retries) {
+      kept.forEach(entry -> complete(entry, failure));
     }
   }
 
   /** See {@link Journal#watchDisk}. */
   void watchDisk() {
-    List<Entry> waiting;
+    List<QueuedRecord> waiting;
     synchronized (state) {
-      boolean late = writing && nanoTime.getAsLong() - writingSince > ANSWER_MAX.toNanos();
+      boolean late = writing && nanoTime.getAsLong() - writingSince > HANG_TIMEOUT.toNanos();
       if (late == hanging) {
         return;
       }
@@ -410,16 +411,16 @@ final class JournalAppender {
         log.info("write-back journal {} is responding again", name);
         return;
       }
-      waiting = takeBack();
+      waiting = drainWaiting();
     }
     log.error(
         "write-back journal {} has not responded for {} s; until it does, writes go"
             + " through to the object store. Check its disk, or choose another with -o"
             + " writeback_dir=DIR",
         name,
-        ANSWER_MAX.toSeconds());
+        HANG_TIMEOUT.toSeconds());
     IOException failure = new IOException("the disk is not responding");
-    waiting.forEach(entry -> tell(entry, failure));
+    waiting.forEach(entry -> complete(entry, failure));
   }
 
   /**
@@ -427,8 +428,8 @@ final class JournalAppender {
    * caller waits for.
    */
   @GuardedBy("state")
-  private List<Entry> takeBack() {
-    List<Entry> waiting = queue.stream().filter(entry -> !entry.record.hasDone()).toList();
+  private List<QueuedRecord> drainWaiting() {
+    List<QueuedRecord> waiting = queue.stream().filter(entry -> !entry.record.hasDone()).toList();
     queue.removeIf(entry -> !entry.record.hasDone());
     waiting.forEach(entry -> count(entry, -1));
     return waiting;
@@ -436,7 +437,7 @@ final class JournalAppender {
 
   /** Sleeps before a retry, to avoid spinning on a disk that keeps failing. */
   @GuardedBy("state")
-  private void pauseOfThread() {
+  private void pauseBeforeRetry() {
     long until = System.nanoTime() + RETRY.toNanos();
     long left = RETRY.toNanos();
     try {
@@ -454,12 +455,12 @@ final class JournalAppender {
    *
    * @return whether the thread has exited, so that the caller now owns the segments
    */
-  boolean end() throws InterruptedException {
+  boolean shutDown() throws InterruptedException {
     synchronized (state) {
       closed = true;
       state.notifyAll();
     }
-    thread.join(CLOSE_MAX.toMillis());
+    thread.join(CLOSE_TIMEOUT.toMillis());
     return !thread.isAlive();
   }
 }

@@ -70,7 +70,7 @@ final class JournalFormat {
 
   /** Reads bytes of a segment. */
   @FunctionalInterface
-  interface Bytes {
+  interface SegmentReader {
     void read(long offset, ByteBuffer dst) throws IOException;
   }
 
@@ -99,7 +99,7 @@ final class JournalFormat {
   }
 
   /** The result of checking a segment's header. */
-  enum Header {
+  enum HeaderStatus {
     GOOD,
     /** Valid, but in the version 1 format; see {@link #unbound}. */
     UNBOUND,
@@ -110,9 +110,9 @@ final class JournalFormat {
     OF_ANOTHER_VERSION
   }
 
-  Header check(Bytes segment, long size) throws IOException {
+  HeaderStatus check(SegmentReader segment, long size) throws IOException {
     if (size < HEADER_BYTES) {
-      return Header.BROKEN;
+      return HeaderStatus.BROKEN;
     }
     ByteBuffer found = ByteBuffer.allocate(HEADER_BYTES);
     segment.read(0, found);
@@ -120,16 +120,16 @@ final class JournalFormat {
     int body = HEADER_BYTES - Integer.BYTES;
     if (found.getLong(0) != MAGIC
         || found.getInt(body) != checksum(List.of(found.slice(0, body)))) {
-      return Header.BROKEN;
+      return HeaderStatus.BROKEN;
     }
     int itsVersion = found.getInt(Long.BYTES);
     if (itsVersion != VERSION && itsVersion != VERSION_UNBOUND) {
-      return Header.OF_ANOTHER_VERSION;
+      return HeaderStatus.OF_ANOTHER_VERSION;
     }
     if (!found.equals(new JournalFormat(fileSystem, number, itsVersion).header())) {
-      return Header.OF_ANOTHER;
+      return HeaderStatus.OF_ANOTHER;
     }
-    return itsVersion == VERSION ? Header.GOOD : Header.UNBOUND;
+    return itsVersion == VERSION ? HeaderStatus.GOOD : HeaderStatus.UNBOUND;
   }
 
   /** Returns the version 1 format of the same segment, as written by older builds. */
@@ -177,7 +177,7 @@ final class JournalFormat {
    *
    * @param size the number of bytes of the segment to consider
    */
-  private @Nullable Frame at(Bytes segment, long at, long size) throws IOException {
+  private @Nullable Frame at(SegmentReader segment, long at, long size) throws IOException {
     if (size - at < FRAME_BYTES) {
       return null;
     }
@@ -224,7 +224,7 @@ final class JournalFormat {
    * Reads the frame at an offset and verifies its content. Returns null if there is no intact
    * frame.
    */
-  @Nullable Frame whole(Bytes segment, long at, long size) throws IOException {
+  @Nullable Frame verifiedFrameAt(SegmentReader segment, long at, long size) throws IOException {
     Frame frame = at(segment, at, size);
     return frame != null
             && frame.contentChecksum == checksum(segment, frame.contentAt, frame.contentBytes)
@@ -238,7 +238,7 @@ final class JournalFormat {
    *
    * @param size the number of bytes of the segment to consider
    */
-  @Nullable Frame next(Bytes segment, long from, long size) throws IOException {
+  @Nullable Frame next(SegmentReader segment, long from, long size) throws IOException {
     Frame here = at(segment, from, size);
     if (here != null) {
       return here;
@@ -267,7 +267,7 @@ final class JournalFormat {
    * Returns how many bytes of a segment were fsynced according to its frames. A crash may have torn
    * anything beyond that.
    */
-  long forcedBytes(Bytes segment, long size) throws IOException {
+  long forcedBytes(SegmentReader segment, long size) throws IOException {
     long forced = HEADER_BYTES;
     Frame frame = next(segment, HEADER_BYTES, size);
     while (frame != null) {
@@ -283,7 +283,7 @@ final class JournalFormat {
     return (int) crc.getValue();
   }
 
-  private static int checksum(Bytes segment, long at, int length) throws IOException {
+  private static int checksum(SegmentReader segment, long at, int length) throws IOException {
     CRC32C crc = new CRC32C();
     ByteBuffer piece = ByteBuffer.allocate(Math.min(length, COPY_BYTES));
     int done = 0;

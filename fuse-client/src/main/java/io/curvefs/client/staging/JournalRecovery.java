@@ -26,9 +26,9 @@ final class JournalRecovery {
   private static final int SECTOR_BYTES = 4 << 10;
 
   /** Retry limits for transient disk errors: 2.5 s per location and 10 s in total. */
-  private static final int PAUSES_EACH = 25;
+  private static final int RETRIES_PER_SECTOR = 25;
 
-  private static final int PAUSES_MAX = 100;
+  private static final int RETRIES_MAX = 100;
 
   private final SegmentStore store;
   private final UUID fileSystem;
@@ -37,12 +37,12 @@ final class JournalRecovery {
   private final JournalState state;
 
   /** The gaps in the segment that is being read. */
-  private final List<Gap> gaps = new ArrayList<>();
+  private final List<UnreadableRange> gaps = new ArrayList<>();
 
-  private int pausesLeft = PAUSES_MAX;
+  private int retriesLeft = RETRIES_MAX;
 
   /** Whether part of the current segment could not be read. */
-  private boolean isUnread;
+  private boolean hadReadError;
 
   private Timestamp lastStaged = Timestamp.getDefaultInstance();
   private long nextSequence = 1;
@@ -52,7 +52,7 @@ final class JournalRecovery {
    *
    * @param written when the preceding record was written
    */
-  private record Gap(long from, long to, Timestamp written) {
+  private record UnreadableRange(long from, long to, Timestamp written) {
     boolean contains(JournalCopy block) {
       return from < block.getContentAt() && block.getContentAt() <= to;
     }
@@ -118,7 +118,7 @@ final class JournalRecovery {
       } else if (last) {
         force(segment);
       }
-      segments.found(number, end);
+      segments.addRecovered(number, end);
       progress.run();
     }
   }
@@ -146,20 +146,20 @@ final class JournalRecovery {
    *     the others were fully fsynced
    * @return the offset at which its valid content ends
    */
-  private long recover(long number, JournalFormat.Bytes segment, long size, boolean last)
+  private long recover(long number, JournalFormat.SegmentReader segment, long size, boolean last)
       throws IOException {
-    isUnread = false;
+    hadReadError = false;
     JournalFormat current = new JournalFormat(fileSystem, number);
-    JournalFormat.Header header = current.check(segment, size);
-    requireOurs(header, number);
+    JournalFormat.HeaderStatus header = current.check(segment, size);
+    requireCompatible(header, number);
     boolean unbound =
-        header == JournalFormat.Header.UNBOUND
-            || (header == JournalFormat.Header.BROKEN
+        header == JournalFormat.HeaderStatus.UNBOUND
+            || (header == JournalFormat.HeaderStatus.BROKEN
                 && current.next(segment, JournalFormat.HEADER_BYTES, size) == null);
     JournalFormat format = unbound ? current.unbound() : current;
     // The header is fsynced before anything else, so a crash cannot have torn it.
-    boolean mayBeCut = last && header != JournalFormat.Header.BROKEN;
-    long forced = mayBeCut ? format.forcedBytes(segment, size) : size;
+    boolean mayBeTorn = last && header != JournalFormat.HeaderStatus.BROKEN;
+    long forced = mayBeTorn ? format.forcedBytes(segment, size) : size;
     long at = JournalFormat.HEADER_BYTES;
     JournalFormat.Frame frame = format.next(segment, at, forced);
     while (frame != null) {
@@ -170,29 +170,30 @@ final class JournalRecovery {
     }
     addGap(at, forced);
     at = forced;
-    frame = format.whole(segment, at, size);
+    frame = format.verifiedFrameAt(segment, at, size);
     while (frame != null) {
       apply(frame, number);
       at = frame.end();
-      frame = format.whole(segment, at, size);
+      frame = format.verifiedFrameAt(segment, at, size);
     }
-    if (isUnread && at < size) { // after a read error, the rest cannot be assumed to be a torn tail
-      recoverWhole(number, format, segment, at, size);
+    // after a read error, the rest cannot be assumed to be a torn tail
+    if (hadReadError && at < size) {
+      salvage(number, format, segment, at, size);
       at = size;
     }
-    gaps.forEach(gap -> damaged.keep(number, gap.from, gap.to, gap.written));
+    gaps.forEach(gap -> damaged.setAside(number, gap.from, gap.to, gap.written));
     gaps.clear();
     return at;
   }
 
   /** Applies every intact frame in the range, and treats the rest as damaged. */
-  private void recoverWhole(
-      long number, JournalFormat format, JournalFormat.Bytes segment, long from, long size)
+  private void salvage(
+      long number, JournalFormat format, JournalFormat.SegmentReader segment, long from, long size)
       throws IOException {
     long at = from;
     JournalFormat.Frame frame = format.next(segment, at, size);
     while (frame != null) {
-      if (format.whole(segment, frame.at(), size) != null) {
+      if (format.verifiedFrameAt(segment, frame.at(), size) != null) {
         addGap(at, frame.at());
         apply(frame, number);
         at = frame.end();
@@ -208,7 +209,7 @@ final class JournalRecovery {
    */
   private void addGap(long from, long to) {
     if (from < to) {
-      gaps.add(new Gap(from, to, lastStaged));
+      gaps.add(new UnreadableRange(from, to, lastStaged));
       nextSequence += (to - from) / JournalFormat.FRAME_BYTES + 1;
     }
   }
@@ -238,14 +239,14 @@ final class JournalRecovery {
       } catch (ClosedChannelException e) {
         throw e;
       } catch (IOException e) {
-        if (pauses < PAUSES_EACH && pausesLeft > 0) {
+        if (pauses < RETRIES_PER_SECTOR && retriesLeft > 0) {
           pauses++; // a path or server failover may be in progress
-          pausesLeft--;
+          retriesLeft--;
           store.pause();
           continue;
         }
         piece.clear().put(new byte[count]);
-        isUnread = true;
+        hadReadError = true;
       }
       pauses = 0;
       dst.position(dst.position() + count);
@@ -266,7 +267,7 @@ final class JournalRecovery {
                   .setContentBytes(frame.contentBytes())
                   .setContentChecksum(frame.contentChecksum())
                   .build());
-      case TIMES -> state.times(record.getTimes());
+      case TIMES -> state.applyMtime(record.getTimes());
       case DONE -> state.done(new InodeId(record.getDone().getInode()), record.getDone().getUpTo());
       case BATCH -> {
         JournalBatch batch = record.getBatch();
@@ -277,23 +278,26 @@ final class JournalRecovery {
         }
         gaps.removeIf(gap -> Long.compareUnsigned(gap.from, batch.getFrom()) >= 0);
       }
-      case KIND_NOT_SET -> throw refused("was written by a newer version: mount with that version");
+      case KIND_NOT_SET ->
+          throw unusable("was written by a newer version: mount with that version");
     }
   }
 
   private void add(long segment, JournalCopy copy) {
     StagedBlock block = StagedBlock.of(copy.getBlock(), copy.getSequence(), copy.getContentBytes());
     state.add(
-        new JournalState.Stored(block, segment, copy.getContentAt(), copy.getContentChecksum()));
+        new JournalState.StoredBlock(
+            block, segment, copy.getContentAt(), copy.getContentChecksum()));
     lastStaged = block.staged();
     nextSequence = Math.max(nextSequence, copy.getSequence() + 1);
   }
 
-  private IOException refused(String why) {
+  private IOException unusable(String why) {
     return new IOException("write-back journal " + store.name() + " " + why);
   }
 
-  private void requireOurs(JournalFormat.Header header, long number) throws IOException {
+  private void requireCompatible(JournalFormat.HeaderStatus header, long number)
+      throws IOException {
     switch (header) {
       case GOOD, UNBOUND -> {}
       case BROKEN ->
@@ -302,11 +306,11 @@ final class JournalRecovery {
               store.name(),
               number);
       case OF_ANOTHER ->
-          throw refused(
+          throw unusable(
               "belongs to another file system: give this mount a directory of its own with"
                   + " -o writeback_dir=DIR");
       case OF_ANOTHER_VERSION ->
-          throw refused("was written by another version: mount with that version to upload it");
+          throw unusable("was written by another version: mount with that version to upload it");
     }
   }
 }

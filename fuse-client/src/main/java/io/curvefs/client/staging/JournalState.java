@@ -17,27 +17,27 @@ import org.jspecify.annotations.Nullable;
  */
 final class JournalState {
   /** A block and the location of its data in the journal. */
-  record Stored(StagedBlock block, long segment, long contentAt, int contentChecksum) {
-    Stored with(StagedBlock changed) {
-      return new Stored(changed, segment, contentAt, contentChecksum);
+  record StoredBlock(StagedBlock block, long segment, long contentAt, int contentChecksum) {
+    StoredBlock with(StagedBlock changed) {
+      return new StoredBlock(changed, segment, contentAt, contentChecksum);
     }
   }
 
-  private final NavigableMap<Long, Stored> live = new TreeMap<>();
-  private final Map<InodeId, NavigableMap<Long, Stored>> byInode = new HashMap<>();
+  private final NavigableMap<Long, StoredBlock> live = new TreeMap<>();
+  private final Map<InodeId, NavigableMap<Long, StoredBlock>> byInode = new HashMap<>();
   private final Map<BlockId, Long> byId = new HashMap<>();
   private final Map<Long, Integer> liveBySegment = new HashMap<>();
   private long bytes;
   private long extents;
 
-  void add(Stored stored) {
+  void add(StoredBlock stored) {
     put(stored);
     extents += stored.block().extents().size();
     bytes += stored.block().id().length();
     liveBySegment.merge(stored.segment(), 1, Integer::sum);
   }
 
-  private void put(Stored stored) {
+  private void put(StoredBlock stored) {
     StagedBlock block = stored.block();
     live.put(block.sequence(), stored);
     byInode.computeIfAbsent(block.inode(), i -> new TreeMap<>()).put(block.sequence(), stored);
@@ -46,12 +46,12 @@ final class JournalState {
 
   /** Removes the inode's blocks up to this sequence number, which are no longer needed. */
   void done(InodeId inode, long upTo) {
-    NavigableMap<Long, Stored> blocks = byInode.get(inode);
+    NavigableMap<Long, StoredBlock> blocks = byInode.get(inode);
     if (blocks == null) {
       return;
     }
-    NavigableMap<Long, Stored> finished = blocks.headMap(upTo, true);
-    for (Stored stored : finished.values()) {
+    NavigableMap<Long, StoredBlock> finished = blocks.headMap(upTo, true);
+    for (StoredBlock stored : finished.values()) {
       live.remove(stored.block().sequence());
       byId.remove(stored.block().id());
       bytes -= stored.block().id().length();
@@ -66,10 +66,10 @@ final class JournalState {
   }
 
   /** Sets the modification time of the inode's blocks up to the given sequence number. */
-  void times(JournalTimes times) {
-    NavigableMap<Long, Stored> blocks = byInode.get(new InodeId(times.getInode()));
+  void applyMtime(JournalTimes times) {
+    NavigableMap<Long, StoredBlock> blocks = byInode.get(new InodeId(times.getInode()));
     if (blocks != null) {
-      for (Stored stored : List.copyOf(blocks.headMap(times.getUpTo(), true).values())) {
+      for (StoredBlock stored : List.copyOf(blocks.headMap(times.getUpTo(), true).values())) {
         put(stored.with(stored.block().withMtime(times.getMtime())));
       }
     }
@@ -77,21 +77,21 @@ final class JournalState {
 
   /** Changes a block's id. The number of extents must stay the same. */
   void rename(long sequence, BlockId id, List<Extent> extents) {
-    Stored stored = live.get(sequence);
+    StoredBlock stored = live.get(sequence);
     if (stored != null) {
       byId.remove(stored.block().id());
-      put(stored.with(stored.block().named(id, extents)));
+      put(stored.with(stored.block().withId(id, extents)));
     }
   }
 
-  @Nullable Stored find(BlockId id) {
+  @Nullable StoredBlock find(BlockId id) {
     Long sequence = byId.get(id);
     return sequence == null ? null : live.get(sequence);
   }
 
   /** All blocks, oldest first. */
   List<StagedBlock> blocks() {
-    return live.values().stream().map(Stored::block).toList();
+    return live.values().stream().map(StoredBlock::block).toList();
   }
 
   @Nullable StagedBlock oldest() {
@@ -100,10 +100,10 @@ final class JournalState {
 
   /** The segments that hold blocks of the inode. */
   List<Long> segmentsOf(InodeId inode) {
-    NavigableMap<Long, Stored> blocks = byInode.get(inode);
+    NavigableMap<Long, StoredBlock> blocks = byInode.get(inode);
     return blocks == null
         ? List.of()
-        : blocks.values().stream().map(Stored::segment).distinct().toList();
+        : blocks.values().stream().map(StoredBlock::segment).distinct().toList();
   }
 
   int liveIn(long segment) {

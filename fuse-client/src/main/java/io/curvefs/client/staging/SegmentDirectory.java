@@ -104,7 +104,7 @@ public final class SegmentDirectory implements SegmentStore {
   public static SegmentDirectory open(Path directory) throws IOException {
     FileChannel channel;
     try {
-      make(directory);
+      createDurably(directory);
       requirePrivate(directory);
       channel =
           FileChannel.open(directory.resolve("lock"), Set.of(CREATE, READ, WRITE), OWNER_ONLY_FILE);
@@ -116,16 +116,16 @@ public final class SegmentDirectory implements SegmentStore {
     } catch (FileSystemException e) {
       throw unusable(directory, "cannot be used: " + e.getMessage() + ". Choose", e);
     }
-    boolean taken = false;
+    boolean locked = false;
     try {
       if (!tryLock(channel)) {
         throw new InUseException(directory, pid(channel));
       }
-      announce(channel);
-      taken = true;
+      recordPid(channel);
+      locked = true;
       return new SegmentDirectory(directory, channel);
     } finally {
-      if (!taken) {
+      if (!locked) {
         channel.close();
       }
     }
@@ -135,7 +135,7 @@ public final class SegmentDirectory implements SegmentStore {
    * Writes the process id to the lock file, for error messages. Best effort, because opening must
    * also work on a full disk.
    */
-  private static void announce(FileChannel lock) {
+  private static void recordPid(FileChannel lock) {
     String pid = Long.toString(ProcessHandle.current().pid());
     try {
       lock.write(ByteBuffer.wrap((pid + "\n").getBytes(StandardCharsets.UTF_8)), 0);
@@ -156,7 +156,7 @@ public final class SegmentDirectory implements SegmentStore {
   }
 
   /** Durably creates a directory, accessible only to its owner, and any missing parents. */
-  public static void make(Path directory) throws IOException {
+  public static void createDurably(Path directory) throws IOException {
     List<Path> changed = new ArrayList<>();
     Path at = directory.toAbsolutePath();
     while (at != null && !Files.exists(at)) {
@@ -316,11 +316,11 @@ public final class SegmentDirectory implements SegmentStore {
   }
 
   @Override
-  public String keep(long number) throws IOException {
+  public String setAside(long number) throws IOException {
     Path segment = file(number);
-    make(damaged);
-    for (int life = 1; ; life++) { // an emptied journal restarts its numbering at 1
-      Path kept = damaged.resolve(life + "-" + fileName(number));
+    createDurably(damaged);
+    for (int generation = 1; ; generation++) { // an emptied journal restarts its numbering at 1
+      Path kept = damaged.resolve(generation + "-" + fileName(number));
       if (!Files.exists(kept)) {
         // a hard link needs no space and also preserves unreadable ranges
         Files.createLink(kept, segment);
@@ -333,7 +333,7 @@ public final class SegmentDirectory implements SegmentStore {
   }
 
   @Override
-  public void note(String name, String text) throws IOException {
+  public void writeNote(String name, String text) throws IOException {
     Path note = Path.of(name + NOTE);
     try (FileChannel channel =
         FileChannel.open(note, Set.of(CREATE, TRUNCATE_EXISTING, WRITE), OWNER_ONLY_FILE)) {

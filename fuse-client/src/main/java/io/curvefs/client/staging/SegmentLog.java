@@ -70,16 +70,16 @@ final class SegmentLog {
   }
 
   /** Opens a segment left by an earlier mount. This log owns it and will close it. */
-  SegmentStore.Segment open(long left) throws IOException {
-    SegmentStore.Segment segment = store.open(left);
-    segments.put(left, segment);
+  SegmentStore.Segment open(long segmentNumber) throws IOException {
+    SegmentStore.Segment segment = store.open(segmentNumber);
+    segments.put(segmentNumber, segment);
     return segment;
   }
 
   /** Records the size of a recovered segment, which is the newest so far. */
-  void found(long left, long bytes) {
-    number = left;
-    sizes.put(left, bytes);
+  void addRecovered(long segmentNumber, long bytes) {
+    number = segmentNumber;
+    sizes.put(segmentNumber, bytes);
     storedBytes.addAndGet(bytes);
   }
 
@@ -156,7 +156,7 @@ final class SegmentLog {
   long force() throws IOException {
     requireActive().force();
     long from = forcedBytes;
-    grown();
+    markForced();
     return from;
   }
 
@@ -173,7 +173,7 @@ final class SegmentLog {
     }
   }
 
-  private void grown() {
+  private void markForced() {
     storedBytes.addAndGet(end - forcedBytes);
     forcedBytes = end;
     sizes.put(number, forcedBytes);
@@ -202,7 +202,7 @@ final class SegmentLog {
     segment.append(List.of(new JournalFormat(fileSystem, next).header()));
     segment.force();
     end = JournalFormat.HEADER_BYTES;
-    grown();
+    markForced();
   }
 
   /**
@@ -261,7 +261,7 @@ final class SegmentLog {
   }
 
   /** Ends appending, so that the last segment can be removed like the others. */
-  void end() {
+  void stopAppending() {
     active = null;
   }
 

@@ -36,15 +36,15 @@ public interface SegmentStore extends Closeable {
    *
    * @return the path of the preserved file, for messages
    */
-  String keep(long number) throws IOException;
+  String setAside(long number) throws IOException;
 
   /**
    * Durably writes a note for the operator about a segment that was set aside, replacing any note
    * with the same name. The note stays until the operator deletes it.
    *
-   * @param name must start with the result of {@link #keep}
+   * @param name must start with the result of {@link #setAside}
    */
-  void note(String name, String text) throws IOException;
+  void writeNote(String name, String text) throws IOException;
 
   /** Returns the notes that the operator has not deleted, by name. */
   Map<String, String> notes() throws IOException;

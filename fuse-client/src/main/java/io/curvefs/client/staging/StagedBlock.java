@@ -10,7 +10,7 @@ import java.util.List;
 /**
  * A block whose data is in the journal.
  *
- * @param writer the random id of the journal opening that accepted the block; 0 if written by a
+ * @param writerId the random id of the journal opening that accepted the block; 0 if written by a
  *     build without such ids
  * @param sequence its position among all journal records; 1 or more
  * @param chunk the index of its chunk in the file
@@ -18,10 +18,10 @@ import java.util.List;
  * @param fileEnd the file offset just after its last byte
  * @param mtime the modification time to set on the file
  * @param staged when it was appended to the journal
- * @param born the file's {@code Inode.born}; negative if unknown
+ * @param generation the file's {@code Inode.born}; negative if unknown
  */
 public record StagedBlock(
-    long writer,
+    long writerId,
     long sequence,
     InodeId inode,
     BlockId id,
@@ -30,34 +30,34 @@ public record StagedBlock(
     long fileEnd,
     Timestamp mtime,
     Timestamp staged,
-    int born) {
+    int generation) {
   public StagedBlock {
     extents = List.copyOf(extents);
   }
 
   /** Creates the block described by a journal record. */
-  static StagedBlock of(JournalBlock told, long sequence, int bytes) {
+  static StagedBlock of(JournalBlock message, long sequence, int bytes) {
     return new StagedBlock(
-        told.getWriter(),
+        message.getWriter(),
         sequence,
-        new InodeId(told.getInode()),
-        new BlockId(told.getSlice(), told.getIndex(), bytes),
-        told.getChunk(),
-        told.getExtentsList(),
-        told.getFileEnd(),
-        told.getMtime(),
-        told.getStaged(),
-        told.hasBorn() ? told.getBorn() : -1);
+        new InodeId(message.getInode()),
+        new BlockId(message.getSlice(), message.getIndex(), bytes),
+        message.getChunk(),
+        message.getExtentsList(),
+        message.getFileEnd(),
+        message.getMtime(),
+        message.getStaged(),
+        message.hasBorn() ? message.getBorn() : -1);
   }
 
   StagedBlock withMtime(Timestamp changed) {
     return new StagedBlock(
-        writer, sequence, inode, id, chunk, extents, fileEnd, changed, staged, born);
+        writerId, sequence, inode, id, chunk, extents, fileEnd, changed, staged, generation);
   }
 
   /** Returns the same data under a different block id. */
-  StagedBlock named(BlockId newId, List<Extent> newExtents) {
+  StagedBlock withId(BlockId newId, List<Extent> newExtents) {
     return new StagedBlock(
-        writer, sequence, inode, newId, chunk, newExtents, fileEnd, mtime, staged, born);
+        writerId, sequence, inode, newId, chunk, newExtents, fileEnd, mtime, staged, generation);
   }
 }

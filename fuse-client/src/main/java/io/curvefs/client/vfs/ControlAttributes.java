@@ -14,21 +14,21 @@ public interface ControlAttributes {
   String PREFIX = "curvefs.";
 
   /** Attributes with this prefix exist on every inode; all others only on the root. */
-  String ANYWHERE = PREFIX + "warmup.op";
+  String ANY_INODE_PREFIX = PREFIX + "warmup.op";
 
   /** The credentials of the calling process. Valid only until the call returns. */
-  interface Asker {
+  interface CallerCredentials {
     int uid();
 
     /** Whether the caller is a member of the group, as its primary or a supplementary group. */
-    boolean isIn(int gid);
+    boolean isInGroup(int gid);
   }
 
   /**
    * Returns the attribute's current value, or null if there is no such attribute. The kernel has
    * already checked that the caller may read the inode.
    */
-  @Nullable ByteString get(Asker asker, InodeId inode, String name) throws IOException;
+  @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name) throws IOException;
 
   /**
    * Executes the command that setting the attribute represents. The kernel has already checked that
@@ -36,5 +36,6 @@ public interface ControlAttributes {
    *
    * @return false if there is no such attribute
    */
-  boolean set(Asker asker, InodeId inode, String name, ByteString value) throws IOException;
+  boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws IOException;
 }

@@ -6,7 +6,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetadataCache;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.siblings.SiblingReadAhead;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
@@ -29,10 +29,10 @@ final class DirectoryStream {
   private static final int DOTS = 2;
 
   /** The maximum number of pages cached for backward seeks: about 130,000 entries. */
-  private static final int SOUGHT_MAX = 64;
+  private static final int SEEK_PAGES_MAX = 64;
 
   /** The maximum age of the prefetched first page at the first read. */
-  private static final long BEGUN_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
+  private static final long FIRST_PAGE_AGE_NANOS_MAX = TimeUnit.SECONDS.toNanos(1);
 
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
@@ -41,47 +41,48 @@ final class DirectoryStream {
   private final SiblingReadAhead siblings;
   private final InodeId directory;
   private final InodeId parent;
-  private final MetadataCache.Listing listing;
+  private final MetadataCache.ListingState listing;
 
   @GuardedBy("this")
-  private final VisitedPages visited = new VisitedPages();
+  private final DirectoryOffsetIndex visited = new DirectoryOffsetIndex();
 
   /**
    * The state when the first page was requested.
    *
    * @param changes the directory's change counter at that time
    */
-  private record Begun(long nanos, long changes) {}
+  private record FirstPageStamp(long nanos, long changes) {}
 
   /** Null once the first page has been read. */
   @GuardedBy("this")
-  private @Nullable Begun begun;
+  private @Nullable FirstPageStamp firstPage;
 
   @GuardedBy("this")
-  private SoftReference<Names> current = new SoftReference<>(null);
+  private SoftReference<PageEntries> current = new SoftReference<>(null);
 
   /**
    * Pages reloaded for backward seeks. Valid until this mount changes an entry in this directory.
    */
   @GuardedBy("this")
-  private final Map<VisitedPages.Page, SoftReference<Names>> sought = new HashMap<>();
+  private final Map<DirectoryOffsetIndex.ListingPage, SoftReference<PageEntries>> seekPages =
+      new HashMap<>();
 
   @GuardedBy("this")
-  private long changesWhenSought;
+  private long changesAtSeek;
 
   /** The offset at which the last read ended. */
   @GuardedBy("this")
   private long readTo;
 
   /** The fetched entries of one page. */
-  private static final class Names {
+  private static final class PageEntries {
     /** The page that defines their offsets. */
-    final VisitedPages.Page page;
+    final DirectoryOffsetIndex.ListingPage page;
 
     /** The entries by position within the page; null for an entry that has been removed. */
     final @Nullable DirectoryEntry[] entries;
 
-    Names(VisitedPages.Page page, @Nullable DirectoryEntry[] entries) {
+    PageEntries(DirectoryOffsetIndex.ListingPage page, @Nullable DirectoryEntry[] entries) {
       this.page = page;
       this.entries = entries;
     }
@@ -99,35 +100,35 @@ final class DirectoryStream {
   /**
    * Prefetches the first page for the first {@link #read}.
    *
-   * @throws RefusedException ESTALE if another mount has removed the directory
+   * @throws StatusException ESTALE if another mount has removed the directory
    */
-  synchronized void begin() throws RefusedException {
-    Begun now = new Begun(System.nanoTime(), namespace.changesOf(directory));
-    turnTo(0);
-    begun = now;
+  synchronized void begin() throws StatusException {
+    FirstPageStamp now = new FirstPageStamp(System.nanoTime(), namespace.changeCount(directory));
+    loadPageAt(0);
+    firstPage = now;
   }
 
   /**
    * Passes the entries from an offset onward to the visitor.
    *
-   * @param soughtMax the maximum number of entries after a seek; does not apply to a read that
+   * @param maxAfterSeek the maximum number of entries after a seek; does not apply to a read that
    *     starts at 0 or continues the last one
    */
-  synchronized void read(long offset, int soughtMax, OpenDirectories.NameVisitor visitor)
-      throws RefusedException {
-    int left = offset == 0 || offset == readTo ? Integer.MAX_VALUE : soughtMax;
+  synchronized void read(long offset, int maxAfterSeek, OpenDirectories.NameVisitor visitor)
+      throws StatusException {
+    int left = offset == 0 || offset == readTo ? Integer.MAX_VALUE : maxAfterSeek;
     long at = offset;
     if (at == 0) {
       boolean isNew =
-          begun != null
-              && System.nanoTime() - begun.nanos < BEGUN_NANOS_MAX
-              && begun.changes == namespace.changesOf(directory);
+          firstPage != null
+              && System.nanoTime() - firstPage.nanos < FIRST_PAGE_AGE_NANOS_MAX
+              && firstPage.changes == namespace.changeCount(directory);
       if (!isNew) {
         visited.clear(); // rewinddir(3) must show new entries
         current.clear();
-        sought.clear();
+        seekPages.clear();
       }
-      begun = null;
+      firstPage = null;
       if (!visitor.visit(DOT, directory, FileType.DIRECTORY, ++at)) {
         return;
       }
@@ -135,7 +136,7 @@ final class DirectoryStream {
     if (at == 1 && !visitor.visit(DOT_DOT, parent, FileType.DIRECTORY, ++at)) {
       return;
     }
-    for (Names names = turnTo(at - DOTS); names != null; names = turnTo(at - DOTS)) {
+    for (PageEntries names = loadPageAt(at - DOTS); names != null; names = loadPageAt(at - DOTS)) {
       DirectoryEntry entry = names.entries[(int) (at - DOTS - names.page.number())];
       at++;
       if (entry != null) {
@@ -158,7 +159,7 @@ final class DirectoryStream {
   @Nullable Attributes attributes(ByteString name, InodeId inode) {
     return name.equals(DOT) || name.equals(DOT_DOT)
         ? null
-        : namespace.listed(directory, name, inode, listing);
+        : namespace.listedAttributes(directory, name, inode, listing);
   }
 
   /**
@@ -166,31 +167,31 @@ final class DirectoryStream {
    * past the end.
    */
   @GuardedBy("this")
-  private @Nullable Names turnTo(long number) throws RefusedException {
-    Names names = current.get();
+  private @Nullable PageEntries loadPageAt(long number) throws StatusException {
+    PageEntries names = current.get();
     while (number >= visited.end()) {
       if (visited.complete()) {
         return null;
       }
-      NamespaceClient.Page loaded = namespace.list(directory, visited.lastName(), listing);
+      NamespaceClient.DirectoryPage loaded = namespace.list(directory, visited.lastName(), listing);
       siblings.listed(directory, visited.end(), loaded.entries());
       names =
-          new Names(
+          new PageEntries(
               visited.add(loaded.entries(), loaded.last()),
               loaded.entries().toArray(new DirectoryEntry[0]));
       current = new SoftReference<>(names);
     }
     if (names == null || !names.page.contains(number)) {
-      VisitedPages.Page page = visited.find(number);
-      if (changesWhenSought != namespace.changesOf(directory) || sought.size() == SOUGHT_MAX) {
-        changesWhenSought = namespace.changesOf(directory);
-        sought.clear();
+      DirectoryOffsetIndex.ListingPage page = visited.find(number);
+      if (changesAtSeek != namespace.changeCount(directory) || seekPages.size() == SEEK_PAGES_MAX) {
+        changesAtSeek = namespace.changeCount(directory);
+        seekPages.clear();
       }
-      SoftReference<Names> kept = sought.get(page);
+      SoftReference<PageEntries> kept = seekPages.get(page);
       names = kept == null ? null : kept.get();
       if (names == null) {
-        names = new Names(page, reload(page));
-        sought.put(page, new SoftReference<>(names));
+        names = new PageEntries(page, reload(page));
+        seekPages.put(page, new SoftReference<>(names));
       }
       current = new SoftReference<>(names);
     }
@@ -198,12 +199,13 @@ final class DirectoryStream {
   }
 
   /** Refetches the entries of a page. This may take several requests if entries have been added. */
-  private @Nullable DirectoryEntry[] reload(VisitedPages.Page page) throws RefusedException {
-    VisitedPages.Places places = page.places();
+  private @Nullable DirectoryEntry[] reload(DirectoryOffsetIndex.ListingPage page)
+      throws StatusException {
+    DirectoryOffsetIndex.PositionLookup places = page.positions();
     @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];
     ByteString after = page.after();
     while (true) {
-      NamespaceClient.Page loaded = namespace.list(directory, after, listing);
+      NamespaceClient.DirectoryPage loaded = namespace.list(directory, after, listing);
       for (DirectoryEntry entry : loaded.entries()) {
         if (page.endsBefore(entry.getName())) {
           return found;

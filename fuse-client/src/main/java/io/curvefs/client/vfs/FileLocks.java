@@ -1,11 +1,11 @@
 package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
@@ -35,41 +35,42 @@ public final class FileLocks implements AutoCloseable {
    * disappear. The limit counts polls rather than time, because load or a GC pause that delays that
    * thread delays the polls too.
    */
-  private static final int RELEASE_LOOKS = 20;
+  private static final int RELEASE_POLLS = 20;
 
-  private static final long LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+  private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
 
   /**
    * The pauses before retrying a flock(2) lock held on another host. Applications usually release
    * such a lock by closing the file, which takes effect with the same delay.
    */
-  private static final List<Integer> RELEASE_ELSEWHERE_MILLIS = List.of(10, 40);
+  private static final List<Integer> REMOTE_RETRY_MILLIS = List.of(10, 40);
 
-  private static final int DROPPING_THREADS = 4;
+  private static final int INVALIDATION_THREADS = 4;
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
-  private final SeenVersions seen;
+  private final KernelCacheTracker seen;
   private final Map<InodeId, LockedFile> locked = new ConcurrentHashMap<>();
-  private final LockWaits waits = new LockWaits(this);
+  private final LockWaitQueue waits = new LockWaitQueue(this);
 
   /**
    * Invalidates pages. An invalidation waits for reads and writes of the page, which in turn need a
    * request thread, so request threads must not invalidate. Starts no thread until pages are stale.
    */
-  private final ExecutorService dropping =
-      Executors.newFixedThreadPool(DROPPING_THREADS, new DefaultThreadFactory("lock-pages", true));
+  private final ExecutorService invalidationThreads =
+      Executors.newFixedThreadPool(
+          INVALIDATION_THREADS, new DefaultThreadFactory("lock-pages", true));
 
-  private volatile StalePages pages = inode -> {};
+  private volatile StalePageListener pages = inode -> {};
 
-  FileLocks(NamespaceClient namespace, OpenFiles files, SeenVersions seen) {
+  FileLocks(NamespaceClient namespace, OpenFiles files, KernelCacheTracker seen) {
     this.namespace = namespace;
     this.files = files;
     this.seen = seen;
   }
 
   /** A pending lock request. It is completed exactly once, on any thread. */
-  public interface Waiter {
+  public interface LockWaiter {
     boolean isInterrupted();
 
     void granted();
@@ -80,10 +81,10 @@ public final class FileLocks implements AutoCloseable {
   /**
    * Sets the page invalidator.
    *
-   * @param dropped drops the kernel's cached pages of a file and returns when that is done
+   * @param invalidator drops the kernel's cached pages of a file and returns when that is done
    */
-  public void tellStalePages(StalePages dropped) {
-    pages = dropped;
+  public void setPageInvalidator(StalePageListener invalidator) {
+    pages = invalidator;
   }
 
   /**
@@ -91,12 +92,12 @@ public final class FileLocks implements AutoCloseable {
    *
    * @param now the file's attributes when the lock was acquired; null if no lock was acquired
    */
-  void grant(Waiter waiter, @Nullable Attributes now) {
+  void grant(LockWaiter waiter, @Nullable Attributes now) {
     if (now == null || seen.isCurrent(now)) {
       waiter.granted();
       return;
     }
-    dropping.execute(
+    invalidationThreads.execute(
         () -> {
           try {
             refresh(now);
@@ -110,12 +111,12 @@ public final class FileLocks implements AutoCloseable {
 
   private void refresh(Attributes now) {
     if (!seen.isCurrent(now)) {
-      FileContent open = files.find(now.id());
+      FileIo open = files.find(now.id());
       if (open != null) {
         open.changed();
       }
-      pages.stale(now.id());
-      seen.dropped(now);
+      pages.onStale(now.id());
+      seen.recordInvalidation(now);
     }
   }
 
@@ -129,29 +130,28 @@ public final class FileLocks implements AutoCloseable {
    * unless this method throws.
    *
    * @param change the lock change, without a session
-   * @throws RefusedException EAGAIN if another owner holds a conflicting lock
+   * @throws StatusException EAGAIN if another owner holds a conflicting lock
    */
-  public void set(long handle, FileLock change, Waiter waiter) throws IOException {
+  public void set(long handle, FileLock change, LockWaiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
-    for (int look = 0; look < RELEASE_LOOKS && !conflictsHere(inode, change).isEmpty(); look++) {
-      LockSupport.parkNanos(LOOK_NANOS);
+    for (int poll = 0; poll < RELEASE_POLLS && !localConflicts(inode, change).isEmpty(); poll++) {
+      LockSupport.parkNanos(POLL_NANOS);
     }
-    grant(waiter, setPatiently(inode, handle, change));
+    grant(waiter, setWithRetries(inode, handle, change));
   }
 
-  private @Nullable Attributes setPatiently(InodeId inode, long handle, FileLock change)
+  private @Nullable Attributes setWithRetries(InodeId inode, long handle, FileLock change)
       throws IOException {
-    for (int refusals = 0; ; refusals++) {
+    for (int retries = 0; ; retries++) {
       try {
         return with(inode, file -> file.set(handle, change));
-      } catch (RefusedException e) {
+      } catch (StatusException e) {
         boolean isElsewhere =
-            e.refusal() == Refusal.EAGAIN && conflictsHere(inode, change).isEmpty();
-        if (!isElsewhere || !change.getFlock() || refusals == RELEASE_ELSEWHERE_MILLIS.size()) {
+            e.errorCode() == ErrorCode.EAGAIN && localConflicts(inode, change).isEmpty();
+        if (!isElsewhere || !change.getFlock() || retries == REMOTE_RETRY_MILLIS.size()) {
           throw e;
         }
-        LockSupport.parkNanos(
-            TimeUnit.MILLISECONDS.toNanos(RELEASE_ELSEWHERE_MILLIS.get(refusals)));
+        LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(REMOTE_RETRY_MILLIS.get(retries)));
       }
     }
   }
@@ -159,15 +159,15 @@ public final class FileLocks implements AutoCloseable {
   /**
    * Like {@link #set}, but waits for conflicting locks, without occupying a thread.
    *
-   * @throws RefusedException EDEADLK if owners on this mount would deadlock
+   * @throws StatusException EDEADLK if owners on this mount would deadlock
    */
-  public void await(long handle, FileLock change, Waiter waiter) throws IOException {
+  public void await(long handle, FileLock change, LockWaiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
     Attributes now;
     try {
       now = attempt(inode, handle, change);
-    } catch (RefusedException e) {
-      if (e.refusal() != Refusal.EAGAIN) {
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.EAGAIN) {
         throw e;
       }
       waits.add(inode, handle, change, waiter);
@@ -181,8 +181,8 @@ public final class FileLocks implements AutoCloseable {
    * behind the holder's commit.
    */
   @Nullable Attributes attempt(InodeId inode, long handle, FileLock change) throws IOException {
-    if (!conflictsHere(inode, change).isEmpty() && !hasAny(inode, LockOwner.of(change))) {
-      throw new RefusedException(Refusal.EAGAIN);
+    if (!localConflicts(inode, change).isEmpty() && !hasAny(inode, LockOwner.of(change))) {
+      throw new StatusException(ErrorCode.EAGAIN);
     }
     return with(inode, file -> file.set(handle, change));
   }
@@ -193,8 +193,8 @@ public final class FileLocks implements AutoCloseable {
    */
   public @Nullable FileLock test(long handle, FileLock wanted) throws IOException {
     InodeId inode = files.use(handle).data.inode();
-    tellOfLeaving(inode);
-    List<FileLock> here = conflictsHere(inode, wanted);
+    releaseClosed(inode);
+    List<FileLock> here = localConflicts(inode, wanted);
     if (!here.isEmpty()) {
       return here.get(0);
     }
@@ -207,21 +207,21 @@ public final class FileLocks implements AutoCloseable {
         : other.toBuilder().clearPid().build();
   }
 
-  List<FileLock> conflictsHere(InodeId inode, FileLock wanted) {
+  List<FileLock> localConflicts(InodeId inode, FileLock wanted) {
     LockedFile file = locked.get(inode);
     return file == null ? List.of() : file.conflicts(wanted);
   }
 
   boolean hasAny(InodeId inode, LockOwner owner) {
     LockedFile file = locked.get(inode);
-    return file != null && file.held().stream().anyMatch(owner::has);
+    return file != null && file.held().stream().anyMatch(owner::owns);
   }
 
   /** Releases a process's fcntl(2) locks when it closes any descriptor of the file. */
   public void closed(InodeId inode, long process) {
     LockedFile file = locked.get(inode);
     if (file != null && file.closedBy(new LockOwner(process, false))) {
-      letGoOfLeaving(inode);
+      releaseClosedOrRetry(inode);
     }
   }
 
@@ -229,38 +229,38 @@ public final class FileLocks implements AutoCloseable {
   void released(InodeId inode, long handle) {
     LockedFile file = locked.get(inode);
     if (file != null && file.released(handle)) {
-      letGoOfLeaving(inode);
+      releaseClosedOrRetry(inode);
     }
   }
 
-  private void letGoOfLeaving(InodeId inode) {
+  private void releaseClosedOrRetry(InodeId inode) {
     try {
-      tellOfLeaving(inode);
+      releaseClosed(inode);
     } catch (IOException e) {
       log.warn(
           "inode {}: cannot release the locks of a closed file yet; will retry: {}",
           inode,
           e.getMessage());
-      waits.later(() -> letGoOfLeaving(inode));
+      waits.retryLater(() -> releaseClosedOrRetry(inode));
     }
   }
 
-  private void tellOfLeaving(InodeId inode) throws IOException {
+  private void releaseClosed(InodeId inode) throws IOException {
     with(
         inode,
         file -> {
-          file.letGoOfLeaving();
+          file.releaseDepartedOwners();
           return null;
         });
   }
 
   @FunctionalInterface
-  private interface Work {
+  private interface LockedFileAction {
     @Nullable Attributes on(LockedFile file) throws IOException;
   }
 
   @CanIgnoreReturnValue
-  private @Nullable Attributes with(InodeId inode, Work work) throws IOException {
+  private @Nullable Attributes with(InodeId inode, LockedFileAction work) throws IOException {
     LockedFile file =
         locked.compute(
             inode,
@@ -284,6 +284,6 @@ public final class FileLocks implements AutoCloseable {
   @Override
   public void close() {
     waits.close();
-    dropping.shutdownNow();
+    invalidationThreads.shutdownNow();
   }
 }

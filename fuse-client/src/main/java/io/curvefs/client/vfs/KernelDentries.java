@@ -33,7 +33,7 @@ final class KernelDentries {
   private final Map<InodeId, Dentry> byChild = new ConcurrentHashMap<>();
 
   @GuardedBy("this")
-  private final Map<Name, Dentry> byName = new HashMap<>();
+  private final Map<DentryKey, Dentry> byName = new HashMap<>();
 
   @GuardedBy("this")
   private final Deque<Dentry> byAge = new ArrayDeque<>();
@@ -42,7 +42,7 @@ final class KernelDentries {
    * A name in a directory. Implements equals and hashCode explicitly, because a record's generated
    * methods are slow until warmed up.
    */
-  record Name(InodeId parent, ByteString name) {
+  record DentryKey(InodeId parent, ByteString name) {
     @Override
     public int hashCode() {
       return 31 * parent.hashCode() + name.hashCode();
@@ -50,13 +50,15 @@ final class KernelDentries {
 
     @Override
     public boolean equals(@Nullable Object other) {
-      return other instanceof Name that && that.parent.equals(parent) && that.name.equals(name);
+      return other instanceof DentryKey that
+          && that.parent.equals(parent)
+          && that.name.equals(name);
     }
   }
 
   /** One cached entry, compared by identity. */
   static final class Dentry {
-    final Name name;
+    final DentryKey name;
     final InodeId child;
 
     /** A version of the child at which it had this name; 0 if none is known. */
@@ -70,7 +72,7 @@ final class KernelDentries {
     /** Threads that got ESTALE for this entry after the kernel had dropped it. */
     private volatile Set<Integer> retrying = Set.of();
 
-    private Dentry(Name name, InodeId child, long childVersion, long expires) {
+    private Dentry(DentryKey name, InodeId child, long childVersion, long expires) {
       this.name = name;
       this.child = child;
       this.childVersion = childVersion;
@@ -101,7 +103,7 @@ final class KernelDentries {
   }
 
   /** Records an entry before it is sent to the kernel. */
-  synchronized void add(Name name, InodeId child, long childVersion) {
+  synchronized void add(DentryKey name, InodeId child, long childVersion) {
     long now = nanoTime.getAsLong();
     while (!byAge.isEmpty() && (byAge.size() >= sizeMax || nanosLeft(byAge.getFirst(), now) <= 0)) {
       unlink(byAge.removeFirst());
@@ -123,7 +125,7 @@ final class KernelDentries {
    *
    * @return the inode that the name led to, or null if it was not tracked
    */
-  synchronized @Nullable InodeId remove(Name name) {
+  synchronized @Nullable InodeId remove(DentryKey name) {
     Dentry dentry = byName.get(name);
     if (dentry == null) {
       return null;

@@ -14,7 +14,7 @@ record LockOwner(long number, boolean isFlock) {
     return new LockOwner(lock.getOwner(), lock.getFlock());
   }
 
-  boolean has(FileLock lock) {
+  boolean owns(FileLock lock) {
     return of(lock).equals(this);
   }
 

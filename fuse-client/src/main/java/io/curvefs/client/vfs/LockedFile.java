@@ -2,13 +2,13 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.LockClaim;
 import io.curvefs.client.meta.LockClient;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
@@ -50,7 +50,7 @@ final class LockedFile {
   private final Map<LockOwner, Long> handles = new ConcurrentHashMap<>();
 
   /** Owners that have closed the file and whose locks are not yet released at the metaservers. */
-  private final Set<LockOwner> leaving = ConcurrentHashMap.newKeySet();
+  private final Set<LockOwner> departedOwners = ConcurrentHashMap.newKeySet();
 
   /** Number of threads using this object; guarded by the map that contains it. */
   int users;
@@ -69,7 +69,7 @@ final class LockedFile {
   List<FileLock> conflicts(FileLock wanted) {
     LockOwner owner = LockOwner.of(wanted);
     return held.stream()
-        .filter(other -> !owner.has(other) && LockList.excludes(other, wanted))
+        .filter(other -> !owner.owns(other) && LockList.conflictsWith(other, wanted))
         .toList();
   }
 
@@ -77,8 +77,8 @@ final class LockedFile {
    * Acquires, changes or releases a lock.
    *
    * @return the file's attributes when the lock was acquired, or null if none was acquired
-   * @throws RefusedException EAGAIN if another owner's lock conflicts; EIO if this owner's locks
-   *     are lost
+   * @throws StatusException EAGAIN if another owner's lock conflicts; EIO if this owner's locks are
+   *     lost
    */
   synchronized @Nullable Attributes set(long handle, FileLock change) throws IOException {
     LockOwner owner = LockOwner.of(change);
@@ -86,10 +86,10 @@ final class LockedFile {
     // release this lock with it. The kernel reuses the id of a closed file for the next one opened.
     handles.put(owner, handle);
     try {
-      letGoOfLeaving();
+      releaseDepartedOwners();
       return change(owner, change);
     } finally {
-      if (own(owner) == null) {
+      if (anyLockOf(owner) == null) {
         handles.remove(owner);
       } else {
         handles.put(owner, handle);
@@ -99,25 +99,25 @@ final class LockedFile {
 
   @GuardedBy("this")
   private @Nullable Attributes change(LockOwner owner, FileLock change) throws IOException {
-    FileLock own = own(owner);
+    FileLock own = anyLockOf(owner);
     if (change.getType() == FileLock.Type.NONE && own == null) {
       return null;
     }
     try {
       if (!conflicts(change).isEmpty()) {
-        throw new RefusedException(Refusal.EAGAIN);
+        throw new StatusException(ErrorCode.EAGAIN);
       }
       return send(change, own);
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.EAGAIN && owner.isFlock() && own != null) {
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.EAGAIN && owner.isFlock() && own != null) {
         send(owner.unlock(), own); // as in flock(2): avoids deadlock between two upgraders
       }
       throw e;
     }
   }
 
-  private @Nullable FileLock own(LockOwner owner) {
-    return held.stream().filter(owner::has).findFirst().orElse(null);
+  private @Nullable FileLock anyLockOf(LockOwner owner) {
+    return held.stream().filter(owner::owns).findFirst().orElse(null);
   }
 
   /**
@@ -131,7 +131,7 @@ final class LockedFile {
     if (own != null && !namespace.locks().holds(claimOf(own))) {
       LockClaim lost = claimOf(own);
       if (change.getType() == FileLock.Type.NONE) {
-        forget(LockOwner.of(change)); // all of its locks, whatever the range
+        discardLostLocks(LockOwner.of(change)); // all of its locks, whatever the range
       }
       throw lost.lostError();
     }
@@ -149,8 +149,8 @@ final class LockedFile {
     Attributes now;
     try {
       now = request(change, own);
-    } catch (RefusedException e) {
-      throw e.refusal() == Refusal.BAD_REQUEST ? new RefusedException(Refusal.ENOLCK) : e;
+    } catch (StatusException e) {
+      throw e.errorCode() == ErrorCode.BAD_REQUEST ? new StatusException(ErrorCode.ENOLCK) : e;
     }
     if (dropped != null) {
       throw dropped; // deferred until now: few programs retry an unlock
@@ -168,7 +168,7 @@ final class LockedFile {
         Attributes now = namespace.locks().set(claim, change);
         record(claim, change);
         return now;
-      } catch (RefusedException e) {
+      } catch (StatusException e) {
         if (!claim.isLost()) {
           if (takes && LockClient.isInDoubt(e)) {
             record(claim, change);
@@ -177,17 +177,17 @@ final class LockedFile {
         }
         if (own != null) {
           if (!takes) {
-            forget(LockOwner.of(change));
+            discardLostLocks(LockOwner.of(change));
           }
           throw e;
         }
         // Only other owners have lost their locks.
       }
     }
-    LockClient.First first = namespace.locks().first(inode, change);
+    LockClient.FirstLockResult first = namespace.locks().first(inode, change);
     claims.add(first.claim());
     record(first.claim(), change);
-    RefusedException doubt = first.doubt();
+    StatusException doubt = first.doubt();
     if (doubt != null) {
       throw doubt;
     }
@@ -195,14 +195,14 @@ final class LockedFile {
   }
 
   @GuardedBy("this")
-  private @Nullable LockClaim liveClaim() throws RefusedException {
+  private @Nullable LockClaim liveClaim() throws StatusException {
     LockClaim last = claims.isEmpty() ? null : claims.get(claims.size() - 1);
     return last != null && namespace.locks().holds(last) ? last : null;
   }
 
   @GuardedBy("this")
   private void record(LockClaim claim, FileLock change) {
-    become(LockList.with(held, change.toBuilder().setSession(claim.first().value()).build()));
+    updateHeld(LockList.with(held, change.toBuilder().setSession(claim.first().value()).build()));
   }
 
   @GuardedBy("this")
@@ -224,7 +224,7 @@ final class LockedFile {
       files.drain(inode);
       return null;
     } catch (IOException e) {
-      FileContent file = files.find(inode);
+      FileIo file = files.find(inode);
       if (file != null && file.isDirty()) {
         throw e;
       }
@@ -237,22 +237,22 @@ final class LockedFile {
    * write.
    */
   private static boolean isWeakened(FileLock other, FileLock change) {
-    return LockOwner.of(change).has(other)
+    return LockOwner.of(change).owns(other)
         && other.getTypeValue() > change.getTypeValue()
         && other.getFirst() <= change.getLast()
         && change.getFirst() <= other.getLast();
   }
 
   @GuardedBy("this")
-  private void forget(LockOwner owner) throws IOException {
+  private void discardLostLocks(LockOwner owner) throws IOException {
     if (commitOrDrop() != null) {
       log.warn("inode {}: discarding data written under a lost lock", inode);
     }
-    become(held.stream().filter(lock -> !owner.has(lock)).toList());
+    updateHeld(held.stream().filter(lock -> !owner.owns(lock)).toList());
   }
 
   @GuardedBy("this")
-  private void become(List<FileLock> locks) {
+  private void updateHeld(List<FileLock> locks) {
     held = locks;
     namespace.locks().fence(inode, fence());
     for (LockClaim claim : List.copyOf(claims)) {
@@ -276,7 +276,7 @@ final class LockedFile {
 
   /** Records that a process closed the file, and returns whether it held locks. */
   boolean closedBy(LockOwner owner) {
-    return leaves(owner, any -> true);
+    return markDeparted(owner, any -> true);
   }
 
   /**
@@ -286,7 +286,7 @@ final class LockedFile {
   boolean released(long handle) {
     boolean any = false;
     for (LockOwner owner : List.copyOf(handles.keySet())) {
-      any |= leaves(owner, last -> last == handle);
+      any |= markDeparted(owner, last -> last == handle);
     }
     return any;
   }
@@ -295,7 +295,7 @@ final class LockedFile {
    * Marks the owner as departed atomically, so that {@link #set} either runs first or sees the
    * mark.
    */
-  private boolean leaves(LockOwner owner, LongPredicate isClosed) {
+  private boolean markDeparted(LockOwner owner, LongPredicate isClosed) {
     boolean[] left = {false};
     handles.computeIfPresent(
         owner,
@@ -303,7 +303,7 @@ final class LockedFile {
           if (!isClosed.test(last)) {
             return last;
           }
-          leaving.add(owner);
+          departedOwners.add(owner);
           left[0] = true;
           return null;
         });
@@ -313,15 +313,15 @@ final class LockedFile {
   /**
    * Releases the locks of departed owners. Owners whose release fails are retried by the next call.
    */
-  synchronized void letGoOfLeaving() throws IOException {
-    for (LockOwner owner : List.copyOf(leaving)) {
-      FileLock own = own(owner);
+  synchronized void releaseDepartedOwners() throws IOException {
+    for (LockOwner owner : List.copyOf(departedOwners)) {
+      FileLock own = anyLockOf(owner);
       if (own != null && !namespace.locks().holds(claimOf(own))) {
-        forget(owner);
+        discardLostLocks(owner);
       } else if (own != null) {
         send(owner.unlock(), own);
       }
-      leaving.remove(owner);
+      departedOwners.remove(owner);
     }
   }
 }

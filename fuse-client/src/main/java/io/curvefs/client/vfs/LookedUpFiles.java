@@ -6,7 +6,7 @@ import com.github.benmanes.caffeine.cache.RemovalCause;
 import com.github.benmanes.caffeine.cache.Scheduler;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -45,14 +45,14 @@ final class LookedUpFiles {
   }
 
   /**
-   * @throws RefusedException ENOENT if the file is gone
+   * @throws StatusException ENOENT if the file is gone
    */
-  void hold(Attributes found) throws RefusedException {
+  void hold(Attributes found) throws StatusException {
     if (found.isDirectory() || held(found.id()) != null) {
       return;
     }
     if (found.isRegular()) {
-      namespace.openKnown(found.id());
+      namespace.openCached(found.id());
     }
     held.put(found.id(), new Held(found));
   }

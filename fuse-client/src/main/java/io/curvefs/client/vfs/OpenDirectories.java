@@ -1,12 +1,12 @@
 package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.siblings.SiblingReadAhead;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import org.jspecify.annotations.Nullable;
@@ -17,32 +17,32 @@ public final class OpenDirectories {
    * Number of entries returned with attributes after a seek. Usually only one is needed, and each
    * costs the kernel an inode.
    */
-  private static final int SOUGHT_NAMES = 4;
+  private static final int ENTRIES_AFTER_SEEK = 4;
 
-  private final Handles<DirectoryStream> streams = new Handles<>();
+  private final HandleTable<DirectoryStream> streams = new HandleTable<>();
   private final NamespaceClient namespace;
   private final SiblingReadAhead siblings;
   private final OpenFiles files;
-  private final SeenVersions seen;
+  private final KernelCacheTracker kernelCache;
   private final InodeId root;
 
   OpenDirectories(
       NamespaceClient namespace,
       SiblingReadAhead siblings,
       OpenFiles files,
-      SeenVersions seen,
+      KernelCacheTracker kernelCache,
       InodeId root) {
     this.namespace = namespace;
     this.siblings = siblings;
     this.files = files;
-    this.seen = seen;
+    this.kernelCache = kernelCache;
     this.root = root;
   }
 
-  public long open(InodeId directory) throws RefusedException {
+  public long open(InodeId directory) throws StatusException {
     Attributes attributes = namespace.attributes(directory);
     if (!attributes.isDirectory()) {
-      throw new RefusedException(Refusal.ENOTDIR);
+      throw new StatusException(ErrorCode.ENOTDIR);
     }
     boolean top = directory.equals(root) || attributes.parent() == 0;
     InodeId parent = top ? directory : new InodeId(attributes.parent());
@@ -69,7 +69,7 @@ public final class OpenDirectories {
    * @param offset 0 to start from the beginning, otherwise the {@code next} value of an earlier
    *     entry
    */
-  public void read(long handle, long offset, NameVisitor visitor) throws RefusedException {
+  public void read(long handle, long offset, NameVisitor visitor) throws StatusException {
     streams.get(handle).read(offset, Integer.MAX_VALUE, visitor);
   }
 
@@ -88,16 +88,16 @@ public final class OpenDirectories {
 
   /** Like {@link #read}, but also returns attributes (readdirplus). */
   public void readWithAttributes(long handle, long offset, EntryVisitor visitor)
-      throws RefusedException {
+      throws StatusException {
     DirectoryStream stream = streams.get(handle);
     stream.read(
         offset,
-        SOUGHT_NAMES,
+        ENTRIES_AFTER_SEEK,
         (name, inode, type, next) -> {
           Attributes attributes = attributes(stream, name, inode);
           boolean taken = visitor.visit(name, inode, type, next, attributes);
           if (taken && attributes != null) {
-            seen.shown(attributes);
+            kernelCache.recordAttributes(attributes);
           }
           return taken;
         });
@@ -106,19 +106,19 @@ public final class OpenDirectories {
   /** Like {@link Vfs#attributes}, for an entry returned by a listing. */
   private @Nullable Attributes attributes(DirectoryStream stream, ByteString name, InodeId inode) {
     // first, or the file could be closed with a new length in between
-    FileContent open = files.find(inode);
+    FileIo open = files.find(inode);
     Attributes listed = stream.attributes(name, inode);
     if (listed == null || open == null) {
       return listed;
     }
     try {
       return open.withUncommitted(() -> namespace.attributes(inode));
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       return null; // a later lookup reports the error
     }
   }
 
-  public void release(long handle) throws RefusedException {
+  public void release(long handle) throws StatusException {
     streams.remove(handle);
   }
 

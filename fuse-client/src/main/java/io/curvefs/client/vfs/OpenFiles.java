@@ -1,13 +1,13 @@
 package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.content.Contents;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.FileIo;
+import io.curvefs.client.content.FileIoProvider;
 import io.curvefs.client.content.ReadStream;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -22,61 +22,60 @@ import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
 
-/**
- * Open files and their handles. All handles of a file share one {@link FileContent}. Thread-safe.
- */
+/** Open files and their handles. All handles of a file share one {@link FileIo}. Thread-safe. */
 final class OpenFiles {
   private final NamespaceClient namespace;
-  private final Contents data;
-  private final SeenVersions seen;
+  private final FileIoProvider data;
+  private final KernelCacheTracker kernelCache;
   private final long readAheadBytesMax;
-  private final Handles<FileHandle> handles = new Handles<>();
+  private final HandleTable<FileHandle> handles = new HandleTable<>();
   private volatile @Nullable OpenListener listener;
 
   @GuardedBy("this")
-  private final Map<InodeId, Shared> files = new HashMap<>();
+  private final Map<InodeId, SharedFileState> files = new HashMap<>();
 
-  private static final class Shared {
-    final FileContent data;
+  private static final class SharedFileState {
+    final FileIo data;
     int handles;
 
     /** Handles that have written to the file. */
     final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
 
     /**
-     * Generation of the file most recently opened with this inode id; see {@link Attributes#born}.
+     * Generation of the file most recently opened with this inode id; see {@link
+     * Attributes#generation}.
      */
-    volatile int born;
+    volatile int generation;
 
     /** Held shared by writes, and exclusively while holes are filled with zeros. */
     final ReadWriteLock writing = new ReentrantReadWriteLock();
 
-    Shared(FileContent data) {
+    SharedFileState(FileIo data) {
       this.data = data;
     }
   }
 
   @FunctionalInterface
-  interface Work {
+  interface IoAction {
     void run() throws IOException;
   }
 
   /** The state of one open(2) call. */
   static final class FileHandle {
-    final FileContent data;
+    final FileIo data;
     final ReadStream stream;
 
     /** The file's data version at open. */
     final long version;
 
-    private final Shared file;
-    private final int born;
+    private final SharedFileState file;
+    private final int generation;
 
     private final AtomicBoolean used = new AtomicBoolean();
     private final AtomicBoolean read = new AtomicBoolean();
 
     /**
-     * The file's {@link FileContent#turn} at this handle's first write; negative if it has not
+     * The file's {@link FileIo#writeSequence} at this handle's first write; negative if it has not
      * written.
      */
     private final AtomicLong writesSince = new AtomicLong(-1);
@@ -87,23 +86,23 @@ final class OpenFiles {
      */
     private final AtomicBoolean written = new AtomicBoolean();
 
-    /** The file's {@link FileContent#failures} at the open. */
+    /** The file's {@link FileIo#failures} at the open. */
     private final long failuresAtOpen;
 
     /** The last close(2) has failed, so its caller knows that the data is not durable. */
     private volatile boolean closeFailed;
 
-    private FileHandle(Shared file, ReadStream stream, Attributes opened) {
+    private FileHandle(SharedFileState file, ReadStream stream, Attributes opened) {
       this.file = file;
       this.data = file.data;
       this.stream = stream;
       this.version = opened.dataVersion();
-      this.born = opened.born();
+      this.generation = opened.generation();
       this.failuresAtOpen = data.failures();
     }
 
     /** Returns true exactly once, for the first read. */
-    boolean beginsToRead() {
+    boolean markFirstRead() {
       return !read.get() && read.compareAndSet(false, true);
     }
 
@@ -111,9 +110,9 @@ final class OpenFiles {
      * Fails if dirty data of the file was dropped since the open. The error is sticky: processes
      * share a handle, and a child's close must not consume it.
      */
-    void reportFailure() throws RefusedException {
+    void throwIfDataDropped() throws StatusException {
       if (data.failures() > failuresAtOpen) {
-        throw FileContent.dataDropped(data.inode());
+        throw FileIo.dataDropped(data.inode());
       }
     }
 
@@ -124,7 +123,7 @@ final class OpenFiles {
 
     void write(long offset, ByteBuffer src) throws IOException {
       if (writesSince.get() < 0) {
-        writesSince.compareAndSet(-1, data.turn());
+        writesSince.compareAndSet(-1, data.writeSequence());
         file.writers.add(this);
       }
       file.writing.readLock().lock();
@@ -138,7 +137,7 @@ final class OpenFiles {
     }
 
     /** Runs an action while all other writes of this mount to the file are blocked. */
-    void alone(Work work) throws IOException {
+    void runExclusively(IoAction work) throws IOException {
       file.writing.writeLock().lock();
       try {
         work.run();
@@ -148,10 +147,10 @@ final class OpenFiles {
     }
 
     /** Flushes for close(2), including the close of a duplicate descriptor in another process. */
-    void closing() throws IOException {
+    void flushOnClose() throws IOException {
       boolean wrote = written.getAndSet(false);
       try {
-        flush(wrote ? () -> data.closing(writesSince.get()) : data::flush);
+        flush(wrote ? () -> data.flushOnClose(writesSince.get()) : data::flush);
         closeFailed = false;
       } catch (IOException e) {
         closeFailed = true;
@@ -160,38 +159,43 @@ final class OpenFiles {
       }
     }
 
-    private void flush(Work flush) throws IOException {
-      reportFailure();
+    private void flush(IoAction flush) throws IOException {
+      throwIfDataDropped();
       flush.run();
-      reportFailure();
+      throwIfDataDropped();
     }
   }
 
-  OpenFiles(NamespaceClient namespace, Contents data, SeenVersions seen, long readAheadBytesMax) {
-    this.seen = seen;
+  OpenFiles(
+      NamespaceClient namespace,
+      FileIoProvider data,
+      KernelCacheTracker kernelCache,
+      long readAheadBytesMax) {
+    this.kernelCache = kernelCache;
     this.namespace = namespace;
     this.data = data;
     this.readAheadBytesMax = readAheadBytesMax;
   }
 
-  void listen(OpenListener newListener) {
+  void setListener(OpenListener newListener) {
     listener = newListener;
   }
 
   /** Creates a handle for a file that is already registered as open at the metaserver. */
-  long add(NamespaceClient.Opened opened) {
-    Shared shared;
+  long add(NamespaceClient.OpenedInode opened) {
+    SharedFileState shared;
     synchronized (this) {
       shared =
-          files.computeIfAbsent(opened.attributes().id(), inode -> new Shared(data.open(inode)));
+          files.computeIfAbsent(
+              opened.attributes().id(), inode -> new SharedFileState(data.open(inode)));
       shared.handles++;
-      shared.born = Math.max(shared.born, opened.attributes().born());
+      shared.generation = Math.max(shared.generation, opened.attributes().generation());
     }
-    FileContent file = shared.data;
+    FileIo file = shared.data;
     file.opened(opened);
-    OpenListener told = listener;
-    if (told != null) {
-      told.opened(file.inode());
+    OpenListener currentListener = listener;
+    if (currentListener != null) {
+      currentListener.opened(file.inode());
     }
     FileHandle handle = new FileHandle(shared, file.stream(readAheadBytesMax), opened.attributes());
     return handles.add(handle);
@@ -200,14 +204,14 @@ final class OpenFiles {
   /**
    * Returns the open file for a handle.
    *
-   * @throws RefusedException ESTALE if its inode id denotes a different file since the metadata was
+   * @throws StatusException ESTALE if its inode id denotes a different file since the metadata was
    *     restored from a backup
    */
-  FileHandle get(long handle) throws RefusedException {
+  FileHandle get(long handle) throws StatusException {
     FileHandle found = handles.get(handle);
-    if (found.born != found.file.born) {
-      throw new RefusedException(
-          Refusal.ESTALE,
+    if (found.generation != found.file.generation) {
+      throw new StatusException(
+          ErrorCode.ESTALE,
           "inode "
               + found.data.inode()
               + " is a different file since the metadata was restored from a backup: open it again");
@@ -219,10 +223,10 @@ final class OpenFiles {
    * Like {@link #get}, for a request that proves that the kernel has received the response to the
    * open.
    */
-  FileHandle use(long handle) throws RefusedException {
+  FileHandle use(long handle) throws StatusException {
     FileHandle open = get(handle);
     if (!open.used.get() && open.used.compareAndSet(false, true)) {
-      seen.used(open.data.inode(), open.version);
+      kernelCache.recordFirstUse(open.data.inode(), open.version);
     }
     return open;
   }
@@ -231,13 +235,13 @@ final class OpenFiles {
    * Returns the file's I/O object if the file is open in this mount or has uncommitted data,
    * otherwise null.
    */
-  @Nullable FileContent find(InodeId inode) {
+  @Nullable FileIo find(InodeId inode) {
     return data.find(inode);
   }
 
   /** Blocks until the data that this mount wrote to a file is visible to other mounts. */
   void drain(InodeId inode) throws IOException {
-    FileContent file = find(inode);
+    FileIo file = find(inode);
     if (file != null) {
       file.drain();
     }
@@ -248,25 +252,25 @@ final class OpenFiles {
    * dropped has the file open.
    */
   void publish(InodeId inode) throws IOException {
-    Shared shared;
+    SharedFileState shared;
     synchronized (this) {
       shared = files.get(inode);
     }
     List<FileHandle> writers = shared == null ? List.of() : List.copyOf(shared.writers);
     drain(inode);
     for (FileHandle writer : writers) {
-      writer.reportFailure();
+      writer.throwIfDataDropped();
     }
   }
 
-  /** See {@link Contents#awaitSeen}. */
+  /** See {@link FileIoProvider#awaitVisible}. */
   void awaitSeen() throws IOException {
-    data.awaitSeen();
+    data.awaitVisible();
   }
 
   /** Runs an action on a file's I/O object, whether or not the file is open. */
-  <T> T withContent(InodeId inode, ContentWork<T> work) throws IOException {
-    FileContent file = data.open(inode);
+  <T> T withContent(InodeId inode, FileIoAction<T> work) throws IOException {
+    FileIo file = data.open(inode);
     try {
       return work.on(file);
     } finally {
@@ -276,8 +280,8 @@ final class OpenFiles {
 
   /** An action on a file's I/O object. */
   @FunctionalInterface
-  interface ContentWork<T> {
-    T on(FileContent file) throws IOException;
+  interface FileIoAction<T> {
+    T on(FileIo file) throws IOException;
   }
 
   /** Whether any file, open or closed, may have uncommitted data. */
@@ -291,8 +295,8 @@ final class OpenFiles {
   }
 
   /** Returns the number of open files with dirty data. */
-  int dirty() {
-    List<Shared> open;
+  int dirtyCount() {
+    List<SharedFileState> open;
     synchronized (this) {
       open = List.copyOf(files.values());
     }
@@ -314,7 +318,7 @@ final class OpenFiles {
       released.file.writers.remove(released);
       boolean last = false;
       synchronized (this) {
-        Shared shared = files.get(inode);
+        SharedFileState shared = files.get(inode);
         if (shared != null && --shared.handles == 0) {
           files.remove(inode);
           data.close(shared.data);
@@ -322,9 +326,9 @@ final class OpenFiles {
         }
       }
       namespace.close(inode);
-      OpenListener told = listener;
-      if (last && told != null) {
-        told.closed(inode);
+      OpenListener currentListener = listener;
+      if (last && currentListener != null) {
+        currentListener.closed(inode);
       }
     }
   }

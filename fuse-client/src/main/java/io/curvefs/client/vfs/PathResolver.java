@@ -5,9 +5,9 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.KernelDentries.Dentry;
-import io.curvefs.client.vfs.KernelDentries.Name;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.vfs.KernelDentries.DentryKey;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -42,12 +42,12 @@ public final class PathResolver {
   private final AttributeSource source;
   private final LookedUpFiles lookedUp;
   private volatile long retryPeriodEnd = System.nanoTime();
-  private volatile @Nullable Kernel kernel;
+  private volatile @Nullable KernelDentryAccess kernel;
 
   /** Supplies attributes as this mount reports them. */
   @FunctionalInterface
   interface AttributeSource {
-    Attributes attributes(InodeId inode) throws RefusedException;
+    Attributes attributes(InodeId inode) throws StatusException;
   }
 
   /** Removes an entry from the kernel's cache. */
@@ -61,7 +61,7 @@ public final class PathResolver {
     boolean invalidate(InodeId parent, ByteString name);
   }
 
-  private record Kernel(KernelDentries dentries, EntryInvalidator invalidator) {}
+  private record KernelDentryAccess(KernelDentries dentries, EntryInvalidator invalidator) {}
 
   PathResolver(NamespaceClient namespace, AttributeSource source) {
     this.namespace = namespace;
@@ -75,15 +75,15 @@ public final class PathResolver {
     if (options.openCache().compareTo(options.entryTimeout()) < 0) {
       int sizeMax = Math.max(options.knownFiles(), MetaOptions.KNOWN_FILES);
       kernel =
-          new Kernel(
+          new KernelDentryAccess(
               new KernelDentries(options.entryTimeout(), sizeMax, System::nanoTime), invalidator);
     }
   }
 
   /** Returns the inode that a name resolves to, possibly from the cache. */
-  InodeId child(InodeId parent, ByteString name) throws RefusedException {
+  InodeId child(InodeId parent, ByteString name) throws StatusException {
     if (name.size() > NAME_BYTES_MAX) {
-      throw new RefusedException(Refusal.ENAMETOOLONG);
+      throw new StatusException(ErrorCode.ENAMETOOLONG);
     }
     return namespace.child(parent, name);
   }
@@ -92,21 +92,21 @@ public final class PathResolver {
    * Serves a lookup; {@link #mayCache} follows.
    *
    * @param thread the caller's thread id, or 0 if unknown
-   * @throws RefusedException ENOENT if there is no such name; ESTALE if the path to the directory
-   *     is stale, so that the name may exist where the path leads now
+   * @throws StatusException ENOENT if there is no such name; ESTALE if the path to the directory is
+   *     stale, so that the name may exist where the path leads now
    */
-  public Attributes lookup(InodeId parent, ByteString name, int thread) throws RefusedException {
+  public Attributes lookup(InodeId parent, ByteString name, int thread) throws StatusException {
     try {
       return find(parent, name);
-    } catch (RefusedException e) {
-      if (e.refusal() == Refusal.ENOENT) {
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.ENOENT) {
         validate(parent, thread);
       }
       throw e;
     }
   }
 
-  private Attributes find(InodeId parent, ByteString name) throws RefusedException {
+  private Attributes find(InodeId parent, ByteString name) throws StatusException {
     if (!isRetryPeriod() || namespace.isLeased(parent, name) || name.size() > NAME_BYTES_MAX) {
       InodeId cached = child(parent, name);
       try {
@@ -114,8 +114,8 @@ public final class PathResolver {
         if (found.nlink() > 0) {
           return found;
         }
-      } catch (RefusedException e) {
-        if (e.refusal() != Refusal.ENOENT) {
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.ENOENT) {
           throw e;
         }
       }
@@ -124,14 +124,14 @@ public final class PathResolver {
   }
 
   /** Looks a name up at the metaserver; its file stays available for the open that follows. */
-  Attributes lookupAndHold(InodeId parent, ByteString name) throws RefusedException {
+  Attributes lookupAndHold(InodeId parent, ByteString name) throws StatusException {
     for (int attempts = 1; ; attempts++) {
-      InodeId child = namespace.ask(parent, name);
+      InodeId child = namespace.fetchChild(parent, name);
       try {
         lookedUp.hold(namespace.attributes(child));
         return source.attributes(child);
-      } catch (RefusedException e) {
-        if (e.refusal() != Refusal.ENOENT || attempts == LOOKUPS_MAX) {
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.ENOENT || attempts == LOOKUPS_MAX) {
           throw e;
         }
       }
@@ -139,7 +139,7 @@ public final class PathResolver {
   }
 
   /** The attributes of a symbolic link, even if it was removed just after its lookup. */
-  Attributes link(InodeId inode) throws RefusedException {
+  Attributes link(InodeId inode) throws StatusException {
     Attributes held = lookedUp.held(inode);
     return held != null ? held : namespace.attributes(inode);
   }
@@ -149,31 +149,31 @@ public final class PathResolver {
     if (isRetryPeriod() && !namespace.isLeased(parent, name)) {
       return false;
     }
-    Kernel tracked = kernel;
+    KernelDentryAccess tracked = kernel;
     if (tracked != null && (child.isRegular() || namespace.options().validatesWholePaths())) {
       long version = namespace.versionWithName(parent, name, child);
-      tracked.dentries.add(new Name(parent, name), child.id(), version);
+      tracked.dentries.add(new DentryKey(parent, name), child.id(), version);
     }
     return true;
   }
 
   /** This mount has removed a name. */
   public void removed(InodeId parent, ByteString name) {
-    Kernel tracked = kernel;
+    KernelDentryAccess tracked = kernel;
     if (tracked != null) {
-      tracked.dentries.remove(new Name(parent, name));
+      tracked.dentries.remove(new DentryKey(parent, name));
     }
   }
 
   /** This mount has renamed or exchanged entries; the kernel moves its cached ones along. */
   public void renamed(
       InodeId parent, ByteString name, InodeId newParent, ByteString newName, boolean exchanged) {
-    Kernel tracked = kernel;
+    KernelDentryAccess tracked = kernel;
     if (tracked == null) {
       return;
     }
-    Name from = new Name(parent, name);
-    Name to = new Name(newParent, newName);
+    DentryKey from = new DentryKey(parent, name);
+    DentryKey to = new DentryKey(newParent, newName);
     InodeId moved = tracked.dentries.remove(from);
     InodeId replaced = tracked.dentries.remove(to);
     if (moved != null) {
@@ -188,17 +188,17 @@ public final class PathResolver {
    * Checks that the kernel has not reached an inode through a stale entry.
    *
    * @param thread the caller's thread id, or 0 if unknown
-   * @throws RefusedException ESTALE if it may have
+   * @throws StatusException ESTALE if it may have
    */
-  public void validate(InodeId inode, int thread) throws RefusedException {
-    Kernel tracked = kernel;
+  public void validate(InodeId inode, int thread) throws StatusException {
+    KernelDentryAccess tracked = kernel;
     if (tracked == null) {
       return;
     }
     List<Dentry> stale = new ArrayList<>();
     for (Dentry dentry : tracked.dentries.leadingTo(inode)) {
       if (!dentry.isRetriedBy(thread)
-          && !namespace.leadsTo(
+          && !namespace.resolvesTo(
               dentry.name.parent(), dentry.name.name(), dentry.child, dentry.childVersion)) {
         stale.add(dentry);
       }
@@ -216,7 +216,7 @@ public final class PathResolver {
     for (Dentry dentry : stale) {
       letRetryPass(tracked.dentries, dentry, thread);
     }
-    throw new RefusedException(Refusal.ESTALE);
+    throw new StatusException(ErrorCode.ESTALE);
   }
 
   /**

@@ -1,39 +1,39 @@
 package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.LocalCopy;
+import io.curvefs.cache.LocalFileCopy;
 import io.curvefs.cache.page.PagedRange;
 import io.curvefs.client.content.AttributesToCommit;
-import io.curvefs.client.content.ContentListener;
-import io.curvefs.client.content.Contents;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.FileDataListener;
+import io.curvefs.client.content.FileIo;
+import io.curvefs.client.content.FileIoProvider;
 import io.curvefs.client.lease.LeaseClock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.siblings.SiblingReadAhead;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Implements POSIX file system operations on inode numbers and handles. A {@link RefusedException}
+ * Implements POSIX file system operations on inode numbers and handles. A {@link StatusException}
  * carries the errno; any other {@link IOException} means EIO. Permission checks are left to the
  * kernel. Thread-safe.
  */
 public final class Vfs {
   private static final int SYMLINK_MODE = 0777;
 
-  private static final Duration ROOT_MAX = Duration.ofSeconds(2);
+  private static final Duration ROOT_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(2);
 
   /** For shorter reads, a copy is cheaper than a second cache lookup. */
   private static final int BORROWED_BYTES_MIN = 128 << 10;
@@ -41,78 +41,80 @@ public final class Vfs {
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final PathResolver paths;
-  private final UnopenedFiles unopened;
+  private final ImplicitlyOpenedFiles unopened;
   private final OpenDirectories directories;
-  private final FileSpace space;
-  private final Renames renames;
-  private final Clones clones;
+  private final SparseFileOperations space;
+  private final RenameOperations renames;
+  private final FileCloner clones;
   private final FileLocks locks;
-  private final Quotas quotas;
+  private final QuotaEnforcer quotas;
   private final SiblingReadAhead siblings;
-  private final SeenVersions seen;
-  private final Xattrs xattrs;
+  private final KernelCacheTracker kernelCache;
+  private final XattrHandler xattrs;
   private final VfsOptions options;
 
   /**
    * Creates the file system layer.
    *
-   * @param seen the listener that {@code data} reports to
+   * @param kernelCache the listener that {@code data} reports to
    */
   public Vfs(
       NamespaceClient namespace,
-      Contents data,
-      Seen seen,
+      FileIoProvider data,
+      KernelCacheState kernelCache,
       ControlAttributes control,
       VfsOptions options) {
     this.namespace = namespace;
-    this.files = new OpenFiles(namespace, data, seen.versions, options.readAheadBytesMax());
+    this.files = new OpenFiles(namespace, data, kernelCache.versions, options.readAheadBytesMax());
     this.paths = new PathResolver(namespace, this::attributes);
-    this.unopened = new UnopenedFiles(files, this::openUnasked);
+    this.unopened = new ImplicitlyOpenedFiles(files, this::openImplicitly);
     this.siblings = data.siblings();
-    this.seen = seen.versions;
-    this.quotas = new Quotas(namespace, files, System::nanoTime);
-    this.renames = new Renames(namespace, files, quotas, options);
-    this.locks = new FileLocks(namespace, files, this.seen);
-    this.clones = new Clones(namespace, files, quotas, this.seen);
+    this.kernelCache = kernelCache.versions;
+    this.quotas = new QuotaEnforcer(namespace, files, System::nanoTime);
+    this.renames = new RenameOperations(namespace, files, quotas, options);
+    this.locks = new FileLocks(namespace, files, this.kernelCache);
+    this.clones = new FileCloner(namespace, files, quotas, this.kernelCache);
     this.xattrs =
-        new Xattrs(namespace, control, new Rights(namespace, files, this::setAttributes), options);
+        new XattrHandler(
+            namespace, control, new AclXattrs(namespace, files, this::setAttributes), options);
     this.options = options;
-    this.directories = new OpenDirectories(namespace, siblings, files, this.seen, options.root());
-    this.space = new FileSpace(namespace, files, quotas, this.seen, options);
+    this.directories =
+        new OpenDirectories(namespace, siblings, files, this.kernelCache, options.root());
+    this.space = new SparseFileOperations(namespace, files, quotas, this.kernelCache, options);
   }
 
   /**
    * Tracks the file versions that the kernel has cached. Created before the data path, which
    * reports to it.
    */
-  public static final class Seen {
-    private final SeenVersions versions;
+  public static final class KernelCacheState {
+    private final KernelCacheTracker versions;
 
     /**
      * Creates the state.
      *
      * @param filesMax the maximum number of files whose cached versions are tracked
      */
-    public Seen(int filesMax) {
-      versions = new SeenVersions(filesMax);
+    public KernelCacheState(int filesMax) {
+      versions = new KernelCacheTracker(filesMax);
     }
 
-    public ContentListener listener() {
+    public FileDataListener listener() {
       return versions;
     }
   }
 
   /** Registers a listener for file opens and closes. */
-  public void listen(OpenListener listener) {
-    files.listen(listener);
+  public void setOpenListener(OpenListener listener) {
+    files.setListener(listener);
   }
 
   /**
    * Registers the listener for stale pages. Required if the kernel sends no open and close requests
    * (see {@link #readUnopened}).
    */
-  public void tellStalePages(StalePages told) {
-    seen.tell(told);
+  public void setStalePageListener(StalePageListener listener) {
+    kernelCache.setStalePageListener(listener);
   }
 
   public InodeId root() {
@@ -121,7 +123,7 @@ public final class Vfs {
 
   // ---- names and attributes ----
 
-  public InodeId lookup(InodeId parent, ByteString name) throws RefusedException {
+  public InodeId lookup(InodeId parent, ByteString name) throws StatusException {
     return paths.child(parent, name);
   }
 
@@ -129,14 +131,14 @@ public final class Vfs {
    * Looks up "." or ".." in a directory, or "." of any inode. The kernel uses this to resolve a
    * file handle (open_by_handle_at(2)) whose inode it has evicted.
    *
-   * @throws RefusedException ENOENT if the inode has no links left
+   * @throws StatusException ENOENT if the inode has no links left
    */
-  public Attributes lookupDots(InodeId inode, boolean above) throws RefusedException {
+  public Attributes lookupDots(InodeId inode, boolean dotDot) throws StatusException {
     Attributes found = namespace.freshAttributes(inode);
     if (found.nlink() == 0) {
-      throw new RefusedException(Refusal.ENOENT);
+      throw new StatusException(ErrorCode.ENOENT);
     }
-    boolean stays = !above || !found.isDirectory() || inode.equals(options.root());
+    boolean stays = !dotDot || !found.isDirectory() || inode.equals(options.root());
     return attributes(stays ? inode : new InodeId(found.parent()));
   }
 
@@ -144,14 +146,16 @@ public final class Vfs {
    * Invalidates a cached entry that proved stale, so that the next {@link #lookup} queries the
    * metaserver.
    */
-  public void forgetName(InodeId parent, ByteString name) {
-    namespace.forgetName(parent, name);
+  public void invalidateName(InodeId parent, ByteString name) {
+    namespace.invalidateName(parent, name);
   }
 
   /** Returns the attributes as seen by this mount, including its own uncommitted writes. */
-  public Attributes attributes(InodeId inode) throws RefusedException {
-    FileContent open = files.find(inode);
-    return open == null ? shown(inode) : open.withUncommitted(() -> shown(inode));
+  public Attributes attributes(InodeId inode) throws StatusException {
+    FileIo open = files.find(inode);
+    return open == null
+        ? fetchAndRecordAttributes(inode)
+        : open.withUncommitted(() -> fetchAndRecordAttributes(inode));
   }
 
   /**
@@ -159,45 +163,46 @@ public final class Vfs {
    * attributes: every control request (such as for statistics) and unmount first stats the root,
    * and a metaserver outage must not block them.
    */
-  private Attributes shown(InodeId inode) throws RefusedException {
+  private Attributes fetchAndRecordAttributes(InodeId inode) throws StatusException {
     Attributes attributes =
         inode.equals(options.root())
-            ? namespace.attributesOrLast(inode, ROOT_MAX)
+            ? namespace.attributesOrLast(inode, ROOT_ATTRIBUTES_TIMEOUT)
             : namespace.attributes(inode);
-    seen.shown(attributes);
+    kernelCache.recordAttributes(attributes);
     return attributes;
   }
 
-  public ByteString readLink(InodeId inode) throws RefusedException {
+  public ByteString readLink(InodeId inode) throws StatusException {
     Attributes attributes = paths.link(inode);
     if (attributes.type() != FileType.SYMLINK) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
     return attributes.symlinkTarget();
   }
 
   /** Creates an inode of any type except a symlink, for mknod(2) and mkdir(2). */
   public Attributes make(
-      Caller caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
-      throws RefusedException {
-    return namespace.names().create(create(caller, parent, name, type, mode).setRdev(rdev));
+      CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode, int rdev)
+      throws StatusException {
+    return namespace.mutator().create(create(caller, parent, name, type, mode).setRdev(rdev));
   }
 
-  public Attributes symlink(Caller caller, InodeId parent, ByteString name, ByteString target)
-      throws RefusedException {
-    Caller unmasked = new Caller(caller.uid(), caller.gid());
+  public Attributes symlink(
+      CallerIdentity caller, InodeId parent, ByteString name, ByteString target)
+      throws StatusException {
+    CallerIdentity unmasked = new CallerIdentity(caller.uid(), caller.gid());
     return namespace
-        .names()
+        .mutator()
         .create(
             create(unmasked, parent, name, FileType.SYMLINK, SYMLINK_MODE)
                 .setSymlinkTarget(target));
   }
 
   private Create.Builder create(
-      Caller caller, InodeId parent, ByteString name, FileType type, int mode)
-      throws RefusedException {
+      CallerIdentity caller, InodeId parent, ByteString name, FileType type, int mode)
+      throws StatusException {
     options.requireWritable();
-    quotas.create(parent);
+    quotas.chargeCreate(parent);
     return Create.newBuilder()
         .setParent(parent.value())
         .setName(name)
@@ -208,14 +213,14 @@ public final class Vfs {
         .setGid(caller.gid());
   }
 
-  public void unlink(InodeId parent, ByteString name) throws RefusedException {
+  public void unlink(InodeId parent, ByteString name) throws StatusException {
     options.requireWritable();
-    namespace.names().unlink(parent, name);
+    namespace.mutator().unlink(parent, name);
   }
 
-  public void removeDirectory(InodeId parent, ByteString name) throws RefusedException {
+  public void removeDirectory(InodeId parent, ByteString name) throws StatusException {
     options.requireWritable();
-    namespace.names().removeDirectory(parent, name);
+    namespace.mutator().removeDirectory(parent, name);
   }
 
   /**
@@ -228,20 +233,20 @@ public final class Vfs {
     options.requireWritable();
     InodeId inode = new InodeId(set.getInode());
     if (!set.hasLength()) {
-      FileContent open = files.find(inode);
+      FileIo open = files.find(inode);
       if (open == null) {
         return namespace.setAttributes(set);
       }
-      return mayWait(set, inode) && open.takeAlong(set)
+      return mayDefer(set, inode) && open.attachToCommit(set)
           ? attributes(inode)
           : open.setAttributes(set, () -> namespace.setAttributes(set));
     }
     return files.withContent(
         inode,
         file -> {
-          quotas.lengthen(file, set.getLength());
+          quotas.chargeGrowth(file, set.getLength());
           Attributes after = file.setAttributes(set, () -> namespace.setAttributes(set));
-          seen.changedHere(inode, after.dataVersion());
+          kernelCache.changedLocally(inode, after.dataVersion());
           file.changed();
           return after;
         });
@@ -250,13 +255,13 @@ public final class Vfs {
   /**
    * Extends an attribute change to clear setuid and setgid, unless it sets the mode itself.
    *
-   * @param asker the caller, which lacks the privilege to preserve these bits
+   * @param caller the caller, which lacks the privilege to preserve these bits
    */
-  public void endPrivileges(SetAttributes.Builder set, ControlAttributes.Asker asker)
-      throws RefusedException {
+  public void clearSetuidBits(SetAttributes.Builder set, ControlAttributes.CallerCredentials caller)
+      throws StatusException {
     if (!set.hasMode()) {
       Attributes now = attributes(new InodeId(set.getInode()));
-      int mode = Privileges.without(now, asker);
+      int mode = SetuidBits.clearedMode(now, caller);
       if (mode != now.mode()) {
         set.setMode(mode);
       }
@@ -268,9 +273,10 @@ public final class Vfs {
    *
    * @return whether any bit was cleared
    */
-  public boolean endPrivileges(InodeId inode, ControlAttributes.Asker asker) throws IOException {
+  public boolean clearSetuidBits(InodeId inode, ControlAttributes.CallerCredentials caller)
+      throws IOException {
     Attributes last = namespace.lastKnown(inode);
-    int mode = Privileges.without(last, asker);
+    int mode = SetuidBits.clearedMode(last, caller);
     if (mode == last.mode()) {
       return false;
     }
@@ -282,11 +288,11 @@ public final class Vfs {
    * Whether a change may become visible late, or be lost with data that cannot be written. This
    * holds if other mounts see the file as empty and the change revokes no permission.
    */
-  private boolean mayWait(SetAttributes.Builder set, InodeId inode) throws RefusedException {
-    Attributes last = namespace.lastSeen(inode);
+  private boolean mayDefer(SetAttributes.Builder set, InodeId inode) throws StatusException {
+    Attributes last = namespace.lastCached(inode);
     return last != null
         && last.length() == 0
-        && !AttributesToCommit.takesRights(set, attributes(inode));
+        && !AttributesToCommit.revokesPermissions(set, attributes(inode));
   }
 
   // ---- files ----
@@ -297,18 +303,18 @@ public final class Vfs {
    * @param keepPages whether the pages that the kernel has cached are still valid
    * @param lengthChanged whether the kernel may have a stale length and must refresh it
    */
-  public record Opened(long handle, boolean keepPages, boolean lengthChanged) {}
+  public record OpenResult(long handle, boolean keepPages, boolean lengthChanged) {}
 
   /** The access mode of an open. */
-  public enum Access {
+  public enum OpenMode {
     READ,
     WRITE,
     /** The kernel writes at the end of the file according to its cached length. */
     APPEND
   }
 
-  /** {@link #open(InodeId, Access, int)} for a caller whose thread id is unknown. */
-  public Opened open(InodeId inode, Access access) throws RefusedException {
+  /** {@link #open(InodeId, OpenMode, int)} for a caller whose thread id is unknown. */
+  public OpenResult open(InodeId inode, OpenMode access) throws StatusException {
     return open(inode, access, 0);
   }
 
@@ -317,42 +323,42 @@ public final class Vfs {
    * (close-to-open).
    *
    * @param thread the caller's thread id, or 0 if unknown
-   * @throws RefusedException ESTALE if the path is stale, or the kernel would append at a stale
+   * @throws StatusException ESTALE if the path is stale, or the kernel would append at a stale
    *     length; it then looks the path up again and retries
    */
-  public Opened open(InodeId inode, Access access, int thread) throws RefusedException {
-    if (access != Access.READ) {
+  public OpenResult open(InodeId inode, OpenMode access, int thread) throws StatusException {
+    if (access != OpenMode.READ) {
       options.requireWritable();
     }
-    NamespaceClient.Opened opened =
-        access == Access.READ ? namespace.openKnown(inode) : namespace.open(inode);
+    NamespaceClient.OpenedInode opened =
+        access == OpenMode.READ ? namespace.openCached(inode) : namespace.open(inode);
     try {
       paths.validate(inode, thread);
-      if (access == Access.APPEND && !seen.hasLength(opened.attributes())) {
-        throw new RefusedException(Refusal.ESTALE);
+      if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
+        throw new StatusException(ErrorCode.ESTALE);
       }
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       namespace.close(inode);
       throw e;
     }
     long handle = files.add(opened);
-    SeenVersions.Caches caches = seen.opened(opened.attributes());
-    return new Opened(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
+    KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(opened.attributes());
+    return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
   /** Creates and opens a file in one request. */
-  public Opened createOpen(Caller caller, InodeId parent, ByteString name, int mode)
-      throws RefusedException {
+  public OpenResult createOpen(CallerIdentity caller, InodeId parent, ByteString name, int mode)
+      throws StatusException {
     Attributes attributes =
-        namespace.names().createOpen(create(caller, parent, name, FileType.REGULAR, mode));
+        namespace.mutator().createOpen(create(caller, parent, name, FileType.REGULAR, mode));
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
-    long handle = files.add(new NamespaceClient.Opened(attributes, empty, LeaseClock.nanos()));
-    seen.shown(attributes);
-    seen.opened(attributes);
-    return new Opened(handle, true, false);
+    long handle = files.add(new NamespaceClient.OpenedInode(attributes, empty, LeaseClock.nanos()));
+    kernelCache.recordAttributes(attributes);
+    kernelCache.recordOpen(attributes);
+    return new OpenResult(handle, true, false);
   }
 
-  public InodeId inodeOf(long handle) throws RefusedException {
+  public InodeId inodeOf(long handle) throws StatusException {
     return files.get(handle).data.inode();
   }
 
@@ -363,8 +369,8 @@ public final class Vfs {
    */
   public int read(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
-    if (options.readAheadBytesMax() > 0 && open.beginsToRead()) {
-      siblings.begun(open.data.inode());
+    if (options.readAheadBytesMax() > 0 && open.markFirstRead()) {
+      siblings.onRead(open.data.inode());
     }
     Attributes attributes = open.data.withUncommitted(() -> namespace.lastKnown(open.data.inode()));
     return open.data.read(open.stream, offset, dst, attributes);
@@ -388,29 +394,29 @@ public final class Vfs {
    * passthrough reads, or null if there is none. The local file may be removed at any time, but
    * data read from it remains valid.
    */
-  public @Nullable LocalCopy localCopy(long handle) {
+  public @Nullable LocalFileCopy localCopy(long handle) {
     try {
-      FileContent file = files.get(handle).data;
+      FileIo file = files.get(handle).data;
       return file.localCopy(namespace.lastKnown(file.inode()));
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       return null; // subsequent reads report the error
     }
   }
 
-  private long openUnasked(InodeId inode) throws RefusedException {
-    NamespaceClient.Opened opened;
+  private long openImplicitly(InodeId inode) throws StatusException {
+    NamespaceClient.OpenedInode opened;
     try {
-      opened = namespace.openKnown(inode);
-    } catch (RefusedException e) {
+      opened = namespace.openCached(inode);
+    } catch (StatusException e) {
       // The reader considers the file open, so ENOENT would make no sense.
-      throw e.refusal() == Refusal.ENOENT ? new RefusedException(Refusal.ESTALE) : e;
+      throw e.errorCode() == ErrorCode.ENOENT ? new StatusException(ErrorCode.ESTALE) : e;
     }
-    seen.shown(opened.attributes());
+    kernelCache.recordAttributes(opened.attributes());
     return files.add(opened);
   }
 
   /**
-   * Reads from a file that the kernel has not opened; see {@link #tellStalePages}. Removal by
+   * Reads from a file that the kernel has not opened; see {@link #setStalePageListener}. Removal by
    * another mount is detected only if it precedes the first read.
    *
    * @return the number of bytes read, as for {@link #read}
@@ -418,9 +424,9 @@ public final class Vfs {
   public int readUnopened(InodeId inode, long offset, ByteBuffer dst) throws IOException {
     int room = dst.remaining();
     boolean reachedEnd = true;
-    UnopenedFiles.Use use = unopened.begin(inode);
+    ImplicitlyOpenedFiles.ImplicitHandle use = unopened.begin(inode);
     try {
-      seen.read(namespace.lastKnown(inode));
+      kernelCache.recordUnopenedRead(namespace.lastKnown(inode));
       int count = read(use.handle(), offset, dst);
       reachedEnd = count < room || offset + count >= namespace.lastKnown(inode).length();
       return count;
@@ -441,9 +447,9 @@ public final class Vfs {
   public int write(long handle, long offset, ByteBuffer src) throws IOException {
     int wanted = src.remaining();
     try {
-      writeWhole(handle, offset, src);
-    } catch (RefusedException e) {
-      if (e.refusal() != Refusal.ENOSPC || src.remaining() == wanted) {
+      writeFully(handle, offset, src);
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOSPC || src.remaining() == wanted) {
         throw e;
       }
     }
@@ -454,14 +460,14 @@ public final class Vfs {
    * Writes all data, or fails if only part of it fits. Required for pages of a mapped file: the
    * kernel treats any byte count as success, so msync(2) would hide the loss.
    */
-  public void writeWhole(long handle, long offset, ByteBuffer src) throws IOException {
+  public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
-    open.reportFailure();
-    if (offset + src.remaining() > Layout.FILE_BYTES_MAX) {
-      throw new RefusedException(Refusal.EFBIG);
+    open.throwIfDataDropped();
+    if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new StatusException(ErrorCode.EFBIG);
     }
-    namespace.locks().requireKept(open.data.inode());
-    quotas.lengthen(open.data, offset + src.remaining());
+    namespace.locks().requireLocksHeld(open.data.inode());
+    quotas.chargeGrowth(open.data, offset + src.remaining());
     open.write(offset, src);
   }
 
@@ -471,8 +477,8 @@ public final class Vfs {
    *
    * @param offset the end of the file according to the kernel
    */
-  public long endToAppendTo(long handle, long offset) throws RefusedException {
-    FileContent file = files.get(handle).data;
+  public long appendOffset(long handle, long offset) throws StatusException {
+    FileIo file = files.get(handle).data;
     InodeId inode = file.inode();
     long end = file.withUncommitted(() -> namespace.attributesOrLast(inode)).length();
     return end >= offset
@@ -493,8 +499,8 @@ public final class Vfs {
   }
 
   /** Performs the flush that close(2) waits for. */
-  public void closing(long handle) throws IOException {
-    files.use(handle).closing();
+  public void flushOnClose(long handle) throws IOException {
+    files.use(handle).flushOnClose();
   }
 
   public void release(long handle) throws IOException {
@@ -515,7 +521,7 @@ public final class Vfs {
     return directories;
   }
 
-  public Xattrs xattrs() {
+  public XattrHandler xattrs() {
     return xattrs;
   }
 
@@ -523,32 +529,32 @@ public final class Vfs {
     return locks;
   }
 
-  public Clones clones() {
+  public FileCloner clones() {
     return clones;
   }
 
-  public Renames renames() {
+  public RenameOperations renames() {
     return renames;
   }
 
-  public FileSpace space() {
+  public SparseFileOperations space() {
     return space;
   }
 
   /** Returns the usage and capacity that apply to a file, or to files created in a directory. */
-  public MetaClient.Usage usage(InodeId inode) throws RefusedException {
-    return quotas.within(inode, namespace.usage(inode));
+  public MetaClient.FileSystemUsage usage(InodeId inode) throws StatusException {
+    return quotas.effectiveUsage(inode, namespace.usage(inode));
   }
 
   /** Invalidates all cached metadata, and treats everything that the kernel has cached as stale. */
-  public void forgetCached() {
-    namespace.forgetAll();
-    seen.forgetAll();
+  public void invalidateCaches() {
+    namespace.invalidateAll();
+    kernelCache.invalidateAll();
   }
 
   /** Returns the number of open files with dirty data. */
   public int dirtyFiles() {
-    return files.dirty();
+    return files.dirtyCount();
   }
 
   /** Returns the number of open file and directory handles. */

@@ -1,7 +1,7 @@
 package io.curvefs.client.vfs;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 
 /**
@@ -12,9 +12,9 @@ import io.curvefs.id.InodeId;
  * @param readAheadBytesMax the maximum read-ahead of a sequential read
  */
 public record VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
-  void requireWritable() throws RefusedException {
+  void requireWritable() throws StatusException {
     if (readOnly) {
-      throw new RefusedException(Refusal.EROFS);
+      throw new StatusException(ErrorCode.EROFS);
     }
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.client.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,39 +12,39 @@ import java.util.function.LongSupplier;
  * be in flight, so they are quarantined before being returned. Thread-safe.
  */
 final class AbandonedBlocks {
-  private final VolumeMeta meta;
+  private final VolumeMetadataClient meta;
   private final int group;
   private final LongSupplier nanoTime;
 
   @GuardedBy("this")
-  private final List<Resting> resting = new ArrayList<>();
+  private final List<QuarantinedBlocks> quarantined = new ArrayList<>();
 
-  private record Resting(SpacePool.Taken taken, long until) {}
+  private record QuarantinedBlocks(ReservedBlockPool.ReservedRanges taken, long until) {}
 
-  AbandonedBlocks(VolumeMeta meta, int group, LongSupplier nanoTime) {
+  AbandonedBlocks(VolumeMetadataClient meta, int group, LongSupplier nanoTime) {
     this.meta = meta;
     this.group = group;
     this.nanoTime = nanoTime;
   }
 
-  synchronized void add(SpacePool.Taken taken, Duration rest) {
-    resting.add(new Resting(taken, nanoTime.getAsLong() + rest.toNanos()));
+  synchronized void add(ReservedBlockPool.ReservedRanges taken, Duration quarantine) {
+    quarantined.add(new QuarantinedBlocks(taken, nanoTime.getAsLong() + quarantine.toNanos()));
   }
 
   /** Returns the blocks whose quarantine has expired to the metaserver. */
-  void giveBackRested() {
-    List<SpacePool.Taken> due = new ArrayList<>();
+  void releaseExpired() {
+    List<ReservedBlockPool.ReservedRanges> due = new ArrayList<>();
     synchronized (this) {
       long now = nanoTime.getAsLong();
-      resting.removeIf(one -> meta.isOver(one.taken.session()));
-      resting.removeIf(
+      quarantined.removeIf(one -> meta.hasEnded(one.taken.session()));
+      quarantined.removeIf(
           one -> now - one.until > 0 && meta.isCurrent(one.taken.session()) && due.add(one.taken));
     }
-    for (SpacePool.Taken taken : due) {
+    for (ReservedBlockPool.ReservedRanges taken : due) {
       try {
-        meta.giveBack(group, taken.session(), taken.number(), taken.ranges());
-      } catch (RefusedException e) {
-        // VolumeMeta.settle retries the request.
+        meta.releaseBlocks(group, taken.session(), taken.number(), taken.ranges());
+      } catch (StatusException e) {
+        // VolumeMetadataClient.resolveInDoubtRequests retries the request.
       }
     }
   }

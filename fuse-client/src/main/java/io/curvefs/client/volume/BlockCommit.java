@@ -3,8 +3,8 @@ package io.curvefs.client.volume;
 import io.curvefs.client.content.AttributesToCommit;
 import io.curvefs.client.content.DirtyRanges;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.BlockExtent;
@@ -35,28 +35,28 @@ final class BlockCommit {
 
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
-  private final VolumeStore store;
+  private final VolumeIoContext store;
   private final InodeId inode;
-  private final KnownBlocks committed;
+  private final BlockMapCache committed;
 
   /** Written but uncommitted blocks; modified by this object's owner. */
-  private final Runs pending;
+  private final BlockRunMap pending;
 
-  private final Overwritten overwritten;
-  private final EndBlocks ends = new EndBlocks();
-  private VolumeDevices.Unflushed unflushed = new VolumeDevices.Unflushed();
-  private final List<SpacePool.Taken> taken = new ArrayList<>();
-  private final PartlyWritten parts = new PartlyWritten();
-  private volatile boolean givenUp;
+  private final OverwrittenBlocks overwritten;
+  private final TailBlockWrites ends = new TailBlockWrites();
+  private VolumeDevices.UnflushedVolumes unflushed = new VolumeDevices.UnflushedVolumes();
+  private final List<ReservedBlockPool.ReservedRanges> reserved = new ArrayList<>();
+  private final PartlyWrittenBlocks parts = new PartlyWrittenBlocks();
+  private volatile boolean cancelled;
 
   /** Whether some written data was temporarily missing from the file and had to be rewritten. */
   private boolean restored;
 
   /** The base version of a commit whose outcome is unknown, or null if there is none. */
-  private KnownBlocks.@Nullable Version unanswered;
+  private BlockMapCache.@Nullable FileVersion inDoubtBase;
 
   /** The pool that the reserved blocks came from, or null if none were reserved. */
-  private @Nullable SpacePool takenFrom;
+  private @Nullable ReservedBlockPool reservedFrom;
 
   /**
    * The input of a commit.
@@ -66,8 +66,12 @@ final class BlockCommit {
    * @param changed the time of the last write or accompanying attribute change
    * @param attributes attribute changes to commit with the data
    */
-  record Written(
-      List<Run> runs, long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
+  record CommitInput(
+      List<BlockRun> runs,
+      long end,
+      Timestamp mtime,
+      Timestamp changed,
+      SetAttributes attributes) {}
 
   /**
    * The result of a commit.
@@ -75,25 +79,26 @@ final class BlockCommit {
    * @param added blocks that are new to the file
    * @param wasRestored whether other mounts may have seen the file without some of the written data
    */
-  record Committed(Attributes after, List<Run> added, boolean wasRestored) {}
+  record CommitResult(Attributes after, List<BlockRun> added, boolean wasRestored) {}
 
-  BlockCommit(VolumeStore store, InodeId inode, KnownBlocks committed, Runs pending) {
+  BlockCommit(VolumeIoContext store, InodeId inode, BlockMapCache committed, BlockRunMap pending) {
     this.store = store;
     this.inode = inode;
     this.committed = committed;
     this.pending = pending;
-    this.overwritten = new Overwritten(inode, committed);
+    this.overwritten = new OverwrittenBlocks(inode, committed);
   }
 
   /**
-   * Creates a write-out whose blocks {@link #run} will commit. The caller must call {@link #wrote}
-   * afterwards.
+   * Creates a write-out whose blocks {@link #run} will commit. The caller must call {@link
+   * #recordWriteOut} afterwards.
    *
    * @param from the pool that supplies new blocks
    */
-  WriteOut writeOut(DirtyPages pages, SpacePool from) {
-    takenFrom = from;
-    return new WriteOut(store, inode, committed, from, pending, parts, session(), pages, unflushed);
+  PageFlusher writeOut(DirtyPages pages, ReservedBlockPool from) {
+    reservedFrom = from;
+    return new PageFlusher(
+        store, inode, committed, from, pending, parts, session(), pages, unflushed);
   }
 
   /**
@@ -101,67 +106,67 @@ final class BlockCommit {
    *
    * @param in the file's version before the write-out
    */
-  void wrote(WriteOut out, KnownBlocks.Version in) {
-    taken.addAll(out.taken());
+  void recordWriteOut(PageFlusher out, BlockMapCache.FileVersion in) {
+    reserved.addAll(out.taken());
     overwritten.add(out.overwritten(), in);
-    out.keepEnds(ends);
+    out.saveTailWrites(ends);
   }
 
   private void flushDevices() throws IOException {
-    VolumeDevices.Unflushed flushing = unflushed;
-    unflushed = new VolumeDevices.Unflushed();
+    VolumeDevices.UnflushedVolumes flushing = unflushed;
+    unflushed = new VolumeDevices.UnflushedVolumes();
     store.devices().flush(flushing);
   }
 
   /** Returns the session that reserved the new blocks, or null if none were reserved. */
   @Nullable SessionId session() {
-    return taken.isEmpty() ? null : taken.get(0).session();
+    return reserved.isEmpty() ? null : reserved.get(0).session();
   }
 
   /**
    * Makes the written data durable and visible to other mounts.
    *
    * @param from the pool that supplies the file's new blocks
-   * @throws RefusedException EIO if another mount has freed blocks that were written to
+   * @throws StatusException EIO if another mount has freed blocks that were written to
    */
-  Committed run(Written written, SpacePool from) throws IOException {
-    Contention others = new Contention(inode);
-    Runs yielded = new Runs();
+  CommitResult run(CommitInput written, ReservedBlockPool from) throws IOException {
+    ConflictBackoff backoff = new ConflictBackoff(inode);
+    BlockRunMap yielded = new BlockRunMap();
     List<BlockRange> unused = new ArrayList<>();
     while (true) {
-      KnownBlocks.Version base = versionOfOurs(written.end(), others);
-      Run end = null;
-      Run last = growsOverEnd(base, written.end()) ? lastBlock(base.length()) : null;
+      BlockMapCache.FileVersion base = verifiedBaseVersion(written.end(), backoff);
+      BlockRun end = null;
+      BlockRun last = growsOverEnd(base, written.end()) ? lastBlock(base.length()) : null;
       if (last != null) {
-        end = copyEnd(last, base.length(), from);
+        end = copyLastBlock(last, base.length(), from);
         if (end == null && !zeroInPlace(base)) {
-          others.lost();
+          backoff.onConflict();
           continue;
         }
       }
-      List<Run> theirs = new ArrayList<>();
-      boolean isNow = yieldToOthers(base, yielded, theirs);
+      List<BlockRun> theirs = new ArrayList<>();
+      boolean isNow = mergeIntoConcurrentBlocks(base, yielded, theirs);
       overwritten.add(theirs, base);
       if (isNow) {
         try {
-          List<Run> added = toCommit(written.runs(), yielded, end);
-          Attributes after = runOn(base, written, added);
+          List<BlockRun> added = toCommit(written.runs(), yielded, end);
+          Attributes after = commitOnVersion(base, written, added);
           yielded.all().forEach(run -> unused.add(run.range()));
           if (!unused.isEmpty()) {
-            from.abandon(taken.get(taken.size() - 1).part(unused), transferMax());
+            from.abandon(reserved.get(reserved.size() - 1).part(unused), transferMax());
           }
           boolean wasRestored = restored;
           clear();
-          return new Committed(after, added, wasRestored);
-        } catch (RefusedException e) {
-          if (givenUp) {
+          return new CommitResult(after, added, wasRestored);
+        } catch (StatusException e) {
+          if (cancelled) {
             throw e;
           }
-          others.lost(e);
-          committed.forget();
+          backoff.onConflict(e);
+          committed.invalidate();
         }
       } else {
-        others.lost();
+        backoff.onConflict();
       }
       if (end != null) {
         unused.add(end.range()); // copied from an outdated version
@@ -170,35 +175,36 @@ final class BlockCommit {
   }
 
   private void clear() {
-    taken.clear();
+    reserved.clear();
     parts.clear();
     overwritten.clear();
     ends.clear();
     restored = false;
-    unanswered = null;
+    inDoubtBase = null;
   }
 
   /**
    * After {@link #run} has failed, returns the base version of its in-doubt request, or null if the
    * request was not applied.
    */
-  KnownBlocks.@Nullable Version unanswered() {
-    return unanswered;
+  BlockMapCache.@Nullable FileVersion inDoubtBase() {
+    return inDoubtBase;
   }
 
   /**
    * Copies data that was written in place and may be missing from the file's current version.
    * Thread-safe.
    */
-  void copyEnds(long offset, int length, List<DirtyPages.Copied> into) {
+  void copyTailWrites(long offset, int length, List<DirtyPages.CopiedRange> into) {
     ends.copy(offset, length, into);
   }
 
-  private static List<Run> toCommit(List<Run> written, Runs yielded, @Nullable Run end) {
+  private static List<BlockRun> toCommit(
+      List<BlockRun> written, BlockRunMap yielded, @Nullable BlockRun end) {
     if (yielded.isEmpty() && end == null) {
       return written;
     }
-    Runs runs = Runs.of(written);
+    BlockRunMap runs = BlockRunMap.of(written);
     yielded.all().forEach(run -> runs.remove(run.fileBlock(), run.end()));
     if (end != null) {
       runs.put(end);
@@ -212,19 +218,20 @@ final class BlockCommit {
    *
    * @param end the offset after the last written byte
    */
-  private KnownBlocks.Version versionOfOurs(long end, Contention others) throws IOException {
+  private BlockMapCache.FileVersion verifiedBaseVersion(long end, ConflictBackoff backoff)
+      throws IOException {
     while (true) {
-      KnownBlocks.Version now = committed.version();
-      List<Overwritten.Doubtful> doubtful = overwritten.doubtful(now, ends);
+      BlockMapCache.FileVersion now = committed.version();
+      List<OverwrittenBlocks.SuspectBlock> doubtful = overwritten.findSuspectBlocks(now, ends);
       if (doubtful != null && doubtful.isEmpty()) {
         return now;
       }
-      if (doubtful != null && writeAgain(now, end, doubtful)) {
-        overwritten.writtenAgain(doubtful);
+      if (doubtful != null && rewrite(now, end, doubtful)) {
+        overwritten.markRewritten(doubtful);
         restored = true;
         return now;
       }
-      others.lost();
+      backoff.onConflict();
     }
   }
 
@@ -233,7 +240,7 @@ final class BlockCommit {
    *
    * @param end the offset after the last written byte
    */
-  private boolean growsOverEnd(KnownBlocks.Version now, long end) {
+  private boolean growsOverEnd(BlockMapCache.FileVersion now, long end) {
     long block = now.length() / BLOCK;
     boolean written = pending.covers(block) || overwritten.covers(block);
     return end > now.length() && now.length() % BLOCK != 0 && !written;
@@ -243,11 +250,11 @@ final class BlockCommit {
    * Returns the committed, partly filled last block of a file of this length, or null if there is
    * none.
    */
-  private @Nullable Run lastBlock(long length) throws RefusedException {
+  private @Nullable BlockRun lastBlock(long length) throws StatusException {
     if (length % BLOCK == 0) {
       return null;
     }
-    Run last = committed.locateToWrite(length / BLOCK, length / BLOCK + 1).runs().get(0);
+    BlockRun last = committed.locateToWrite(length / BLOCK, length / BLOCK + 1).runs().get(0);
     return last.isHole() ? null : last;
   }
 
@@ -259,21 +266,22 @@ final class BlockCommit {
    * @param length the file's length
    * @return the copy, or null if the volume is full
    */
-  private @Nullable Run copyEnd(Run last, long length, SpacePool from) throws IOException {
+  private @Nullable BlockRun copyLastBlock(BlockRun last, long length, ReservedBlockPool from)
+      throws IOException {
     ByteBuffer content = store.devices().read(last.range());
-    Staging.zeroFrom(content, length % BLOCK);
-    SpacePool.Taken one = from.spare(inode, last.address());
+    BounceBuffer.zeroFrom(content, length % BLOCK);
+    ReservedBlockPool.ReservedRanges one = from.tryTakeOne(inode, last.address());
     if (one == null) {
       return null;
     }
-    takenFrom = from;
-    taken.add(one);
+    reservedFrom = from;
+    reserved.add(one);
     if (!one.session().equals(session())) {
-      throw VolumeMeta.sessionLost();
+      throw VolumeMetadataClient.sessionLost();
     }
-    Run copy = new Run(last.fileBlock(), 1, one.ranges().get(0).address());
+    BlockRun copy = new BlockRun(last.fileBlock(), 1, one.ranges().get(0).address());
     unflushed.add(store.devices(), copy.range());
-    requireOurs();
+    requireReservationValid();
     store.devices().write(copy.range(), content);
     return copy;
   }
@@ -282,9 +290,9 @@ final class BlockCommit {
    * Checks that the session that reserved the blocks is still current; waits while its lease is in
    * doubt.
    */
-  private void requireOurs() throws RefusedException {
+  private void requireReservationValid() throws StatusException {
     SessionId owner = Objects.requireNonNull(session());
-    store.meta().awaitVerdictOn(owner);
+    store.meta().awaitSessionResolved(owner);
     store.meta().requireCurrent(owner);
   }
 
@@ -293,9 +301,9 @@ final class BlockCommit {
    *
    * @return whether the file stayed at this version; if not, the caller retries with the newer one
    */
-  private boolean zeroInPlace(KnownBlocks.Version base) throws IOException {
-    committed.forget(); // if the end has moved, another mount may have written past the old end
-    KnownBlocks.Version fresh = committed.version();
+  private boolean zeroInPlace(BlockMapCache.FileVersion base) throws IOException {
+    committed.invalidate(); // if the end has moved, another mount may have written past the old end
+    BlockMapCache.FileVersion fresh = committed.version();
     zeroTail(fresh);
     return fresh.equals(base) && committed.version().equals(fresh);
   }
@@ -304,16 +312,16 @@ final class BlockCommit {
    * Zeroes the file's last block, if any, past the end of the file. Does nothing if the file's
    * version has changed.
    */
-  private void zeroTail(KnownBlocks.Version now) throws IOException {
+  private void zeroTail(BlockMapCache.FileVersion now) throws IOException {
     if (now.length() % BLOCK == 0) {
       return;
     }
     long block = now.length() / BLOCK;
-    KnownBlocks.Located located = committed.locateToWrite(block, block + 1);
-    Run last = located.runs().get(0);
-    if (located.of().equals(now) && !last.isHole() && !pending.covers(block)) {
+    BlockMapCache.BlockMapping located = committed.locateToWrite(block, block + 1);
+    BlockRun last = located.runs().get(0);
+    if (located.version().equals(now) && !last.isHole() && !pending.covers(block)) {
       ByteBuffer content = store.devices().read(last.range());
-      Staging.zeroFrom(content, now.length() % BLOCK);
+      BounceBuffer.zeroFrom(content, now.length() % BLOCK);
       writeInPlace(last, content, located);
     }
   }
@@ -325,12 +333,15 @@ final class BlockCommit {
    *
    * @return whether the block was written
    */
-  private boolean writeInPlace(Run block, ByteBuffer bytes, KnownBlocks.Located known)
+  private boolean writeInPlace(BlockRun block, ByteBuffer bytes, BlockMapCache.BlockMapping known)
       throws IOException {
     unflushed.add(store.devices(), block.range());
     boolean writable =
-        store.freshness().mayChange(known.asked())
-            || committed.locateToWrite(block.fileBlock(), block.end()).of().equals(known.of());
+        store.freshness().mayChange(known.requestedAt())
+            || committed
+                .locateToWrite(block.fileBlock(), block.end())
+                .version()
+                .equals(known.version());
     if (writable) {
       store.devices().write(block.range(), bytes);
     }
@@ -346,20 +357,21 @@ final class BlockCommit {
    * @return whether the blocks belong to the file in this version; if not, the caller retries with
    *     the newer one
    */
-  private boolean writeAgain(KnownBlocks.Version now, long end, List<Overwritten.Doubtful> blocks)
+  private boolean rewrite(
+      BlockMapCache.FileVersion now, long end, List<OverwrittenBlocks.SuspectBlock> blocks)
       throws IOException {
-    for (Overwritten.Doubtful doubtful : blocks) {
-      Run place = doubtful.place();
-      KnownBlocks.Located located = committed.locateToWrite(place.fileBlock(), place.end());
-      if (!located.of().equals(now)) {
+    for (OverwrittenBlocks.SuspectBlock doubtful : blocks) {
+      BlockRun place = doubtful.location();
+      BlockMapCache.BlockMapping located = committed.locateToWrite(place.fileBlock(), place.end());
+      if (!located.version().equals(now)) {
         return false;
       }
       ByteBuffer bytes = store.devices().read(place.range());
       ByteBuffer before = ByteBuffer.allocate(BLOCK).put(0, bytes, 0, BLOCK);
       if (end > now.length()) {
-        Staging.zeroFrom(bytes, now.length() - place.fileBlock() * BLOCK);
+        BounceBuffer.zeroFrom(bytes, now.length() - place.fileBlock() * BLOCK);
       }
-      ends.copy(place.fileBlock(), doubtful.behind(), bytes);
+      ends.copy(place.fileBlock(), doubtful.skipBytes(), bytes);
       if (!bytes.equals(before) && !writeInPlace(place, bytes, located)) {
         return false;
       }
@@ -376,28 +388,29 @@ final class BlockCommit {
    * @return whether the merge applies to this file version; if not, the caller retries with the
    *     newer one
    */
-  private boolean yieldToOthers(KnownBlocks.Version now, Runs yielded, List<Run> writtenTo)
+  private boolean mergeIntoConcurrentBlocks(
+      BlockMapCache.FileVersion now, BlockRunMap yielded, List<BlockRun> writtenTo)
       throws IOException {
     for (long block : parts.blocks()) {
-      KnownBlocks.Located located = committed.locateToWrite(block, block + 1);
-      if (!located.of().equals(now)) {
+      BlockMapCache.BlockMapping located = committed.locateToWrite(block, block + 1);
+      if (!located.version().equals(now)) {
         return false;
       }
-      Run theirs = located.runs().get(0);
-      Run ours = pending.at(block);
+      BlockRun theirs = located.runs().get(0);
+      BlockRun ours = pending.at(block);
       if (!theirs.isHole() && !ours.isHole() && theirs.address() != ours.address()) {
         ByteBuffer written = ByteBuffer.allocate(BLOCK).put(store.devices().read(ours.range()));
-        requireOurs(); // otherwise the block may belong to another file by now
+        requireReservationValid(); // otherwise the block may belong to another file by now
         ByteBuffer bytes = store.devices().read(theirs.range());
-        Staging.zeroFrom(bytes, located.valid() - block * BLOCK);
-        for (DirtyRanges.Range range : parts.of(block)) {
+        BounceBuffer.zeroFrom(bytes, located.validBytes() - block * BLOCK);
+        for (DirtyRanges.DirtyRange range : parts.rangesOf(block)) {
           bytes.put(range.from(), written, range.from(), range.length());
         }
         if (!writeInPlace(theirs, bytes, located)) {
           return false;
         }
         writtenTo.add(theirs);
-        ends.keep(block, written, parts.of(block), 0);
+        ends.save(block, written, parts.rangesOf(block), 0);
         yielded.put(ours);
       }
     }
@@ -409,21 +422,22 @@ final class BlockCommit {
    * nothing else is uncommitted.
    *
    * @return the data version in which the tail is zeroed
-   * @throws RefusedException CHANGED if another mount changed the file first
+   * @throws StatusException CHANGED if another mount changed the file first
    */
-  long zeroBehindEnd(KnownBlocks.Version now, SpacePool from) throws IOException {
+  long zeroPastEof(BlockMapCache.FileVersion now, ReservedBlockPool from) throws IOException {
     boolean done = false;
     try {
-      Run last = lastBlock(now.length());
-      Run end = last == null ? null : copyEnd(last, now.length(), from);
+      BlockRun last = lastBlock(now.length());
+      BlockRun end = last == null ? null : copyLastBlock(last, now.length(), from);
       long version = now.dataVersion();
       if (end != null) {
         Timestamp time = store.clock().now();
-        List<Run> added = List.of(end);
-        Written zeros = new Written(added, now.length(), time, time, AttributesToCommit.NONE);
-        Attributes after = runOn(now, zeros, added);
+        List<BlockRun> added = List.of(end);
+        CommitInput zeros =
+            new CommitInput(added, now.length(), time, time, AttributesToCommit.NONE);
+        Attributes after = commitOnVersion(now, zeros, added);
         committed.committed(after, added);
-        store.listener().changedHere(inode, after.dataVersion());
+        store.listener().changedLocally(inode, after.dataVersion());
         version = after.dataVersion();
       } else if (last != null) {
         zeroTail(now);
@@ -435,7 +449,7 @@ final class BlockCommit {
     } finally {
       if (!done) {
         abandon();
-        committed.forget();
+        committed.invalidate();
       }
     }
   }
@@ -445,16 +459,17 @@ final class BlockCommit {
    * extends the length to cover its blocks, because blocks past the end of the file are treated as
    * invalid.
    *
-   * @throws RefusedException CHANGED if the file's version has changed; nothing was committed
+   * @throws StatusException CHANGED if the file's version has changed; nothing was committed
    */
-  private Attributes runOn(KnownBlocks.Version base, Written written, List<Run> added)
+  private Attributes commitOnVersion(
+      BlockMapCache.FileVersion base, CommitInput written, List<BlockRun> added)
       throws IOException {
     flushDevices();
     if (session() != null) {
-      requireOurs();
+      requireReservationValid();
     }
     Attributes after = null;
-    List<Run> runs = inChunks(added);
+    List<BlockRun> runs = splitAtChunks(added);
     int from = 0;
     do {
       int to = Math.min(runs.size(), from + EXTENTS_PER_REQUEST);
@@ -477,31 +492,31 @@ final class BlockCommit {
   }
 
   private Attributes send(
-      KnownBlocks.Version base, CommitBlocks.Builder commit, SetAttributes attributes)
-      throws RefusedException {
+      BlockMapCache.FileVersion base, CommitBlocks.Builder commit, SetAttributes attributes)
+      throws StatusException {
     SessionId session = session();
-    unanswered = base;
+    inDoubtBase = base;
     try {
       return store.meta().commit(commit, attributes, session);
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       boolean expired =
-          (e.refusal() == Refusal.EIO || e.refusal() == Refusal.NOT_RESERVED)
+          (e.errorCode() == ErrorCode.EIO || e.errorCode() == ErrorCode.NOT_RESERVED)
               && session != null
-              && store.meta().isOver(session);
-      if (commit.hasBasedOn() && (expired || e.refusal() == Refusal.CHANGED)) {
-        unanswered = null; // the first request was rejected, so nothing was applied
+              && store.meta().hasEnded(session);
+      if (commit.hasBasedOn() && (expired || e.errorCode() == ErrorCode.CHANGED)) {
+        inDoubtBase = null; // the first request was rejected, so nothing was applied
       }
-      throw expired ? VolumeMeta.sessionLost() : e;
+      throw expired ? VolumeMetadataClient.sessionLost() : e;
     }
   }
 
   /** Splits runs at chunk boundaries. */
-  private static List<Run> inChunks(List<Run> runs) {
-    List<Run> cut = new ArrayList<>();
-    for (Run run : runs) {
+  private static List<BlockRun> splitAtChunks(List<BlockRun> runs) {
+    List<BlockRun> cut = new ArrayList<>();
+    for (BlockRun run : runs) {
       for (long at = run.fileBlock(); at < run.end(); ) {
         long end =
-            Math.min(run.end(), (at / KnownBlocks.CHUNK_BLOCKS + 1) * KnownBlocks.CHUNK_BLOCKS);
+            Math.min(run.end(), (at / BlockMapCache.CHUNK_BLOCKS + 1) * BlockMapCache.CHUNK_BLOCKS);
         cut.add(run.part(at, end));
         at = end;
       }
@@ -510,15 +525,15 @@ final class BlockCommit {
   }
 
   /** Groups runs by chunk for a commit request. No run may cross a chunk boundary. */
-  static Collection<ChunkBlocks.Builder> byChunk(List<Run> runs) {
+  static Collection<ChunkBlocks.Builder> byChunk(List<BlockRun> runs) {
     Map<Integer, ChunkBlocks.Builder> chunks = new TreeMap<>();
-    for (Run run : runs) {
-      int index = (int) (run.fileBlock() / KnownBlocks.CHUNK_BLOCKS);
+    for (BlockRun run : runs) {
+      int index = (int) (run.fileBlock() / BlockMapCache.CHUNK_BLOCKS);
       chunks
           .computeIfAbsent(index, i -> ChunkBlocks.newBuilder().setIndex(i))
           .addBlocks(
               BlockExtent.newBuilder()
-                  .setChunkBlock((int) (run.fileBlock() % KnownBlocks.CHUNK_BLOCKS))
+                  .setChunkBlock((int) (run.fileBlock() % BlockMapCache.CHUNK_BLOCKS))
                   .setCount(run.count())
                   .setAddress(run.address()));
     }
@@ -529,29 +544,29 @@ final class BlockCommit {
    * Cancels the commit. The last close has reported the data as lost, so it must not overwrite
    * later writes. Thread-safe.
    */
-  void giveUp() {
-    givenUp = true;
+  void cancel() {
+    cancelled = true;
   }
 
-  void requireWanted() throws RefusedException {
-    if (givenUp) {
-      throw new RefusedException(
-          Refusal.EIO, "the written data was discarded when the file was closed");
+  void requireNotCancelled() throws StatusException {
+    if (cancelled) {
+      throw new StatusException(
+          ErrorCode.EIO, "the written data was discarded when the file was closed");
     }
   }
 
   /** Returns the time after which no block write can still be in flight. */
   private Duration transferMax() {
-    return store.freshness().transferMax().multipliedBy(2);
+    return store.freshness().transferTimeout().multipliedBy(2);
   }
 
   /** Abandons the reserved blocks without committing them. */
   void abandon() {
-    SpacePool from = takenFrom;
+    ReservedBlockPool from = reservedFrom;
     if (from != null) {
-      taken.forEach(blocks -> from.abandon(blocks, transferMax()));
+      reserved.forEach(blocks -> from.abandon(blocks, transferMax()));
     }
     clear();
-    unflushed = new VolumeDevices.Unflushed();
+    unflushed = new VolumeDevices.UnflushedVolumes();
   }
 }

@@ -1,6 +1,6 @@
 package io.curvefs.client.volume;
 
-import io.curvefs.cache.page.Page;
+import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.content.DirtyRanges;
 import io.curvefs.space.VolumeLayout;
@@ -23,11 +23,11 @@ final class DirtyPages {
 
   /** A page's memory, and which of its bytes were written. */
   private static final class DirtyPage {
-    final Page page;
+    final BufferPage page;
     final ByteBuffer bytes;
     final DirtyRanges written = new DirtyRanges();
 
-    DirtyPage(Page page) {
+    DirtyPage(BufferPage page) {
       this.page = page;
       this.bytes = page.buffer();
     }
@@ -39,7 +39,7 @@ final class DirtyPages {
 
   /** A snapshot of written data at a file offset. */
   @SuppressWarnings("ArrayRecordComponent") // never compared
-  record Copied(long offset, byte[] bytes) {}
+  record CopiedRange(long offset, byte[] bytes) {}
 
   /** Returns the number of pages that a write of this range may need. */
   static int pagesTouched(long offset, int length) {
@@ -54,7 +54,7 @@ final class DirtyPages {
     return pages.size();
   }
 
-  Collection<Page> memory() {
+  Collection<BufferPage> memory() {
     return pages.values().stream().map(dirty -> dirty.page).toList();
   }
 
@@ -63,7 +63,7 @@ final class DirtyPages {
    *
    * @param spare free pages to use where a page is missing; at least as many as the range touches
    */
-  void put(long offset, ByteBuffer src, int length, Deque<Page> spare) {
+  void put(long offset, ByteBuffer src, int length, Deque<BufferPage> spare) {
     int done = 0;
     while (done < length) {
       long number = (offset + done) / PAGE_BYTES;
@@ -87,13 +87,13 @@ final class DirtyPages {
    * @param newer must not be used afterwards
    * @return the pages that are no longer needed
    */
-  List<Page> absorb(DirtyPages newer) {
-    List<Page> spare = new ArrayList<>();
+  List<BufferPage> mergeNewer(DirtyPages newer) {
+    List<BufferPage> spare = new ArrayList<>();
     newer.pages.forEach(
         (number, page) -> {
           DirtyPage older = pages.putIfAbsent(number, page);
           if (older != null) {
-            for (DirtyRanges.Range range : page.written.all()) {
+            for (DirtyRanges.DirtyRange range : page.written.all()) {
               older.bytes.put(range.from(), page.bytes, range.from(), range.length());
               older.written.add(range.from(), range.to());
             }
@@ -111,11 +111,11 @@ final class DirtyPages {
   /** Whether any byte of a file block is dirty. */
   boolean touches(long block) {
     DirtyPage page = pages.get(block / PAGE_BLOCKS);
-    return page != null && (page.isWhole() || !writtenOf(block).isEmpty());
+    return page != null && (page.isWhole() || !dirtyRangesOf(block).isEmpty());
   }
 
   /** Copies the dirty data within a range. */
-  void copy(long offset, int length, List<Copied> into) {
+  void copy(long offset, int length, List<CopiedRange> into) {
     pages
         .subMap(offset / PAGE_BYTES, true, (offset + length - 1) / PAGE_BYTES, true)
         .forEach(
@@ -134,13 +134,13 @@ final class DirtyPages {
       long begin,
       long offset,
       int length,
-      List<Copied> into) {
+      List<CopiedRange> into) {
     int from = (int) Math.max(0, Math.min(piece.capacity(), offset - begin));
     int to = (int) Math.max(0, Math.min(piece.capacity(), offset + length - begin));
-    for (DirtyRanges.Range range : written.within(from, to)) {
+    for (DirtyRanges.DirtyRange range : written.within(from, to)) {
       byte[] bytes = new byte[range.length()];
       piece.get(range.from(), bytes);
-      into.add(new Copied(begin + range.from(), bytes));
+      into.add(new CopiedRange(begin + range.from(), bytes));
     }
   }
 
@@ -152,7 +152,7 @@ final class DirtyPages {
    */
   DirtyPages takeShortTail(int pagesMax) {
     DirtyPages tail = new DirtyPages();
-    List<List<Long>> pieces = neighbours(pagesMax);
+    List<List<Long>> pieces = contiguousBatches(pagesMax);
     List<Long> last = pieces.isEmpty() ? List.of() : pieces.get(pieces.size() - 1);
     if (pieces.size() > 1 && last.size() < pagesMax) {
       for (long number : last) {
@@ -163,7 +163,7 @@ final class DirtyPages {
   }
 
   /** Splits all pages into batches of consecutive page numbers. */
-  List<List<Long>> neighbours(int pagesMax) {
+  List<List<Long>> contiguousBatches(int pagesMax) {
     List<List<Long>> pieces = new ArrayList<>();
     List<Long> piece = new ArrayList<>();
     for (long number : pages.keySet()) {
@@ -193,19 +193,19 @@ final class DirtyPages {
     if (pageOf(block).isWhole()) {
       return true;
     }
-    List<DirtyRanges.Range> written = writtenOf(block);
+    List<DirtyRanges.DirtyRange> written = dirtyRangesOf(block);
     return written.size() == 1 && written.get(0).length() == BLOCK;
   }
 
   /** Returns the dirty ranges of a block, relative to the start of its page. */
-  List<DirtyRanges.Range> writtenOf(long block) {
+  List<DirtyRanges.DirtyRange> dirtyRangesOf(long block) {
     int begin = withinPage(block);
     return pageOf(block).written.within(begin, begin + BLOCK);
   }
 
   /** Returns the content of a run of file blocks in one buffer. */
-  ByteBuffer content(Run run) {
-    ByteBuffer all = Staging.of(run.count() * BLOCK);
+  ByteBuffer content(BlockRun run) {
+    ByteBuffer all = BounceBuffer.of(run.count() * BLOCK);
     for (long block = run.fileBlock(); block < run.end(); ) {
       int from = withinPage(block);
       int count = Math.min(PAGE_BLOCKS - from / BLOCK, (int) (run.end() - block));
@@ -221,7 +221,7 @@ final class DirtyPages {
     ByteBuffer page = pageOf(block).bytes;
     int begin = withinPage(block);
     int at = begin;
-    for (DirtyRanges.Range range : writtenOf(block)) {
+    for (DirtyRanges.DirtyRange range : dirtyRangesOf(block)) {
       page.put(at, before, at - begin, range.from() - at);
       at = range.to();
     }
@@ -229,10 +229,10 @@ final class DirtyPages {
   }
 
   /** Saves a block's dirty data in {@code ends}, if this set contains its page. */
-  void keepIn(EndBlocks ends, long block) {
+  void saveTailWrites(TailBlockWrites ends, long block) {
     DirtyPage page = pages.get(block / PAGE_BLOCKS);
     if (page != null) {
-      ends.keep(block, page.bytes, writtenOf(block), withinPage(block));
+      ends.save(block, page.bytes, dirtyRangesOf(block), withinPage(block));
     }
   }
 }

@@ -5,8 +5,8 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.SpaceClient;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.fault.FaultPoint;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
@@ -23,8 +23,10 @@ import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Implements {@link VolumeMeta} with requests to the mount's metaservers. Thread-safe. */
-final class RemoteVolumeMeta implements VolumeMeta {
+/**
+ * Implements {@link VolumeMetadataClient} with requests to the mount's metaservers. Thread-safe.
+ */
+final class RemoteVolumeMeta implements VolumeMetadataClient {
   /**
    * Maximum ranges per reservation. More would cost readers more than another request costs the
    * writer.
@@ -55,45 +57,47 @@ final class RemoteVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public ReadReply chunks(InodeId inode, int first, int count) throws RefusedException {
+  public ReadReply chunks(InodeId inode, int first, int count) throws StatusException {
     return meta.chunks(inode, first, count);
   }
 
   @Override
   public @Nullable Attributes lastSeen(InodeId inode) {
-    return namespace.lastSeen(inode);
+    return namespace.lastCached(inode);
   }
 
   @Override
-  public Attributes attributes(InodeId inode) throws RefusedException {
+  public Attributes attributes(InodeId inode) throws StatusException {
     return namespace.freshAttributes(inode);
   }
 
   @Override
   public List<Integer> volumes() {
-    return KnownVolumes.numbersOf(meta.fileSystem());
+    return RegisteredVolumeOpener.numbersOf(meta.fileSystem());
   }
 
   @Override
-  public String poolSetOf(InodeId inode) throws RefusedException {
+  public String poolSetOf(InodeId inode) throws StatusException {
     return namespace.poolSetOf(inode);
   }
 
   @Override
-  public int groupOf(InodeId inode) throws RefusedException {
+  public int groupOf(InodeId inode) throws StatusException {
     return space.groupOf(inode).value();
   }
 
   @Override
-  public Granted reserve(InodeId inode, String poolSet, int blocks, int blocksMin, long behind)
-      throws RefusedException {
-    Reserve.Builder reserve = request(inode, poolSet, blocks, blocksMin, behind);
-    Set<Integer> reached = devices.reached();
+  public BlockGrant reserve(
+      InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
+      throws StatusException {
+    Reserve.Builder reserve = request(inode, poolSet, blocks, blocksMin, afterAddress);
+    Set<Integer> reached = devices.reachableVolumes();
     try {
       return reserve(reserve);
-    } catch (RefusedException e) {
-      boolean full = e.refusal() == Refusal.ENOSPC || e.refusal() == Refusal.SPACE_HELD_OPEN;
-      if (!full || blocksMin > 1 || !reachesOthersThan(reached)) {
+    } catch (StatusException e) {
+      boolean full =
+          e.errorCode() == ErrorCode.ENOSPC || e.errorCode() == ErrorCode.SPACE_HELD_OPEN;
+      if (!full || blocksMin > 1 || !discoverNewVolumes(reached)) {
         throw e;
       }
     }
@@ -101,67 +105,70 @@ final class RemoteVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public Granted reserveSpare(InodeId inode, String poolSet, long behind) throws RefusedException {
-    return reserve(request(inode, poolSet, 1, 1, behind));
+  public BlockGrant reserveSpare(InodeId inode, String poolSet, long afterAddress)
+      throws StatusException {
+    return reserve(request(inode, poolSet, 1, 1, afterAddress));
   }
 
   private static Reserve.Builder request(
-      InodeId inode, String poolSet, int blocks, int blocksMin, long behind) {
+      InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress) {
     return Reserve.newBuilder()
         .setInode(inode.value())
         .setBlocks(blocks)
         .setBlocksMin(blocksMin)
-        .setBehind(behind)
+        .setBehind(afterAddress)
         .setRangesMax(RANGES_MAX)
         .setPoolSet(poolSet);
   }
 
   /** Opens any newly added volumes, and returns whether the set of reachable volumes changed. */
-  private boolean reachesOthersThan(Set<Integer> before) {
+  private boolean discoverNewVolumes(Set<Integer> before) {
     try {
-      devices.openUntried(KnownVolumes.numbersOf(meta.latestFileSystem()), ADDED_WAIT_MAX);
-    } catch (RefusedException e) {
+      devices.openUntried(
+          RegisteredVolumeOpener.numbersOf(meta.latestFileSystem()), ADDED_WAIT_MAX);
+    } catch (StatusException e) {
       // Continue with the known volumes.
     }
-    return !devices.reached().equals(before);
+    return !devices.reachableVolumes().equals(before);
   }
 
   @Override
-  public boolean tellClosed() {
-    return space.tellClosed();
+  public boolean reportClosedFiles() {
+    return space.reportCloses();
   }
 
   @Override
-  public Granted reserveToMove(InodeId inode, int blocks, int rangesMax, long behind)
-      throws RefusedException {
+  public BlockGrant reserveToMove(InodeId inode, int blocks, int rangesMax, long afterAddress)
+      throws StatusException {
     return reserve(
         Reserve.newBuilder()
             .setInode(inode.value())
             .setBlocks(blocks)
             .setBlocksMin(blocks)
-            .setBehind(behind)
+            .setBehind(afterAddress)
             .setRangesMax(rangesMax)
             .setMoving(true));
   }
 
-  private Granted reserve(Reserve.Builder reserve) throws RefusedException {
-    Set<Integer> reached = devices.reached();
+  private BlockGrant reserve(Reserve.Builder reserve) throws StatusException {
+    Set<Integer> reached = devices.reachableVolumes();
     if (reached.isEmpty()) { // an empty list would mean any volume
-      throw new RefusedException(Refusal.BAD_VOLUME, "no volume is reachable from this host");
+      throw new StatusException(ErrorCode.BAD_VOLUME, "no volume is reachable from this host");
     }
-    SpaceClient.Reserved reserved = space.reserve(reserve.clearVolumes().addAllVolumes(reached));
+    SpaceClient.ReserveResult reserved =
+        space.reserve(reserve.clearVolumes().addAllVolumes(reached));
     FaultPoint.BLOCKS_RESERVED.reached();
     List<BlockRange> ranges =
         reserved.ranges().stream()
             .map(range -> new BlockRange(range.getAddress(), range.getCount()))
             .toList();
-    return new Granted(reserved.session(), reserved.number(), ranges, reserved.scarce());
+    return new BlockGrant(reserved.session(), reserved.number(), ranges, reserved.scarce());
   }
 
   @Override
-  public void giveBack(int group, SessionId session, long numberMax, List<BlockRange> ranges)
-      throws RefusedException {
-    space.giveBack(
+  public void releaseBlocks(int group, SessionId session, long numberMax, List<BlockRange> ranges)
+      throws StatusException {
+    space.returnBlocks(
         new GroupId(group),
         session,
         numberMax,
@@ -177,14 +184,14 @@ final class RemoteVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public void settle() {
-    space.settle();
+  public void resolveInDoubtRequests() {
+    space.resolveInDoubt();
   }
 
   @Override
   public Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
-      throws RefusedException {
+      throws StatusException {
     Attributes after = namespace.commit(commit, attributes, session);
     FaultPoint.BLOCKS_COMMITTED.reached();
     return after;
@@ -192,8 +199,8 @@ final class RemoteVolumeMeta implements VolumeMeta {
 
   @Override
   public Attributes punchHole(
-      InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
-      throws RefusedException {
+      InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
+      throws StatusException {
     PunchHole.Builder punch =
         PunchHole.newBuilder().setInode(inode.value()).setFirstBlock(first).setCount(count);
     if (basedOn != null) {
@@ -210,8 +217,8 @@ final class RemoteVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public void requireLocks(InodeId inode) throws RefusedException {
-    namespace.locks().requireKept(inode);
+  public void requireLocks(InodeId inode) throws StatusException {
+    namespace.locks().requireLocksHeld(inode);
   }
 
   @Override
@@ -220,13 +227,13 @@ final class RemoteVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public void awaitSession() throws RefusedException {
+  public void awaitSession() throws StatusException {
     space.awaitSession();
   }
 
   @Override
-  public boolean isOver(SessionId session) {
-    return space.isOver(session);
+  public boolean hasEnded(SessionId session) {
+    return space.hasEnded(session);
   }
 
   @Override
@@ -235,8 +242,7 @@ final class RemoteVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public Discards discards(int group, List<ByteString> done, int rangesMax)
-      throws RefusedException {
+  public Discards discards(int group, List<ByteString> done, int rangesMax) throws StatusException {
     Discards discards = space.discards(new GroupId(group), done, rangesMax);
     if (discards.getHandedCount() > 0) {
       FaultPoint.DISCARDS_HANDED.reached();

@@ -35,8 +35,8 @@ final class TransferWindow {
    *
    * @throws IOException if an earlier transfer failed; this one is then not started
    */
-  void begin(Transfer transfer) throws IOException {
-    awaitPlace();
+  void submit(Transfer transfer) throws IOException {
+    awaitSlot();
     Runnable task =
         () -> {
           try {
@@ -49,11 +49,11 @@ final class TransferWindow {
   }
 
   /**
-   * Waits for a free slot, so that the next {@link #begin} does not block.
+   * Waits for a free slot, so that the next {@link #submit} does not block.
    *
    * @throws IOException if a transfer has failed
    */
-  void awaitPlace() throws IOException {
+  void awaitSlot() throws IOException {
     awaitUntil(MAX - 1);
   }
 

@@ -37,7 +37,7 @@ final class VolumeDevices implements AutoCloseable {
 
   /** Opens a volume and verifies its identity. */
   @FunctionalInterface
-  interface Opener {
+  interface DeviceOpener {
     BlockDevice open(int volume) throws IOException;
   }
 
@@ -51,30 +51,30 @@ final class VolumeDevices implements AutoCloseable {
    * Minimum interval between attempts to open a failing volume, so that callers do not each wait
    * for their own attempt.
    */
-  private static final long RENEWAL_NANOS = TimeUnit.SECONDS.toNanos(5);
+  private static final long REOPEN_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  private static final int RENEWAL_THREADS = 4;
+  private static final int REOPEN_THREADS = 4;
 
-  private final Opener opener;
-  private final Map<Integer, Volume> open = new ConcurrentHashMap<>();
-  private final Map<Integer, Attempts> attempts = new ConcurrentHashMap<>();
+  private final DeviceOpener opener;
+  private final Map<Integer, OpenVolume> open = new ConcurrentHashMap<>();
+  private final Map<Integer, OpenAttempts> attempts = new ConcurrentHashMap<>();
 
   /** Replaced devices. Writes that timed out on them may still be executed. */
-  private final List<BlockDevice> former = new CopyOnWriteArrayList<>();
+  private final List<BlockDevice> replaced = new CopyOnWriteArrayList<>();
 
   private final VolumeMeters meters;
 
   /** Several threads, so that an unresponsive volume does not delay reopening the others. */
-  private final ScheduledExecutorService renewals =
+  private final ScheduledExecutorService reopenExecutor =
       Executors.newScheduledThreadPool(
-          RENEWAL_THREADS, new DefaultThreadFactory("volume-renew", true));
+          REOPEN_THREADS, new DefaultThreadFactory("volume-renew", true));
 
   private final ExecutorService earlyFlushes =
       Executors.newSingleThreadExecutor(new DefaultThreadFactory("volume-flush", true));
 
   /** The state of the attempts to open one volume. Only one attempt runs at a time. */
-  private static final class Attempts {
-    final ReentrantLock turn = new ReentrantLock();
+  private static final class OpenAttempts {
+    final ReentrantLock lock = new ReentrantLock();
 
     /** The last attempt's error, or null if there was none or it was reset. */
     volatile @Nullable String failure;
@@ -88,10 +88,10 @@ final class VolumeDevices implements AutoCloseable {
     final CountDownLatch first = new CountDownLatch(1);
 
     /** Whether the volume was logged as unreachable. */
-    volatile boolean told;
+    volatile boolean loggedUnreachable;
 
-    boolean failedLately() {
-      return failure != null && System.nanoTime() - failedAt < RENEWAL_NANOS;
+    boolean failedRecently() {
+      return failure != null && System.nanoTime() - failedAt < REOPEN_INTERVAL_NANOS;
     }
 
     void awaitFirst(long nanosMax) {
@@ -105,16 +105,17 @@ final class VolumeDevices implements AutoCloseable {
     }
 
     /** Fails fast if the last attempt failed recently or another thread is retrying it. */
-    void requireHope() throws IOException {
+    void failFastIfFailing() throws IOException {
       String last = failure;
-      if (last != null && (failedLately() || (turn.isLocked() && !turn.isHeldByCurrentThread()))) {
+      if (last != null
+          && (failedRecently() || (lock.isLocked() && !lock.isHeldByCurrentThread()))) {
         throw new IOException(last);
       }
     }
   }
 
   /** An open volume. */
-  private static final class Volume {
+  private static final class OpenVolume {
     final int number;
     final BlockDevice device;
 
@@ -128,9 +129,9 @@ final class VolumeDevices implements AutoCloseable {
     final AtomicBoolean flushedEarly = new AtomicBoolean();
 
     /** Whether a reopen check is running or ran recently. */
-    final AtomicBoolean renewing = new AtomicBoolean();
+    final AtomicBoolean reopening = new AtomicBoolean();
 
-    Volume(int number, BlockDevice device, long firstEpoch) {
+    OpenVolume(int number, BlockDevice device, long firstEpoch) {
       this.number = number;
       this.device = device;
       this.firstEpoch = firstEpoch;
@@ -143,24 +144,24 @@ final class VolumeDevices implements AutoCloseable {
 
   /** An operation on a device. */
   @FunctionalInterface
-  private interface Operation<T> {
+  private interface DeviceOperation<T> {
     T run(BlockDevice device) throws IOException;
   }
 
-  VolumeDevices(Opener opener, VolumeMeters meters) {
+  VolumeDevices(DeviceOpener opener, VolumeMeters meters) {
     this.opener = opener;
     this.meters = meters;
   }
 
-  private <T> T use(Volume volume, Operation<T> operation) throws IOException {
+  private <T> T use(OpenVolume volume, DeviceOperation<T> operation) throws IOException {
     try {
       return operation.run(volume.device);
     } catch (IOException e) {
       if (e instanceof DeviceTimeoutException) {
-        Staging.abandon();
+        BounceBuffer.abandon();
       }
-      if (!volume.renewing.getAndSet(true)) {
-        begin(() -> renew(volume));
+      if (!volume.reopening.getAndSet(true)) {
+        begin(() -> reopen(volume));
       }
       throw e;
     }
@@ -168,7 +169,7 @@ final class VolumeDevices implements AutoCloseable {
 
   private void begin(Runnable renewal) {
     try {
-      renewals.execute(renewal);
+      reopenExecutor.execute(renewal);
     } catch (RejectedExecutionException e) {
       // closed
     }
@@ -178,24 +179,25 @@ final class VolumeDevices implements AutoCloseable {
    * Switches to a newly opened device if the volume's address has changed or the current device is
    * unresponsive.
    */
-  private void renew(Volume volume) {
+  private void reopen(OpenVolume volume) {
     try {
-      BlockDevice anew = opener.open(volume.number);
-      if (!anew.name().equals(volume.device.name()) || !answers(volume.device)) {
-        log.warn("volume {} was reopened at {}", volume.number, anew.name());
-        former.add(volume.device);
-        open.put(volume.number, new Volume(volume.number, anew, volume.epoch() + 1));
+      BlockDevice reopened = opener.open(volume.number);
+      if (!reopened.name().equals(volume.device.name()) || !isResponsive(volume.device)) {
+        log.warn("volume {} was reopened at {}", volume.number, reopened.name());
+        replaced.add(volume.device);
+        open.put(volume.number, new OpenVolume(volume.number, reopened, volume.epoch() + 1));
         volume.device.close();
         return;
       }
-      anew.close();
+      reopened.close();
     } catch (IOException e) {
       log.debug("cannot reopen volume {}: {}", volume.number, e.getMessage());
     }
-    renewals.schedule(() -> volume.renewing.set(false), RENEWAL_NANOS, TimeUnit.NANOSECONDS);
+    reopenExecutor.schedule(
+        () -> volume.reopening.set(false), REOPEN_INTERVAL_NANOS, TimeUnit.NANOSECONDS);
   }
 
-  private static boolean answers(BlockDevice device) {
+  private static boolean isResponsive(BlockDevice device) {
     try {
       device.read(ByteBuffer.allocateDirect(BlockDevice.BLOCK_BYTES), 0);
       return true;
@@ -204,8 +206,8 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  private Volume volumeOf(BlockRange range) throws IOException {
-    Volume volume = volume(range.volume().value());
+  private OpenVolume volumeOf(BlockRange range) throws IOException {
+    OpenVolume volume = volume(range.volume().value());
     if (range.deviceOffset() + range.bytes() > volume.device.size()) {
       use(volume, BlockDevice::refreshSize); // the volume was expanded after it was opened
     }
@@ -213,41 +215,41 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /** Returns a volume, opening it if necessary. Does not block on other volumes being opened. */
-  private Volume volume(int number) throws IOException {
-    Volume known = open.get(number);
+  private OpenVolume volume(int number) throws IOException {
+    OpenVolume known = open.get(number);
     return known != null ? known : opened(number, attemptsOf(number));
   }
 
-  private Attempts attemptsOf(int number) {
-    return attempts.computeIfAbsent(number, n -> new Attempts());
+  private OpenAttempts attemptsOf(int number) {
+    return attempts.computeIfAbsent(number, n -> new OpenAttempts());
   }
 
-  private Volume opened(int number, Attempts before) throws IOException {
-    before.requireHope();
-    before.turn.lock();
+  private OpenVolume opened(int number, OpenAttempts state) throws IOException {
+    state.failFastIfFailing();
+    state.lock.lock();
     try {
-      Volume volume = open.get(number);
+      OpenVolume volume = open.get(number);
       if (volume != null) {
         return volume;
       }
-      before.requireHope();
-      volume = new Volume(number, openDevice(number, before), 0);
+      state.failFastIfFailing();
+      volume = new OpenVolume(number, openDevice(number, state), 0);
       open.put(number, volume);
-      if (renewals.isShutdown()) { // closed meanwhile
+      if (reopenExecutor.isShutdown()) { // closed meanwhile
         volume.device.close();
       }
       return volume;
     } finally {
-      before.turn.unlock();
+      state.lock.unlock();
     }
   }
 
-  private BlockDevice openDevice(int number, Attempts before) throws IOException {
+  private BlockDevice openDevice(int number, OpenAttempts state) throws IOException {
     try {
       return opener.open(number);
     } catch (IOException e) {
-      before.failedAt = System.nanoTime();
-      before.failure = String.valueOf(e.getMessage());
+      state.failedAt = System.nanoTime();
+      state.failure = String.valueOf(e.getMessage());
       throw e;
     }
   }
@@ -259,7 +261,7 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /** Returns the numbers of the open volumes, to which new allocations are restricted. */
-  Set<Integer> reached() {
+  Set<Integer> reachableVolumes() {
     return Set.copyOf(open.keySet());
   }
 
@@ -268,15 +270,15 @@ final class VolumeDevices implements AutoCloseable {
    */
   void openMissing(List<Integer> numbers) {
     for (int number : numbers) {
-      Attempts before = attemptsOf(number);
-      if (!open.containsKey(number) && !before.failedLately() && !before.planned.getAndSet(true)) {
+      OpenAttempts state = attemptsOf(number);
+      if (!open.containsKey(number) && !state.failedRecently() && !state.planned.getAndSet(true)) {
         begin(
             () -> {
               try {
-                attempt(number, before);
+                attempt(number, state);
               } finally {
-                before.planned.set(false);
-                before.first.countDown();
+                state.planned.set(false);
+                state.first.countDown();
               }
             });
       }
@@ -299,15 +301,15 @@ final class VolumeDevices implements AutoCloseable {
     untried.forEach(number -> attemptsOf(number).awaitFirst(end - System.nanoTime()));
   }
 
-  private void attempt(int number, Attempts before) {
+  private void attempt(int number, OpenAttempts state) {
     try {
-      opened(number, before);
-      if (before.told) {
+      opened(number, state);
+      if (state.loggedUnreachable) {
         log.info("volume {} is now reachable and in use", number);
       }
     } catch (IOException e) {
-      if (!before.told) {
-        before.told = true;
+      if (!state.loggedUnreachable) {
+        state.loggedUnreachable = true;
         log.warn(
             "volume {} is unreachable: {} Until it is reachable, files stored on it cannot be"
                 + " read, and new data goes to other volumes.",
@@ -317,9 +319,9 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  /** Reads a range into this thread's {@link Staging} buffer. */
+  /** Reads a range into this thread's {@link BounceBuffer} buffer. */
   ByteBuffer read(BlockRange range) throws IOException {
-    ByteBuffer into = Staging.of((int) range.bytes());
+    ByteBuffer into = BounceBuffer.of((int) range.bytes());
     use(
         volumeOf(range),
         device -> {
@@ -332,11 +334,11 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /**
-   * Writes a {@link Staging} buffer of the range's size. The caller must first record the range
-   * with {@link Unflushed#add}.
+   * Writes a {@link BounceBuffer} buffer of the range's size. The caller must first record the
+   * range with {@link UnflushedVolumes#add}.
    */
   void write(BlockRange range, ByteBuffer from) throws IOException {
-    Volume volume = volumeOf(range);
+    OpenVolume volume = volumeOf(range);
     use(
         volume,
         device -> {
@@ -352,7 +354,7 @@ final class VolumeDevices implements AutoCloseable {
     meters.bytesWritten.add(range.bytes());
   }
 
-  private void flushEarly(Volume volume) {
+  private void flushEarly(OpenVolume volume) {
     volume.unflushed.set(0);
     try {
       volume.device.flush();
@@ -377,9 +379,9 @@ final class VolumeDevices implements AutoCloseable {
    *
    * @throws LostWritesException if some of it may be lost
    */
-  void flush(Unflushed written) throws IOException {
+  void flush(UnflushedVolumes written) throws IOException {
     for (Map.Entry<Integer, Long> volume : written.epochs.entrySet()) {
-      Volume flushed = volume(volume.getKey());
+      OpenVolume flushed = volume(volume.getKey());
       flushed.unflushed.set(0);
       // negative if written to a replaced device
       long epoch = volume.getValue() - flushed.firstEpoch;
@@ -395,15 +397,15 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /** Whether no timed-out write can still be executed. */
-  boolean areSettled() {
-    return former.stream().allMatch(BlockDevice::isSettled)
+  boolean hasNoInDoubtWrites() {
+    return replaced.stream().allMatch(BlockDevice::isSettled)
         && open.values().stream().allMatch(volume -> volume.device.isSettled());
   }
 
   /**
    * The volumes that were written to, each with its epoch before the first write. Not thread-safe.
    */
-  static final class Unflushed {
+  static final class UnflushedVolumes {
     private final Map<Integer, Long> epochs = new HashMap<>();
 
     /** Records a range. Must be called before it is written. */
@@ -417,7 +419,7 @@ final class VolumeDevices implements AutoCloseable {
 
   @Override
   public void close() {
-    renewals.shutdownNow();
+    reopenExecutor.shutdownNow();
     open.values().forEach(volume -> volume.device.close());
     earlyFlushes.shutdown(); // no more writes follow
   }

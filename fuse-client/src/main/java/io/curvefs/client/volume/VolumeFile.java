@@ -1,14 +1,14 @@
 package io.curvefs.client.volume;
 
-import io.curvefs.cache.page.Page;
+import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.readahead.FileRange;
-import io.curvefs.cache.readahead.ReadStreams;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
+import io.curvefs.client.content.FileIo;
 import io.curvefs.client.content.ReadStream;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.space.VolumeLayout;
@@ -23,7 +23,7 @@ import java.util.Optional;
  * The data of one file on volumes. Handles reads, length changes, and writes, for which it sets
  * aside blocks and pages. Uncommitted data is held by the {@link VolumeWriter}. Thread-safe.
  */
-final class VolumeFile implements FileContent {
+final class VolumeFile implements FileIo {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
   /**
@@ -32,16 +32,16 @@ final class VolumeFile implements FileContent {
    */
   private static final int WRITE_BYTES_MAX = 1 << 20;
 
-  private final VolumeStore store;
+  private final VolumeIoContext store;
   private final InodeId inode;
-  private final KnownBlocks committed;
+  private final BlockMapCache committed;
   private final VolumeReader reader;
   final VolumeWriter writer;
 
-  VolumeFile(VolumeStore store, InodeId inode) {
+  VolumeFile(VolumeIoContext store, InodeId inode) {
     this.store = store;
     this.inode = inode;
-    this.committed = new KnownBlocks(store.meta(), inode, store.freshness(), store.nanoTime());
+    this.committed = new BlockMapCache(store.meta(), inode, store.freshness(), store.nanoTime());
     this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
     this.writer = new VolumeWriter(store, inode, committed, reader);
   }
@@ -52,8 +52,8 @@ final class VolumeFile implements FileContent {
   }
 
   @Override
-  public void opened(NamespaceClient.Opened opened) {
-    committed.opened(opened.attributes(), opened.chunks(), opened.asked());
+  public void opened(NamespaceClient.OpenedInode opened) {
+    committed.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
   }
 
   @Override
@@ -64,21 +64,24 @@ final class VolumeFile implements FileContent {
   @Override
   public int read(ReadStream stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
-    committed.requireVersion(attributes.dataVersion());
+    committed.invalidateIfOlderThan(attributes.dataVersion());
     int length = (int) Math.min(dst.remaining(), Math.max(0, attributes.length() - offset));
     if (length == 0) {
       return 0;
     }
-    ReadStreams.Limits limits =
-        new ReadStreams.Limits(stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
-    ReadStreams.Advice advice = stream.onRead(offset, length, attributes.length(), limits);
-    List<DirtyPages.Copied> over = new ArrayList<>();
-    long stamp = writer.overlay(offset, length, over);
+    ReadAheadPlanner.ReadAheadLimits limits =
+        new ReadAheadPlanner.ReadAheadLimits(
+            stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
+    ReadAheadPlanner.ReadAheadAdvice advice =
+        stream.onRead(offset, length, attributes.length(), limits);
+    List<DirtyPages.CopiedRange> overlay = new ArrayList<>();
+    long stamp = writer.overlay(offset, length, overlay);
     int done = 0;
     if (stamp >= 0) {
-      ReadAhead.Source clean = new ReadAhead.Source(reader, stamp);
+      VolumeReadAheadCache.ReadSource clean = new VolumeReadAheadCache.ReadSource(reader, stamp);
       List<FileRange> ahead = new ArrayList<>(advice.ahead());
-      if (advice.goesOn()) { // a device has little latency, so the window simply grows to its limit
+      // a device has little latency, so the window simply grows to its limit
+      if (advice.isLongRun()) {
         ahead.addAll(stream.stalled(attributes.length(), limits));
       }
       for (FileRange range : ahead) {
@@ -87,7 +90,7 @@ final class VolumeFile implements FileContent {
       done = store.readAhead().read(clean, attributes.dataVersion(), offset, dst, length);
     }
     if (done < length) {
-      reader.read(offset + done, dst, length - done, over);
+      reader.read(offset + done, dst, length - done, overlay);
     }
     return length;
   }
@@ -97,7 +100,7 @@ final class VolumeFile implements FileContent {
     long at = offset;
     while (src.hasRemaining()) {
       int length = Math.min(src.remaining(), WRITE_BYTES_MAX);
-      Deque<Page> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
+      Deque<BufferPage> spare = store.buffer().acquire(DirtyPages.pagesTouched(at, length));
       try {
         for (long end = at + length; at < end; ) {
           if (spare.isEmpty()) { // a partly filled page was flushed in the meantime
@@ -116,11 +119,12 @@ final class VolumeFile implements FileContent {
    * Buffers data within one page and returns the number of bytes accepted, which is lower if the
    * volumes are nearly full.
    */
-  private int writePage(long at, ByteBuffer src, int wanted, Deque<Page> spare, long failuresSeen)
+  private int writePage(
+      long at, ByteBuffer src, int wanted, Deque<BufferPage> spare, long failuresSeen)
       throws IOException {
-    int needed = blocksToPromise(at, wanted);
-    int soon = needed + (src.remaining() - wanted + BLOCK - 1) / BLOCK;
-    int blocks = needed == 0 ? 0 : promise(needed, soon, addressBefore(at / BLOCK));
+    int needed = blocksToEarmark(at, wanted);
+    int totalNeeded = needed + (src.remaining() - wanted + BLOCK - 1) / BLOCK;
+    int blocks = needed == 0 ? 0 : earmark(needed, totalNeeded, addressBefore(at / BLOCK));
     boolean taken = false;
     try {
       int length = blocks < needed ? lengthFor(blocks, at, wanted) : wanted;
@@ -129,7 +133,7 @@ final class VolumeFile implements FileContent {
       return length;
     } finally {
       if (!taken && blocks > 0) {
-        writer.pool().unpromise(blocks);
+        writer.pool().unearmark(blocks);
       }
     }
   }
@@ -138,16 +142,16 @@ final class VolumeFile implements FileContent {
    * Earmarks blocks. On ENOSPC, writes out dirty data and retries, so that volumes can be filled to
    * the last block.
    */
-  private int promise(int blocks, int soon, long behind) throws IOException {
-    SpacePool pool = writer.pool();
+  private int earmark(int blocks, int totalNeeded, long behind) throws IOException {
+    ReservedBlockPool pool = writer.pool();
     try {
-      return pool.promise(inode, blocks, soon, behind);
-    } catch (RefusedException e) {
-      if (e.refusal() != Refusal.ENOSPC || !writer.hasPromised()) {
+      return pool.earmark(inode, blocks, totalNeeded, behind);
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOSPC || !writer.hasEarmarkedBlocks()) {
         throw e;
       }
       writer.writeOut(true); // more blocks may have been earmarked than were needed
-      return pool.promise(inode, blocks, soon, behind);
+      return pool.earmark(inode, blocks, totalNeeded, behind);
     }
   }
 
@@ -156,24 +160,24 @@ final class VolumeFile implements FileContent {
     if (block == 0) {
       return 0;
     }
-    Run pending = writer.pendingAt(block - 1);
-    Run before = pending.isHole() ? committed.at(block - 1) : pending;
+    BlockRun pending = writer.pendingAt(block - 1);
+    BlockRun before = pending.isHole() ? committed.at(block - 1) : pending;
     return before.isHole() ? 0 : before.address();
   }
 
   /** Returns how many bytes of a write fit with the given number of new blocks. */
   private int lengthFor(int blocks, long offset, int length) throws IOException {
     int fits = length;
-    while (blocksToPromise(offset, fits) > blocks) {
+    while (blocksToEarmark(offset, fits) > blocks) {
       fits = (int) ((offset + fits - 1) / BLOCK * BLOCK - offset);
     }
     return fits;
   }
 
   /** Counts the blocks of a range that may be unallocated and are not yet earmarked. */
-  private int blocksToPromise(long offset, int length) throws IOException {
-    committed.requireSeen();
-    return writer.untouchedIn(
+  private int blocksToEarmark(long offset, int length) throws IOException {
+    committed.invalidateIfOutdated();
+    return writer.countUnwrittenHoleBlocks(
         committed.locate(offset / BLOCK, (offset + length - 1) / BLOCK + 1).runs());
   }
 
@@ -188,8 +192,8 @@ final class VolumeFile implements FileContent {
   }
 
   @Override
-  public boolean takeAlong(SetAttributes.Builder set) {
-    return writer.takeAlong(set);
+  public boolean attachToCommit(SetAttributes.Builder set) {
+    return writer.deferAttributes(set);
   }
 
   @Override
@@ -216,21 +220,22 @@ final class VolumeFile implements FileContent {
   /** Changes the length, conditional on the file version whose tail was zeroed. */
   private Attributes setLength(SetAttributes.Builder set, AttributeSource action)
       throws IOException {
-    Contention others = new Contention(inode);
+    ConflictBackoff backoff = new ConflictBackoff(inode);
     while (true) {
       boolean zeroed = false;
       try {
-        long version = zeroBehindEnd(set.getLength());
+        long version = zeroPastEof(set.getLength());
         if (set.getLength() > 0) { // truncating to 0 never extends the file, whatever its version
           set.setBasedOn(version);
         }
         zeroed = true;
         return action.get();
-      } catch (RefusedException e) {
-        if (!zeroed && e.refusal() == Refusal.SESSION_EXPIRED) {
-          others.lost(); // the block for the zeros was lost too; the next session reserves another
+      } catch (StatusException e) {
+        if (!zeroed && e.errorCode() == ErrorCode.SESSION_EXPIRED) {
+          // the block for the zeros was lost too; the next session reserves another
+          backoff.onConflict();
         } else {
-          others.lost(e);
+          backoff.onConflict(e);
         }
       }
     }
@@ -241,10 +246,10 @@ final class VolumeFile implements FileContent {
     writer.lockInSession();
     try {
       flush();
-      Contention others = new Contention(inode);
+      ConflictBackoff backoff = new ConflictBackoff(inode);
       while (true) {
-        committed.forget();
-        KnownBlocks.Version now = committed.version();
+        committed.invalidate();
+        BlockMapCache.FileVersion now = committed.version();
         long end = Math.min(offset + length, now.length());
         if (offset >= end) {
           return Optional.empty();
@@ -259,17 +264,17 @@ final class VolumeFile implements FileContent {
         }
         // The whole last block is freed, and other mounts may be appending to it past the known
         // end.
-        KnownBlocks.Version base = end == now.length() ? committed.version() : null;
+        BlockMapCache.FileVersion base = end == now.length() ? committed.version() : null;
         if (base != null && base.length() != now.length()) {
-          others.lost();
+          backoff.onConflict();
           continue;
         }
         try {
           Attributes after = store.meta().punchHole(inode, first, behind - first, base);
           changed();
           return Optional.of(after);
-        } catch (RefusedException e) {
-          others.lost(e);
+        } catch (StatusException e) {
+          backoff.onConflict(e);
         }
       }
     } finally {
@@ -289,10 +294,10 @@ final class VolumeFile implements FileContent {
    *
    * @return the data version in which the tail is zeroed
    */
-  private long zeroBehindEnd(long newLength) throws IOException {
-    committed.forget();
-    KnownBlocks.Version now = committed.version();
-    return newLength > now.length() ? writer.zeroBehindEnd(now) : now.dataVersion();
+  private long zeroPastEof(long newLength) throws IOException {
+    committed.invalidate();
+    BlockMapCache.FileVersion now = committed.version();
+    return newLength > now.length() ? writer.zeroPastEof(now) : now.dataVersion();
   }
 
   @Override
@@ -306,7 +311,7 @@ final class VolumeFile implements FileContent {
   }
 
   @Override
-  public Attributes withUncommitted(AttributeSource source) throws RefusedException {
+  public Attributes withUncommitted(AttributeSource source) throws StatusException {
     return writer.withUncommitted(source);
   }
 

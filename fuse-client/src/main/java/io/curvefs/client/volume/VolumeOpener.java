@@ -10,8 +10,8 @@ public interface VolumeOpener {
   /**
    * Opens a volume and verifies its identity. The caller closes it.
    *
-   * @param operationMax the timeout of each operation
+   * @param operationTimeout the timeout of each operation
    * @throws IOException if the volume is unusable; the message names the volume and the fix
    */
-  BlockDevice open(int number, Duration operationMax) throws IOException;
+  BlockDevice open(int number, Duration operationTimeout) throws IOException;
 }

@@ -1,7 +1,7 @@
 package io.curvefs.client.volume;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -16,10 +16,10 @@ final class VolumeReader {
   private static final int TRIES_MAX = 4;
 
   private final VolumeDevices devices;
-  private final Freshness freshness;
-  private final KnownBlocks committed;
+  private final BlockMapTtl freshness;
+  private final BlockMapCache committed;
 
-  VolumeReader(VolumeDevices devices, Freshness freshness, KnownBlocks committed) {
+  VolumeReader(VolumeDevices devices, BlockMapTtl freshness, BlockMapCache committed) {
 
     this.devices = devices;
     this.freshness = freshness;
@@ -27,14 +27,14 @@ final class VolumeReader {
   }
 
   /** Receives data at offsets relative to the start of the read. */
-  interface Target {
+  interface ReadTarget {
     void put(int at, ByteBuffer bytes);
 
     void zeros(int at, int count);
   }
 
   /** Writes into a buffer relative to its position, which is left unchanged. */
-  record BufferTarget(ByteBuffer dst) implements Target {
+  record BufferTarget(ByteBuffer dst) implements ReadTarget {
     @Override
     public void put(int at, ByteBuffer bytes) {
       dst.put(dst.position() + at, bytes, bytes.position(), bytes.remaining());
@@ -52,12 +52,12 @@ final class VolumeReader {
    * Reads a range of the file.
    *
    * @param dst receives {@code length} bytes at its position, which is advanced past them
-   * @param over uncommitted data to overlay, oldest first
+   * @param overlay uncommitted data to overlay, oldest first
    */
-  void read(long offset, ByteBuffer dst, int length, List<DirtyPages.Copied> over)
+  void read(long offset, ByteBuffer dst, int length, List<DirtyPages.CopiedRange> overlay)
       throws IOException {
     readCommitted(offset, length, new BufferTarget(dst));
-    for (DirtyPages.Copied copied : over) {
+    for (DirtyPages.CopiedRange copied : overlay) {
       dst.put(dst.position() + (int) (copied.offset() - offset), copied.bytes());
     }
     dst.position(dst.position() + length);
@@ -67,13 +67,13 @@ final class VolumeReader {
    * Whether the committed file contains all of this data. The pages must not change during the
    * call.
    */
-  boolean holds(DirtyPages pages) throws IOException {
+  boolean matchesCommitted(DirtyPages pages) throws IOException {
     for (long offset : pages.offsets()) {
-      List<DirtyPages.Copied> written = new ArrayList<>();
+      List<DirtyPages.CopiedRange> written = new ArrayList<>();
       pages.copy(offset, DirtyPages.PAGE_BYTES, written);
-      for (DirtyPages.Copied range : written) {
+      for (DirtyPages.CopiedRange range : written) {
         ByteBuffer found = ByteBuffer.allocate(range.bytes().length);
-        KnownBlocks.Version of =
+        BlockMapCache.FileVersion of =
             readCommitted(range.offset(), found.capacity(), new BufferTarget(found));
         if (of.length() < range.offset() + found.capacity()
             || !found.equals(ByteBuffer.wrap(range.bytes()))) {
@@ -89,20 +89,21 @@ final class VolumeReader {
    *
    * @return that version
    */
-  KnownBlocks.Version readCommitted(long offset, int length, Target target) throws IOException {
+  BlockMapCache.FileVersion readCommitted(long offset, int length, ReadTarget target)
+      throws IOException {
     long from = offset / BLOCK;
     long to = (offset + length - 1) / BLOCK + 1;
     for (int tries = 0; tries < TRIES_MAX; tries++) {
-      KnownBlocks.Located located = committed.locate(from, to);
-      for (Run run : located.runs()) {
-        readRun(run, offset, length, located.valid(), target);
+      BlockMapCache.BlockMapping located = committed.locate(from, to);
+      for (BlockRun run : located.runs()) {
+        readRun(run, offset, length, located.validBytes(), target);
       }
-      if (freshness.mayTrust(located.asked())) {
-        return located.of();
+      if (freshness.mayTrust(located.requestedAt())) {
+        return located.version();
       }
     }
-    throw new RefusedException(
-        Refusal.EIO, "the volume is too slow: the block mapping expired during the read");
+    throw new StatusException(
+        ErrorCode.EIO, "the volume is too slow: the block mapping expired during the read");
   }
 
   /**
@@ -110,7 +111,7 @@ final class VolumeReader {
    *
    * @param valid the number of valid file bytes in the blocks
    */
-  private void readRun(Run run, long offset, int length, long valid, Target target)
+  private void readRun(BlockRun run, long offset, int length, long valid, ReadTarget target)
       throws IOException {
     long from = Math.max(offset, run.fileBlock() * BLOCK);
     long to = Math.min(offset + length, run.end() * BLOCK);
@@ -126,9 +127,10 @@ final class VolumeReader {
    *
    * @return the file offset after the data that was read
    */
-  private long readSome(Run run, long at, long to, long offset, Target target) throws IOException {
+  private long readSome(BlockRun run, long at, long to, long offset, ReadTarget target)
+      throws IOException {
     long block = at / BLOCK;
-    long end = Math.min((to - 1) / BLOCK + 1, block + Staging.BYTES_MAX / BLOCK);
+    long end = Math.min((to - 1) / BLOCK + 1, block + BounceBuffer.BYTES_MAX / BLOCK);
     ByteBuffer bytes = devices.read(run.part(block, end).range());
     int first = (int) (at % BLOCK);
     long reached = Math.min(to, end * BLOCK);

@@ -1,14 +1,14 @@
 package io.curvefs.client.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.page.Page;
+import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.content.AttributesToCommit;
-import io.curvefs.client.content.FileContent;
+import io.curvefs.client.content.FileIo;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.content.WriteRetry;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.SetAttributes;
@@ -31,10 +31,10 @@ import org.slf4j.LoggerFactory;
  * reservations end with their session; after a session loss or a device error it is rewritten.
  * Thread-safe.
  *
- * <p>Lock order: {@link #order}, which is held during requests and transfers, before the monitor,
- * which is not.
+ * <p>Lock order: {@link #orderingLock}, which is held during requests and transfers, before the
+ * monitor, which is not.
  */
-final class VolumeWriter implements WriteBuffer.Writer {
+final class VolumeWriter implements WriteBuffer.DirtyFile {
   private static final Logger log = LoggerFactory.getLogger(VolumeWriter.class);
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
 
@@ -44,14 +44,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
   /**
    * Maximum age of the cached length when appending, because another mount may have appended too.
    */
-  private static final Duration APPENDS_OF_OTHERS = Duration.ofSeconds(1);
+  private static final Duration APPEND_LENGTH_MAX_AGE = Duration.ofSeconds(1);
 
   /** Maximum number of sessions that one flush may lose before it fails. */
   private static final int SESSIONS_MAX = 4;
 
-  private final VolumeStore store;
+  private final VolumeIoContext store;
   private final InodeId inode;
-  private final KnownBlocks committed;
+  private final BlockMapCache committed;
   private final BlockCommit commit;
   private final VolumeReader reader;
 
@@ -59,10 +59,10 @@ final class VolumeWriter implements WriteBuffer.Writer {
    * Serializes write-outs, commits and length changes. Fair, so that a flush is not starved by
    * back-to-back write-outs.
    */
-  private final ReentrantLock order = new ReentrantLock(true);
+  private final ReentrantLock orderingLock = new ReentrantLock(true);
 
   @GuardedBy("this")
-  private DirtyPages gathered = new DirtyPages();
+  private DirtyPages buffered = new DirtyPages();
 
   /** Pages of the write-out in flight. Their dirty ranges and data do not change. */
   @GuardedBy("this")
@@ -70,10 +70,10 @@ final class VolumeWriter implements WriteBuffer.Writer {
 
   /** Number of blocks earmarked for the buffered pages. */
   @GuardedBy("this")
-  private int promised;
+  private int earmarked;
 
   /** Written but uncommitted blocks. Modified under both locks, read under either. */
-  private final Runs pending = new Runs();
+  private final BlockRunMap pending = new BlockRunMap();
 
   /** Data that is written to its blocks but not committed. Guarded like {@link #pending}. */
   private DirtyPages sent = new DirtyPages();
@@ -82,7 +82,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
    * The base version of the commit of {@link #sent}, if its outcome is unknown. Guarded like {@link
    * #pending}.
    */
-  private KnownBlocks.@Nullable Version unanswered;
+  private BlockMapCache.@Nullable FileVersion inDoubtBase;
 
   @GuardedBy("this")
   private final WriteRetry retry;
@@ -98,7 +98,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
   /**
    * The pool for new blocks, fixed from the first write to the last close; null until it is known.
    */
-  private volatile @Nullable SpacePool pool;
+  private volatile @Nullable ReservedBlockPool pool;
 
   /** Incremented whenever the committed data may change; invalidates read-ahead. */
   @GuardedBy("this")
@@ -132,7 +132,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
   @GuardedBy("this")
   private long failures;
 
-  VolumeWriter(VolumeStore store, InodeId inode, KnownBlocks committed, VolumeReader reader) {
+  VolumeWriter(VolumeIoContext store, InodeId inode, BlockMapCache committed, VolumeReader reader) {
     this.reader = reader;
     this.retry = new WriteRetry(store.nanoTime());
     this.store = store;
@@ -146,32 +146,32 @@ final class VolumeWriter implements WriteBuffer.Writer {
    *
    * @return the stamp of the committed data if the file is clean, otherwise a negative value
    */
-  synchronized long overlay(long offset, int length, List<DirtyPages.Copied> over) {
+  synchronized long overlay(long offset, int length, List<DirtyPages.CopiedRange> overlay) {
     if (writtenEnd == 0) {
       return stamp;
     }
-    commit.copyEnds(offset, length, over);
-    sent.copy(offset, length, over);
+    commit.copyTailWrites(offset, length, overlay);
+    sent.copy(offset, length, overlay);
 
     if (sending != null) {
-      sending.copy(offset, length, over);
+      sending.copy(offset, length, overlay);
     }
-    gathered.copy(offset, length, over);
+    buffered.copy(offset, length, overlay);
     return -1;
   }
 
   /** Returns the location of a written but uncommitted block, or a hole if there is none. */
-  synchronized Run pendingAt(long block) {
+  synchronized BlockRun pendingAt(long block) {
     return pending.at(block);
   }
 
   /** Counts the blocks in the holes among these runs that have not been written. */
-  synchronized int untouchedIn(List<Run> runs) {
+  synchronized int countUnwrittenHoleBlocks(List<BlockRun> runs) {
     int blocks = 0;
-    for (Run run : runs) {
+    for (BlockRun run : runs) {
       for (long block = run.fileBlock(); run.isHole() && block < run.end(); block++) {
         boolean known =
-            gathered.touches(block)
+            buffered.touches(block)
                 || (sending != null && sending.touches(block))
                 || pending.covers(block);
         blocks += known ? 0 : 1;
@@ -180,12 +180,12 @@ final class VolumeWriter implements WriteBuffer.Writer {
     return blocks;
   }
 
-  SpacePool pool() throws RefusedException {
-    SpacePool known = pool;
+  ReservedBlockPool pool() throws StatusException {
+    ReservedBlockPool known = pool;
     if (known != null) {
       return known;
     }
-    SpacePool found = store.pools().of(inode);
+    ReservedBlockPool found = store.pools().of(inode);
     synchronized (this) {
       pool = Objects.requireNonNullElse(pool, found);
       return pool;
@@ -194,12 +194,12 @@ final class VolumeWriter implements WriteBuffer.Writer {
 
   /** Releases the earmarked blocks. There can be some only if the pool is known. */
   @GuardedBy("this")
-  private void unpromise() {
-    SpacePool known = pool;
+  private void unearmark() {
+    ReservedBlockPool known = pool;
     if (known != null) {
-      known.unpromise(promised);
+      known.unearmark(earmarked);
     }
-    promised = 0;
+    earmarked = 0;
   }
 
   /**
@@ -207,31 +207,31 @@ final class VolumeWriter implements WriteBuffer.Writer {
    * past the end of the file.
    */
   private synchronized boolean appendsToLastBlock(long length) {
-    return length % BLOCK != 0 && gathered.touches(length / BLOCK);
+    return length % BLOCK != 0 && buffered.touches(length / BLOCK);
   }
 
-  synchronized boolean hasPromised() {
-    return promised > 0;
+  synchronized boolean hasEarmarkedBlocks() {
+    return earmarked > 0;
   }
 
   /** Buffers data and takes over the blocks earmarked for it. */
   synchronized void put(
-      long at, ByteBuffer src, int length, Deque<Page> spare, int blocks, long failuresSeen)
-      throws RefusedException {
+      long at, ByteBuffer src, int length, Deque<BufferPage> spare, int blocks, long failuresSeen)
+      throws StatusException {
     if (failures > failuresSeen) {
-      throw FileContent.dataDropped(inode);
+      throw FileIo.dataDropped(inode);
     }
     if (writtenEnd == 0) {
       firstWriteNanos = store.nanoTime().getAsLong();
     }
-    gathered.put(at, src, length, spare);
+    buffered.put(at, src, length, spare);
     stamp++;
-    promised += blocks;
+    earmarked += blocks;
     writtenEnd = Math.max(writtenEnd, at + length);
     changed = store.clock().now();
     mtime = changed;
     store.buffer().written(this);
-    if (gathered.count() >= SEND_PAGES) {
+    if (buffered.count() >= SEND_PAGES) {
       sendInBackground();
     }
   }
@@ -240,17 +240,17 @@ final class VolumeWriter implements WriteBuffer.Writer {
   private void sendInBackground() {
     if (!sendingInBackground && !retry.isPaused()) {
       sendingInBackground = true;
-      store.background().execute(this::sendGathered);
+      store.background().execute(this::runBackgroundWriteOut);
     }
   }
 
   /** Runs on a background thread while {@link #sendingInBackground} is set. */
-  private void sendGathered() {
+  private void runBackgroundWriteOut() {
     boolean more = true;
     while (more) {
       boolean done = false;
       try {
-        if (takesCommitDue()) {
+        if (takeCommitDue()) {
           flush();
         } else {
           writeOut(false);
@@ -261,7 +261,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
         backOff();
         store.buffer().failed(0);
       } finally {
-        more = sendsAgain(done);
+        more = shouldContinue(done);
       }
     }
   }
@@ -272,7 +272,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  private synchronized boolean takesCommitDue() {
+  private synchronized boolean takeCommitDue() {
     boolean due = commitDue;
     commitDue = false;
     return due;
@@ -283,8 +283,8 @@ final class VolumeWriter implements WriteBuffer.Writer {
    *
    * @param may false after a failure, which {@link #flushOlderThan} retries
    */
-  private synchronized boolean sendsAgain(boolean may) {
-    sendingInBackground = may && (commitDue || gathered.count() >= SEND_PAGES);
+  private synchronized boolean shouldContinue(boolean may) {
+    sendingInBackground = may && (commitDue || buffered.count() >= SEND_PAGES);
     return sendingInBackground;
   }
 
@@ -295,33 +295,33 @@ final class VolumeWriter implements WriteBuffer.Writer {
       commitDue = true; // only a commit frees pages
       sendInBackground();
     }
-    return (long) (gathered.count() + sent.count()) * DirtyPages.PAGE_BYTES;
+    return (long) (buffered.count() + sent.count()) * DirtyPages.PAGE_BYTES;
   }
 
   /**
-   * Acquires {@link #order} once there is a session, without which written blocks would be lost.
-   * Callers wait for the session concurrently, outside the lock, so that each detects an outage
-   * within its timeout.
+   * Acquires {@link #orderingLock} once there is a session, without which written blocks would be
+   * lost. Callers wait for the session concurrently, outside the lock, so that each detects an
+   * outage within its timeout.
    *
-   * @throws RefusedException BUSY if there is no session; nothing has changed
+   * @throws StatusException BUSY if there is no session; nothing has changed
    */
-  void lockInSession() throws RefusedException {
-    order.lock();
+  void lockInSession() throws StatusException {
+    orderingLock.lock();
     while (isDirty() && !store.meta().hasSession()) {
-      order.unlock();
+      orderingLock.unlock();
       store.meta().awaitSession();
-      order.lock();
+      orderingLock.lock();
     }
     try {
-      commit.requireWanted();
-    } catch (RefusedException e) {
-      order.unlock();
+      commit.requireNotCancelled();
+    } catch (StatusException e) {
+      orderingLock.unlock();
       throw e;
     }
   }
 
   void unlock() {
-    order.unlock();
+    orderingLock.unlock();
   }
 
   /**
@@ -331,25 +331,25 @@ final class VolumeWriter implements WriteBuffer.Writer {
    *     transfer
    */
   void writeOut(boolean all) throws IOException {
-    inAnySession(() -> writeGathered(all));
+    runWithSessionRetry(() -> writeBuffered(all));
   }
 
   void flush() throws IOException {
-    inAnySession(
+    runWithSessionRetry(
         () -> {
-          writeGathered(true);
+          writeBuffered(true);
           commitWritten();
         });
   }
 
-  /** Runs under {@link #order}. */
+  /** Runs under {@link #orderingLock}. */
   @FunctionalInterface
-  private interface Step {
+  private interface OrderedStep {
     void run() throws IOException;
   }
 
   /** Starts over when the session expires. After any other failure the caller may retry. */
-  private void inAnySession(Step step) throws IOException {
+  private void runWithSessionRetry(OrderedStep step) throws IOException {
     for (int sessions = 1; ; sessions++) {
       lockInSession();
       try {
@@ -358,13 +358,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
         return;
       } catch (IOException e) {
         boolean expired =
-            e instanceof RefusedException refused && refused.refusal() == Refusal.SESSION_EXPIRED;
+            e instanceof StatusException refused
+                && refused.errorCode() == ErrorCode.SESSION_EXPIRED;
         if (!expired || sessions == SESSIONS_MAX) {
           backOff();
           throw e;
         }
       } finally {
-        order.unlock();
+        orderingLock.unlock();
       }
     }
   }
@@ -375,57 +376,57 @@ final class VolumeWriter implements WriteBuffer.Writer {
    * the data since.
    */
   private void recover() throws IOException {
-    KnownBlocks.Version base = unanswered;
+    BlockMapCache.FileVersion base = inDoubtBase;
     if (base == null) {
       SessionId owner = commit.session();
-      if (owner != null && store.meta().isOver(owner)) {
+      if (owner != null && store.meta().hasEnded(owner)) {
         releaseBlocks();
-        gatherAgain();
+        redirty();
       }
       return;
     }
-    committed.forget();
+    committed.invalidate();
     if (committed.version().equals(base)) {
-      gatherAgain(); // based on the same version, only one of the two commits can be applied
-    } else if (reader.holds(sent)) {
+      redirty(); // based on the same version, only one of the two commits can be applied
+    } else if (reader.matchesCommitted(sent)) {
       releaseSent(); // the next commit carries only times and attributes
     } else {
-      RefusedException unknown =
-          new RefusedException(
-              Refusal.EIO,
+      StatusException unknown =
+          new StatusException(
+              ErrorCode.EIO,
               "a commit got no response, and another mount has changed the file since");
       failed(unknown);
       throw unknown;
     }
   }
 
-  private void writeGathered(boolean all) throws IOException {
+  private void writeBuffered(boolean all) throws IOException {
     synchronized (this) {
-      if (gathered.isEmpty()) {
+      if (buffered.isEmpty()) {
         return;
       }
     }
-    committed.requireSeen();
-    SpacePool from = pool();
-    KnownBlocks.Version before = committed.version();
+    committed.invalidateIfOutdated();
+    ReservedBlockPool from = pool();
+    BlockMapCache.FileVersion before = committed.version();
     if (appendsToLastBlock(before.length())) {
-      before = committed.versionWithin(APPENDS_OF_OTHERS);
+      before = committed.versionWithin(APPEND_LENGTH_MAX_AGE);
     }
     DirtyPages pages;
     int expected;
     long end;
     synchronized (this) {
       store.buffer().sent(this);
-      pages = gathered;
-      expected = promised;
+      pages = buffered;
+      expected = earmarked;
       end = writtenEnd;
-      gathered = all ? new DirtyPages() : pages.takeShortTail(WriteOut.PAGES_PER_WRITE);
-      promised = 0;
+      buffered = all ? new DirtyPages() : pages.takeShortTail(PageFlusher.PAGES_PER_WRITE);
+      earmarked = 0;
       sending = pages;
     }
     int count = pages.count();
     store.buffer().sending(count);
-    WriteOut out = commit.writeOut(pages, from);
+    PageFlusher out = commit.writeOut(pages, from);
     IOException failure = null;
     boolean written = false;
     try {
@@ -436,14 +437,14 @@ final class VolumeWriter implements WriteBuffer.Writer {
       failure = e;
       throw e;
     } finally {
-      commit.wrote(out, before);
+      commit.recordWriteOut(out, before);
       synchronized (this) {
         sending = null;
-        store.buffer().release(sent.absorb(pages));
+        store.buffer().release(sent.mergeNewer(pages));
         store.buffer().written(this);
-        promised += out.promised(); // for the tail that was held back
-        if (gathered.isEmpty()) {
-          unpromise();
+        earmarked += out.earmarked(); // for the tail that was held back
+        if (buffered.isEmpty()) {
+          unearmark();
         }
         if (written) {
           out.added().forEach(pending::put);
@@ -452,13 +453,13 @@ final class VolumeWriter implements WriteBuffer.Writer {
           failed(failure);
         }
       }
-      store.buffer().arrived(count);
+      store.buffer().sendCompleted(count);
     }
   }
 
   /**
    * Handles a failed write-out or commit. The data stays dirty if a retry may succeed. The caller
-   * holds {@link #order}.
+   * holds {@link #orderingLock}.
    *
    * @param cause the error, or null after an internal error
    */
@@ -471,41 +472,41 @@ final class VolumeWriter implements WriteBuffer.Writer {
       drop();
       return;
     }
-    unanswered = commit.unanswered();
+    inDoubtBase = commit.inDoubtBase();
     releaseBlocks();
-    if (unanswered == null) {
-      gatherAgain();
+    if (inDoubtBase == null) {
+      redirty();
     }
   }
 
-  /** Abandons the written but uncommitted blocks. The caller holds {@link #order}. */
+  /** Abandons the written but uncommitted blocks. The caller holds {@link #orderingLock}. */
   private synchronized void releaseBlocks() {
     stamp++;
     pending.clear();
     commit.abandon();
-    committed.lost();
+    committed.onWritesLost();
   }
 
   /**
    * Marks the written-out pages dirty again so that they are rewritten. The caller holds {@link
-   * #order}.
+   * #orderingLock}.
    */
-  private synchronized void gatherAgain() {
-    store.buffer().release(sent.absorb(gathered));
-    gathered = sent;
+  private synchronized void redirty() {
+    store.buffer().release(sent.mergeNewer(buffered));
+    buffered = sent;
     sent = new DirtyPages();
     sentEnd = 0;
-    unanswered = null;
+    inDoubtBase = null;
   }
 
   /**
    * Frees the written-out pages once they are committed or dropped. The caller holds {@link
-   * #order}.
+   * #orderingLock}.
    */
   private synchronized void releaseSent() {
     store.buffer().release(sent.memory());
     sent = new DirtyPages();
-    unanswered = null;
+    inDoubtBase = null;
   }
 
   /** Drops all uncommitted data; open handles fail from now on. The caller holds both locks. */
@@ -518,11 +519,11 @@ final class VolumeWriter implements WriteBuffer.Writer {
     retry.reset();
     releaseBlocks();
     releaseSent();
-    unpromise();
+    unearmark();
     store.buffer().sent(this);
-    store.buffer().release(gathered.memory());
-    gathered = new DirtyPages();
-    store.listener().lostHere(inode);
+    store.buffer().release(buffered.memory());
+    buffered = new DirtyPages();
+    store.listener().localWritesLost(inode);
   }
 
   private void commitWritten() throws IOException {
@@ -532,20 +533,20 @@ final class VolumeWriter implements WriteBuffer.Writer {
       }
     }
     store.meta().awaitSession();
-    commit.requireWanted();
-    BlockCommit.Written written;
+    commit.requireNotCancelled();
+    BlockCommit.CommitInput written;
     synchronized (this) {
       committing = true;
       written =
-          new BlockCommit.Written(
+          new BlockCommit.CommitInput(
               pending.all(),
               sentEnd,
               // an explicitly set mtime applies only once all data is committed
-              gathered.isEmpty() ? mtime : changed,
+              buffered.isEmpty() ? mtime : changed,
               changed,
               attributes.get());
     }
-    BlockCommit.@Nullable Committed done = null;
+    BlockCommit.@Nullable CommitResult done = null;
     IOException failure = null;
     try {
       done = commit.run(written, pool());
@@ -557,19 +558,20 @@ final class VolumeWriter implements WriteBuffer.Writer {
         pending.clear();
         releaseSent();
         retry.reset();
-        if (gathered.isEmpty()) {
+        if (buffered.isEmpty()) {
           store.buffer().sent(this);
         } else {
           store.buffer().written(this);
         }
-        store.buffer().arrived(0); // makes writers still waiting for memory request the next commit
+        // makes writers still waiting for memory request the next commit
+        store.buffer().sendCompleted(0);
         sentEnd = 0;
         firstWriteNanos = store.nanoTime().getAsLong();
         commitDue = false;
-        writtenEnd = gathered.isEmpty() ? 0 : writtenEnd;
-        store.listener().changedHere(inode, after.dataVersion());
+        writtenEnd = buffered.isEmpty() ? 0 : writtenEnd;
+        store.listener().changedLocally(inode, after.dataVersion());
         if (done.wasRestored()) {
-          store.listener().lostHere(inode); // the kernel's pages may predate the rewrite
+          store.listener().localWritesLost(inode); // the kernel's pages may predate the rewrite
         }
       }
     } catch (IOException e) {
@@ -585,8 +587,8 @@ final class VolumeWriter implements WriteBuffer.Writer {
     }
   }
 
-  synchronized boolean takeAlong(SetAttributes.Builder set) {
-    if (committing || (gathered.isEmpty() && writtenEnd == 0)) {
+  synchronized boolean deferAttributes(SetAttributes.Builder set) {
+    if (committing || (buffered.isEmpty() && writtenEnd == 0)) {
       return false;
     }
     changed = store.clock().now();
@@ -600,26 +602,26 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /**
-   * See {@link BlockCommit#zeroBehindEnd}. Must be called between {@link #lockInSession} and {@link
+   * See {@link BlockCommit#zeroPastEof}. Must be called between {@link #lockInSession} and {@link
    * #unlock}.
    */
-  long zeroBehindEnd(KnownBlocks.Version now) throws IOException {
+  long zeroPastEof(BlockMapCache.FileVersion now) throws IOException {
     store.meta().requireLocks(inode);
-    return commit.zeroBehindEnd(now, pool());
+    return commit.zeroPastEof(now, pool());
   }
 
   void changed() {
     synchronized (this) {
       stamp++;
     }
-    committed.forget();
+    committed.invalidate();
   }
 
   synchronized boolean isDirty() {
     return writtenEnd != 0;
   }
 
-  Attributes withUncommitted(FileContent.AttributeSource source) throws RefusedException {
+  Attributes withUncommitted(FileIo.AttributeSource source) throws StatusException {
     long end;
     Timestamp modified;
     Timestamp lastChange;
@@ -645,22 +647,22 @@ final class VolumeWriter implements WriteBuffer.Writer {
     if (!isDirty()) {
       return;
     }
-    commit.giveUp();
+    commit.cancel();
     log.error("inode {}: the last writes could not be committed and are lost", inode);
-    if (order.tryLock()) {
-      loseAndUnlock();
+    if (orderingLock.tryLock()) {
+      dropAndUnlock();
     } else {
       store
           .background()
           .execute(
               () -> {
-                order.lock();
-                loseAndUnlock();
+                orderingLock.lock();
+                dropAndUnlock();
               });
     }
   }
 
-  private void loseAndUnlock() {
+  private void dropAndUnlock() {
     try {
       synchronized (this) {
         if (writtenEnd != 0) {
@@ -668,7 +670,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
         }
       }
     } finally {
-      order.unlock();
+      orderingLock.unlock();
     }
   }
 
@@ -682,7 +684,7 @@ final class VolumeWriter implements WriteBuffer.Writer {
   }
 
   /** Returns all written but uncommitted blocks. */
-  synchronized List<Run> uncommitted() {
+  synchronized List<BlockRun> uncommitted() {
     return pending.all();
   }
 }

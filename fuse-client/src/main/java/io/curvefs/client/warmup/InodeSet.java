@@ -20,14 +20,14 @@ final class InodeSet {
    * @return whether it is new; always true for an inode that does not fit in the set
    */
   boolean add(InodeId inode) {
-    long place = inode.value() / Long.SIZE;
+    long wordIndex = inode.value() / Long.SIZE;
     long bit = 1L << (inode.value() % Long.SIZE);
-    long word = words.getOrDefault(place, 0L);
+    long word = words.getOrDefault(wordIndex, 0L);
     if ((word & bit) != 0) {
       return false;
     }
     if (word != 0 || words.size() < WORDS_MAX) {
-      words.put(place, word | bit);
+      words.put(wordIndex, word | bit);
     }
     return true;
   }

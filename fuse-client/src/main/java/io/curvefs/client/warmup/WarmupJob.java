@@ -2,11 +2,11 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.LastingTiers;
+import io.curvefs.cache.WarmupTiers;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.pace.Bandwidth;
-import io.curvefs.client.warmup.Entry.Kind;
-import io.curvefs.client.warmup.JobStore.Part;
+import io.curvefs.client.pace.ByteRateLimiter;
+import io.curvefs.client.warmup.WarmupEntry.Kind;
+import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -38,58 +38,59 @@ final class WarmupJob {
   private static final int REPEATS_MAX = 3;
 
   /** Maximum wait for the startup scan of a disk cache, which may hold millions of files. */
-  private static final Duration KNOWN_MAX = Duration.ofMinutes(10);
+  private static final Duration TIER_SCAN_TIMEOUT = Duration.ofMinutes(10);
 
-  private static final String UNNOTED =
+  private static final String UNRECORDED_SUFFIX =
       " files are counted but not listed: there are too many, or the disk is full";
 
-  private static final int TIER_LOOKS_MAX = 300;
-  private static final long TIER_LOOK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+  private static final int TIER_POLLS_MAX = 300;
+  private static final long TIER_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
   private final int id;
-  private final JobRequest request;
+  private final WarmupJobRequest request;
   private final long origin;
   private final long createdSeconds;
-  private final Surroundings around;
-  private final Stop stop = new Stop();
-  private final EntryFile failed;
-  private final EntryFile skipped;
-  private final Outcomes outcomes;
+  private final WarmupContext context;
+  private final CancellationToken cancellation = new CancellationToken();
+  private final WarmupEntryFile failed;
+  private final WarmupEntryFile skipped;
+  private final WarmupResults outcomes;
 
-  private volatile JobState state = JobState.WAITING;
+  private volatile WarmupJobState state = WarmupJobState.WAITING;
   private volatile String message = "";
   private volatile long beganNanos;
   private volatile boolean cancelled;
-  private volatile @Nullable OrderedWindow window;
-  private volatile @Nullable Inspector inspector;
+  private volatile @Nullable OrderedPrefetchWindow window;
+  private volatile @Nullable CacheCheckEvictSink inspector;
 
   /** The dependencies shared by all jobs of a mount. */
-  record Surroundings(
-      FileTree tree,
-      Paths paths,
-      LastingTiers tiers,
-      JobStore store,
-      InFlight inFlight,
-      Outcomes.Counters counters,
+  record WarmupContext(
+      WarmupNamespace tree,
+      WarmupPathResolver paths,
+      WarmupTiers tiers,
+      WarmupJobStore store,
+      InFlightByteLimiter inFlight,
+      WarmupResults.WarmupCounters counters,
       InstantSource clock,
       LongSupplier nanoTime) {}
 
-  WarmupJob(int id, JobRequest request, long origin, long createdSeconds, Surroundings around) {
+  WarmupJob(
+      int id, WarmupJobRequest request, long origin, long createdSeconds, WarmupContext context) {
     this.id = id;
     this.request = request;
     this.origin = origin;
     this.createdSeconds = createdSeconds;
-    this.around = around;
-    this.failed = new EntryFile(part(Part.FAILED), Outcomes.FAILED_BYTES_MAX);
-    this.skipped = new EntryFile(part(Part.SKIPPED), Outcomes.SKIPPED_BYTES_MAX);
-    this.outcomes = new Outcomes(failed, skipped, around.counters);
+    this.context = context;
+    this.failed = new WarmupEntryFile(part(JobFileKind.FAILED), WarmupResults.FAILED_BYTES_MAX);
+    this.skipped = new WarmupEntryFile(part(JobFileKind.SKIPPED), WarmupResults.SKIPPED_BYTES_MAX);
+    this.outcomes = new WarmupResults(failed, skipped, context.counters);
   }
 
   int id() {
     return id;
   }
 
-  JobRequest request() {
+  WarmupJobRequest request() {
     return request;
   }
 
@@ -100,39 +101,39 @@ final class WarmupJob {
   /** Requests cancellation of the job. */
   void cancel() {
     cancelled = true;
-    stop.ask();
+    cancellation.cancel();
   }
 
   /** Requests that the job stop now, to be resumed later. */
   void interrupt() {
-    stop.ask();
+    cancellation.cancel();
   }
 
   void opened(InodeId inode) {
-    OrderedWindow ordered = window;
+    OrderedPrefetchWindow ordered = window;
     if (ordered != null) {
       ordered.opened(inode);
     }
   }
 
   void closed(InodeId inode) {
-    OrderedWindow ordered = window;
+    OrderedPrefetchWindow ordered = window;
     if (ordered != null) {
       ordered.closed(inode);
     }
   }
 
   /** Returns the job's progress. The final status is returned by {@link #run}. */
-  JobStatus status() {
-    JobState now = state;
-    OrderedWindow ordered = window;
-    boolean runs = now == JobState.RUNNING || now == JobState.RETRYING;
+  WarmupJobStatus status() {
+    WarmupJobState now = state;
+    OrderedPrefetchWindow ordered = window;
+    boolean runs = now == WarmupJobState.RUNNING || now == WarmupJobState.RETRYING;
     return status(now, 0, ordered != null && runs ? ordered.describe() : message);
   }
 
-  private JobStatus status(JobState now, long endedSeconds, String text) {
-    Inspector looking = inspector;
-    return new JobStatus(
+  private WarmupJobStatus status(WarmupJobState now, long endedSeconds, String text) {
+    CacheCheckEvictSink currentInspector = inspector;
+    return new WarmupJobStatus(
         id,
         request,
         now,
@@ -147,11 +148,11 @@ final class WarmupJob {
         outcomes.filesFailed.get(),
         outcomes.filesSkipped.get(),
         text,
-        looking == null ? List.of() : looking.counts());
+        currentInspector == null ? List.of() : currentInspector.counts());
   }
 
   private long millisSince(long nanos) {
-    return TimeUnit.NANOSECONDS.toMillis(around.nanoTime.getAsLong() - nanos);
+    return TimeUnit.NANOSECONDS.toMillis(context.nanoTime.getAsLong() - nanos);
   }
 
   /**
@@ -159,36 +160,39 @@ final class WarmupJob {
    *
    * @return the final status, or empty if the job was interrupted and is to be resumed
    */
-  Optional<JobStatus> run() {
+  Optional<WarmupJobStatus> run() {
     try {
       failed.clear();
       skipped.clear();
-      stop.check();
+      cancellation.throwIfCancelled();
       awaitTiers();
-      state = JobState.COUNTING;
+      state = WarmupJobState.COUNTING;
       String refusal = count();
       if (!refusal.isEmpty() && !request.force()) {
-        return Optional.of(end(JobState.REFUSED, refusal));
+        return Optional.of(end(WarmupJobState.REFUSED, refusal));
       }
       message = refusal;
-      state = JobState.RUNNING;
-      beganNanos = around.nanoTime.getAsLong();
+      state = WarmupJobState.RUNNING;
+      beganNanos = context.nanoTime.getAsLong();
       work();
-      long unnoted = outcomes.unnoted();
-      return Optional.of(end(JobState.DONE, unnoted == 0 ? refusal : unnoted + UNNOTED));
+      long unrecorded = outcomes.unrecordedCount();
+      return Optional.of(
+          end(WarmupJobState.DONE, unrecorded == 0 ? refusal : unrecorded + UNRECORDED_SUFFIX));
     } catch (InterruptedException e) {
-      OrderedWindow ordered = window;
+      OrderedPrefetchWindow ordered = window;
       if (ordered != null && ordered.isAbandoned()) {
         String why =
-            "the reader made no progress for " + OrderedWindow.READER_MAX.toHours() + " hours";
-        return Optional.of(end(JobState.CANCELLED, why));
+            "the reader made no progress for "
+                + OrderedPrefetchWindow.READER_IDLE_TIMEOUT.toHours()
+                + " hours";
+        return Optional.of(end(WarmupJobState.CANCELLED, why));
       }
-      return cancelled ? Optional.of(end(JobState.CANCELLED, "")) : Optional.empty();
+      return cancelled ? Optional.of(end(WarmupJobState.CANCELLED, "")) : Optional.empty();
     } catch (IOException | RuntimeException | Error e) {
       log.error("warmup job {} failed unexpectedly", id, e);
-      return Optional.of(end(JobState.BROKEN, Reasons.of(e)));
+      return Optional.of(end(WarmupJobState.BROKEN, WarmupFailureReasons.of(e)));
     } finally {
-      around.tiers.release(id);
+      context.tiers.release(id);
       closeQuietly(failed);
       closeQuietly(skipped);
     }
@@ -199,20 +203,20 @@ final class WarmupJob {
    * yet.
    */
   private void awaitTiers() throws IOException, InterruptedException {
-    if (request.kind() != JobKind.ADD) {
+    if (request.kind() != WarmupJobKind.ADD) {
       return;
     }
     for (CacheTier tier : request.storage().tiers()) {
-      for (int looks = 0; !around.tiers.exists(tier); looks++) {
-        if (looks == TIER_LOOKS_MAX) {
+      for (int polls = 0; !context.tiers.exists(tier); polls++) {
+        if (polls == TIER_POLLS_MAX) {
           throw new IOException("cache tier " + tier + " is no longer available on this mount");
         }
-        stop.pause(TIER_LOOK_NANOS);
+        cancellation.pause(TIER_POLL_NANOS);
       }
     }
   }
 
-  private static void closeQuietly(EntryFile file) {
+  private static void closeQuietly(WarmupEntryFile file) {
     try {
       file.close();
     } catch (IOException e) {
@@ -220,17 +224,17 @@ final class WarmupJob {
     }
   }
 
-  private JobStatus end(JobState end, String why) {
+  private WarmupJobStatus end(WarmupJobState end, String why) {
     closeQuietly(failed);
     closeQuietly(skipped);
-    outcomes.count();
+    outcomes.publishMetrics();
     log.info("warmup job {} has ended: {} {}", id, end, why);
-    return status(end, around.clock.instant().getEpochSecond(), why);
+    return status(end, context.clock.instant().getEpochSecond(), why);
   }
 
   /** Cancels a job that will never {@link #run}. */
-  JobStatus cancelUnbegun() {
-    return end(JobState.CANCELLED, "");
+  WarmupJobStatus cancelBeforeStart() {
+    return end(WarmupJobState.CANCELLED, "");
   }
 
   // ---- first pass: counting ----
@@ -241,51 +245,52 @@ final class WarmupJob {
    * @return why the job would not fit, or an empty string if there is no known problem
    */
   private String count() throws IOException, InterruptedException {
-    RoomCheck room = new RoomCheck(request, around.tiers);
-    TreeWalk walk =
-        new TreeWalk(
-            around.tree,
-            around.paths,
+    WarmupCapacityCheck room = new WarmupCapacityCheck(request, context.tiers);
+    WarmupTreeWalker walk =
+        new WarmupTreeWalker(
+            context.tree,
+            context.paths,
             (path, file) -> {
-              stop.check();
+              cancellation.throwIfCancelled();
               count(file, room);
             });
-    ListedPaths listed = new ListedPaths(around.tree, around.paths);
-    try (EntryFile entries = new EntryFile(part(Part.LOOKED_AT), Long.MAX_VALUE);
-        PathList paths = new PathList(part(Part.LIST))) {
+    BulkPathResolver listed = new BulkPathResolver(context.tree, context.paths);
+    try (WarmupEntryFile entries =
+            new WarmupEntryFile(part(JobFileKind.LOOKED_AT), Long.MAX_VALUE);
+        PathList paths = new PathList(part(JobFileKind.LIST))) {
       entries.clear();
       for (ByteString path = paths.next(); path != null; path = paths.next()) {
-        stop.check();
-        Entry entry = look(path, listed, room);
+        cancellation.throwIfCancelled();
+        WarmupEntry entry = resolveAndCount(path, listed, room);
         entries.append(entry);
         if (entry.kind() == Kind.DIRECTORY) {
           walk.walkDirectory(path, new InodeId(entry.inode()), ByteString.EMPTY);
         }
       }
     }
-    if (request.kind() != JobKind.ADD) {
+    if (request.kind() != WarmupJobKind.ADD) {
       return "";
     }
-    awaitKnownTiers();
-    return room.refusal(this::held);
+    awaitTierScans();
+    return room.rejectionMessage(this::held);
   }
 
   /**
    * Waits for the tiers' startup scans. Until they finish, a resumed job that fits could be
    * rejected.
    */
-  private void awaitKnownTiers() throws InterruptedException {
-    long began = around.nanoTime.getAsLong();
+  private void awaitTierScans() throws InterruptedException {
+    long began = context.nanoTime.getAsLong();
     for (CacheTier tier : request.storage().tiers()) {
-      while (!around.tiers.isKnown(tier)
-          && around.nanoTime.getAsLong() - began < KNOWN_MAX.toNanos()) {
-        stop.pause(TIER_LOOK_NANOS);
+      while (!context.tiers.isIndexed(tier)
+          && context.nanoTime.getAsLong() - began < TIER_SCAN_TIMEOUT.toNanos()) {
+        cancellation.pause(TIER_POLL_NANOS);
       }
     }
   }
 
   /** Adds a file to the totals; returns false if no part of it is in this share. */
-  private boolean count(Attributes file, RoomCheck room) {
+  private boolean count(Attributes file, WarmupCapacityCheck room) {
     // less than the length for a sparse file
     long stored = Math.min(file.allocated(), file.length());
     long part = request.share().bytesOf(file.id(), file.length());
@@ -306,41 +311,43 @@ final class WarmupJob {
     return Math.round((double) stored * part / length);
   }
 
-  private Entry look(ByteString path, ListedPaths listed, RoomCheck room) {
-    if (!path.startsWith(Paths.ROOT)) {
-      return Entry.of(Kind.OUTSIDE, path, "not in this mount");
+  private WarmupEntry resolveAndCount(
+      ByteString path, BulkPathResolver listed, WarmupCapacityCheck room) {
+    if (!path.startsWith(WarmupPathResolver.ROOT)) {
+      return WarmupEntry.of(Kind.OUTSIDE, path, "not in this mount");
     }
     try {
       Attributes found = listed.resolve(path);
       if (found.isRegular()) {
         return count(found, room)
-            ? Entry.found(Kind.FILE, path, found.id(), found.length())
-            : Entry.of(Kind.SKIPPED, ByteString.EMPTY, "");
+            ? WarmupEntry.found(Kind.FILE, path, found.id(), found.length())
+            : WarmupEntry.of(Kind.SKIPPED, ByteString.EMPTY, "");
       }
       if (!found.isDirectory()) {
-        return Entry.of(Kind.SKIPPED, path, Reasons.ofIrregular(found.type()));
+        return WarmupEntry.of(Kind.SKIPPED, path, WarmupFailureReasons.ofIrregular(found.type()));
       }
       return request.windowBytes() > 0
-          ? Entry.of(Kind.SKIPPED, path, "a directory: an order is made of files")
-          : Entry.found(Kind.DIRECTORY, path, found.id(), 0);
-    } catch (Paths.NotFollowedException e) {
-      return Entry.of(Kind.SKIPPED, path, String.valueOf(e.getMessage()));
+          ? WarmupEntry.of(Kind.SKIPPED, path, "a directory: an order is made of files")
+          : WarmupEntry.found(Kind.DIRECTORY, path, found.id(), 0);
+    } catch (WarmupPathResolver.UnresolvablePathException e) {
+      return WarmupEntry.of(Kind.SKIPPED, path, String.valueOf(e.getMessage()));
     } catch (IOException e) {
-      return Entry.of(Kind.MISSING, path, Reasons.of(e));
+      return WarmupEntry.of(Kind.MISSING, path, WarmupFailureReasons.of(e));
     }
   }
 
   /** Returns how much of the counted files is held or pinned in the disk cache. */
-  private Need held() throws IOException, InterruptedException {
-    HeldFiles files = new HeldFiles(around.tiers, request.share(), stop);
-    pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, files), uncounted());
+  private SpaceEstimate held() throws IOException, InterruptedException {
+    HeldSpaceCounter files = new HeldSpaceCounter(context.tiers, request.share(), cancellation);
+    pass(
+        new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, files), uncounted());
     return files.held();
   }
 
   /** For a pass whose outcomes are not the job's. */
-  private Outcomes uncounted() {
-    EntryFile nowhere = new EntryFile(part(Part.RETRY), 0);
-    return new Outcomes(nowhere, nowhere, around.counters);
+  private WarmupResults uncounted() {
+    WarmupEntryFile nowhere = new WarmupEntryFile(part(JobFileKind.RETRY), 0);
+    return new WarmupResults(nowhere, nowhere, context.counters);
   }
 
   // ---- processing ----
@@ -354,21 +361,23 @@ final class WarmupJob {
   }
 
   private void unpin() throws IOException {
-    long bytes = around.tiers.unpinAll();
+    long bytes = context.tiers.unpinAll();
     outcomes.bytesTotal.set(bytes);
-    outcomes.done(bytes, 0);
+    outcomes.addDone(bytes, 0);
   }
 
   private void inspect() throws IOException, InterruptedException {
-    boolean evicts = request.kind() == JobKind.EVICT;
-    Inspector look = new Inspector(around.tiers, request.storage().tiers(), evicts, outcomes, stop);
-    inspector = look;
-    pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, look), outcomes);
+    boolean evicts = request.kind() == WarmupJobKind.EVICT;
+    CacheCheckEvictSink sink =
+        new CacheCheckEvictSink(
+            context.tiers, request.storage().tiers(), evicts, outcomes, cancellation);
+    inspector = sink;
+    pass(new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, sink), outcomes);
   }
 
   /** Returns a number that changes whenever cached blocks may have been lost. */
   private long generation() {
-    return request.storage().tiers().stream().mapToLong(around.tiers::generation).sum();
+    return request.storage().tiers().stream().mapToLong(context.tiers::generation).sum();
   }
 
   private void warm() throws IOException, InterruptedException {
@@ -376,27 +385,37 @@ final class WarmupJob {
     boolean ordered = request.windowBytes() > 0;
     if (ordered) {
       window =
-          new OrderedWindow(
+          new OrderedPrefetchWindow(
               id,
               request.windowBytes(),
-              around.tiers,
+              context.tiers,
               request.storage().tiers().get(0),
-              part(Part.LOOKED_AT),
-              stop,
-              around.nanoTime);
+              part(JobFileKind.LOOKED_AT),
+              cancellation,
+              context.nanoTime);
     }
-    Bandwidth bandwidth = new Bandwidth(request.bytesPerSecond(), around.nanoTime, stop::pause);
-    try (Warmer warmer =
-        new Warmer(around.tiers, request, id, around.inFlight, bandwidth, outcomes, stop, window)) {
+    ByteRateLimiter bandwidth =
+        new ByteRateLimiter(request.bytesPerSecond(), context.nanoTime, cancellation::pause);
+    try (BlockWarmer warmer =
+        new BlockWarmer(
+            context.tiers,
+            request,
+            id,
+            context.inFlight,
+            bandwidth,
+            outcomes,
+            cancellation,
+            window)) {
       int filesPerRequest = ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST;
-      Parts parts = new Parts(around.tree, request.share(), filesPerRequest, warmer);
+      BlockListFetcher parts =
+          new BlockListFetcher(context.tree, request.share(), filesPerRequest, warmer);
       passAndRetry(parts, warmer);
       for (int times = 0; !ordered && times < REPEATS_MAX && generation() != generation; times++) {
         log.info(
             "warmup job {}: the set of memcached servers changed; checking all files again", id);
         generation = generation();
-        state = JobState.RETRYING;
-        warmer.repeat();
+        state = WarmupJobState.RETRYING;
+        warmer.beginRepeatPass();
         outcomes.restart();
         passAndRetry(parts, warmer);
       }
@@ -407,41 +426,49 @@ final class WarmupJob {
   }
 
   /** Stores again what memcached has evicted meanwhile. What is missing in the end has failed. */
-  private void verifyAndRepair(Parts parts, Warmer warmer)
+  private void verifyAndRepair(BlockListFetcher parts, BlockWarmer warmer)
       throws IOException, InterruptedException {
     for (int times = 0; findsLoss(warmer) && times < REPEATS_MAX; times++) {
       log.info("warmup job {}: memcached has lost some files; storing them again", id);
-      warmer.retry();
+      warmer.beginRetryPass();
       retry(parts);
       warmer.finish();
     }
   }
 
-  private boolean findsLoss(Warmer warmer) throws IOException, InterruptedException {
-    Verifier verifier = new Verifier(around.tiers, warmer::isUncached, outcomes, stop);
-    pass(new Parts(around.tree, request.share(), FILES_PER_REQUEST, verifier), uncounted());
+  private boolean findsLoss(BlockWarmer warmer) throws IOException, InterruptedException {
+    WarmupVerifier verifier =
+        new WarmupVerifier(context.tiers, warmer::isUncached, outcomes, cancellation);
+    pass(
+        new BlockListFetcher(context.tree, request.share(), FILES_PER_REQUEST, verifier),
+        uncounted());
     return verifier.foundLoss();
   }
 
-  private void passAndRetry(Parts parts, Warmer warmer) throws IOException, InterruptedException {
+  private void passAndRetry(BlockListFetcher parts, BlockWarmer warmer)
+      throws IOException, InterruptedException {
     pass(parts, outcomes);
     warmer.finish();
     if (outcomes.filesFailed.get() > 0 && request.windowBytes() == 0) {
-      warmer.retry();
+      warmer.beginRetryPass();
       retry(parts);
       warmer.finish();
     }
   }
 
-  private void pass(Parts parts, Outcomes into) throws IOException, InterruptedException {
-    TreeWalk walk = new TreeWalk(around.tree, around.paths, new Working(parts, into));
-    EntryFile.forEach(
-        part(Part.LOOKED_AT),
+  private void pass(BlockListFetcher parts, WarmupResults into)
+      throws IOException, InterruptedException {
+    WarmupTreeWalker walk =
+        new WarmupTreeWalker(context.tree, context.paths, new ProcessingVisitor(parts, into));
+    WarmupEntryFile.forEach(
+        part(JobFileKind.LOOKED_AT),
         entry -> {
-          stop.check();
+          cancellation.throwIfCancelled();
 
           switch (entry.kind()) {
-            case FILE -> parts.add(new Parts.Target(entry.path(), inodeOf(entry), entry.length()));
+            case FILE ->
+                parts.add(
+                    new BlockListFetcher.TargetFile(entry.path(), inodeOf(entry), entry.length()));
             case DIRECTORY -> walk.walkDirectory(entry.path(), inodeOf(entry), ByteString.EMPTY);
             case SKIPPED -> {
               if (!entry.path().isEmpty()) { // an empty path marks a file in another host's share
@@ -454,69 +481,76 @@ final class WarmupJob {
     parts.flush();
   }
 
-  private static InodeId inodeOf(Entry entry) {
+  private static InodeId inodeOf(WarmupEntry entry) {
     if (entry.inode() == 0) {
       throw new IllegalStateException("an entry without its inode");
     }
     return new InodeId(entry.inode());
   }
 
-  private void retry(Parts parts) throws IOException, InterruptedException {
-    state = JobState.RETRYING;
-    long unnamed = failed.left();
-    failed.moveTo(part(Part.RETRY));
-    outcomes.again(unnamed);
-    TreeWalk walk = new TreeWalk(around.tree, around.paths, new Working(parts, outcomes));
-    EntryFile.forEach(
-        part(Part.RETRY),
+  private void retry(BlockListFetcher parts) throws IOException, InterruptedException {
+    state = WarmupJobState.RETRYING;
+    long unnamed = failed.droppedCount();
+    failed.moveTo(part(JobFileKind.RETRY));
+    outcomes.beginRetry(unnamed);
+    WarmupTreeWalker walk =
+        new WarmupTreeWalker(context.tree, context.paths, new ProcessingVisitor(parts, outcomes));
+    WarmupEntryFile.forEach(
+        part(JobFileKind.RETRY),
         entry -> {
-          stop.check();
+          cancellation.throwIfCancelled();
           retry(entry, walk);
         });
     parts.flush();
   }
 
-  private void retry(Entry entry, TreeWalk walk) throws InterruptedException {
+  private void retry(WarmupEntry entry, WarmupTreeWalker walk) throws InterruptedException {
     if (entry.kind() == Kind.OUTSIDE) {
       outcomes.failed(entry);
       return;
     }
     try {
-      Attributes found = around.paths.resolve(entry.path());
+      Attributes found = context.paths.resolve(entry.path());
       if (entry.kind() == Kind.UNLISTED && found.isDirectory()) {
         walk.walkDirectory(entry.path(), found.id(), entry.after());
       } else {
         walk.walk(entry.path(), found);
       }
     } catch (IOException e) {
-      if (entry.kind() != Kind.MISSING && Reasons.isAbsence(e)) {
-        outcomes.skipped(entry.path(), Reasons.VANISHED);
+      if (entry.kind() != Kind.MISSING && WarmupFailureReasons.isNotFound(e)) {
+        outcomes.skipped(entry.path(), WarmupFailureReasons.VANISHED);
       } else {
         outcomes.failed(
-            new Entry(entry.kind(), entry.path(), entry.after(), Reasons.of(e), entry.inode(), 0));
+            new WarmupEntry(
+                entry.kind(),
+                entry.path(),
+                entry.after(),
+                WarmupFailureReasons.of(e),
+                entry.inode(),
+                0));
       }
     }
   }
 
-  private final class Working implements TreeWalk.Visitor {
-    private final Parts parts;
-    private final Outcomes into;
+  private final class ProcessingVisitor implements WarmupTreeWalker.WalkVisitor {
+    private final BlockListFetcher parts;
+    private final WarmupResults into;
 
-    Working(Parts parts, Outcomes into) {
+    ProcessingVisitor(BlockListFetcher parts, WarmupResults into) {
       this.parts = parts;
       this.into = into;
     }
 
     @Override
     public void file(ByteString path, Attributes attributes) throws InterruptedException {
-      stop.check();
+      cancellation.throwIfCancelled();
       if (request.share().bytesOf(attributes.id(), attributes.length()) < 0) {
         return;
       }
-      if (attributes.length() == 0 && request.kind() == JobKind.ADD) {
+      if (attributes.length() == 0 && request.kind() == WarmupJobKind.ADD) {
         into.cached(); // an empty file has no blocks to fetch
       } else {
-        parts.add(new Parts.Target(path, attributes.id(), attributes.length()));
+        parts.add(new BlockListFetcher.TargetFile(path, attributes.id(), attributes.length()));
       }
     }
 
@@ -527,16 +561,16 @@ final class WarmupJob {
 
     @Override
     public void failed(ByteString path, String reason) {
-      into.failed(Entry.of(Kind.MISSING, path, reason));
+      into.failed(WarmupEntry.of(Kind.MISSING, path, reason));
     }
 
     @Override
     public void unlisted(ByteString path, ByteString after, String reason) {
-      into.failed(new Entry(Kind.UNLISTED, path, after, reason, 0, 0));
+      into.failed(new WarmupEntry(Kind.UNLISTED, path, after, reason, 0, 0));
     }
   }
 
-  private Path part(Part part) {
-    return around.store.part(id, part);
+  private Path part(JobFileKind part) {
+    return context.store.part(id, part);
   }
 }

@@ -1,7 +1,8 @@
 /**
  * Warmup jobs: prefetch the requested files into the disk and memcached tiers, and report the
- * outcome for each. Walks the tree through {@link io.curvefs.client.warmup.FileTree} and transfers
- * blocks through {@link io.curvefs.cache.LastingTiers}. Independent of FUSE and the command line.
+ * outcome for each. Walks the tree through {@link io.curvefs.client.warmup.WarmupNamespace} and
+ * transfers blocks through {@link io.curvefs.cache.WarmupTiers}. Independent of FUSE and the
+ * command line.
  */
 @NullMarked
 package io.curvefs.client.warmup;

@@ -2,11 +2,11 @@ package io.curvefs.client.writeback;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockSource;
-import io.curvefs.client.content.StagedUsage;
-import io.curvefs.client.data.BlockPlace;
-import io.curvefs.client.data.BlockPlaces;
+import io.curvefs.client.content.WriteBackUsage;
+import io.curvefs.client.data.BlockSink;
+import io.curvefs.client.data.BlockSinkProvider;
 import io.curvefs.client.data.ChunkMap;
-import io.curvefs.client.data.FileStore;
+import io.curvefs.client.data.ObjectIoContext;
 import io.curvefs.client.data.WriteState;
 import io.curvefs.client.staging.Journal;
 import io.curvefs.client.staging.StagedBlock;
@@ -25,32 +25,32 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Write-back for a mount: creates a {@link StagedCommits} for each file, all sharing one {@link
- * StagedUploads}. Thread-safe.
+ * Write-back for a mount: creates a {@link JournaledBlockUploader} for each file, all sharing one
+ * {@link JournalUploadQueue}. Thread-safe.
  */
-public final class Writeback implements BlockPlaces {
+public final class Writeback implements BlockSinkProvider {
   private static final Logger log = LoggerFactory.getLogger(Writeback.class);
 
-  private final FileStore store;
+  private final ObjectIoContext store;
   private final Consumer<InodeId> drained;
-  private final StagedUploads uploads;
+  private final JournalUploadQueue uploads;
 
   /** Blocks left by an earlier mount, until their file adopts them. */
   @GuardedBy("this")
-  private final Map<InodeId, List<StagedBlock>> left = new LinkedHashMap<>();
+  private final Map<InodeId, List<StagedBlock>> recovered = new LinkedHashMap<>();
 
   private Writeback(
       Journal journal,
       Duration deadline,
       long uploadBytesMax,
       Duration pauseMin,
-      FileStore store,
+      ObjectIoContext store,
       ScheduledExecutorService timer,
       Consumer<InodeId> drained) {
     this.store = store;
     this.drained = drained;
     this.uploads =
-        new StagedUploads(
+        new JournalUploadQueue(
             journal,
             store.objects(),
             store.buffer().pool(),
@@ -63,12 +63,12 @@ public final class Writeback implements BlockPlaces {
             timer);
     timer.scheduleWithFixedDelay(journal::watchDisk, 1, 1, TimeUnit.SECONDS);
     for (StagedBlock block : journal.recovered()) {
-      left.computeIfAbsent(block.inode(), inode -> new ArrayList<>()).add(block);
+      recovered.computeIfAbsent(block.inode(), inode -> new ArrayList<>()).add(block);
     }
-    if (!left.isEmpty()) {
+    if (!recovered.isEmpty()) {
       log.info(
           "{} files have data in {} left by an earlier mount; uploading it now",
-          left.size(),
+          recovered.size(),
           journal.name());
     }
   }
@@ -80,8 +80,8 @@ public final class Writeback implements BlockPlaces {
    * @param deadline the age of staged data at which writers are throttled
    * @param uploadBytesMax the memory for blocks being uploaded; at least 24 MiB is used
    */
-  public static Opener over(Journal journal, Duration deadline, long uploadBytesMax) {
-    return over(journal, deadline, uploadBytesMax, StagedUploads.PAUSE_MIN);
+  public static SinkProviderFactory over(Journal journal, Duration deadline, long uploadBytesMax) {
+    return over(journal, deadline, uploadBytesMax, JournalUploadQueue.PAUSE_MIN);
   }
 
   /**
@@ -89,7 +89,7 @@ public final class Writeback implements BlockPlaces {
    *
    * @param pauseMin the initial delay before a failed upload is retried, doubled on each retry
    */
-  public static Opener over(
+  public static SinkProviderFactory over(
       Journal journal, Duration deadline, long uploadBytesMax, Duration pauseMin) {
     return (store, timer, drained) ->
         new Writeback(journal, deadline, uploadBytesMax, pauseMin, store, timer, drained);
@@ -116,31 +116,32 @@ public final class Writeback implements BlockPlaces {
   }
 
   @Override
-  public BlockPlace of(InodeId inode, ChunkMap chunks, WriteState state) {
-    StagedCommits commits = new StagedCommits(store, inode, chunks, state, uploads, drained);
+  public BlockSink of(InodeId inode, ChunkMap chunks, WriteState state) {
+    JournaledBlockUploader commits =
+        new JournaledBlockUploader(store, inode, chunks, state, uploads, drained);
     List<StagedBlock> blocks;
     synchronized (this) {
-      blocks = left.remove(inode);
+      blocks = recovered.remove(inode);
     }
     if (blocks != null) {
       commits.recover(blocks);
-      uploads.settle(commits::settle);
+      uploads.reconcile(commits::reconcile);
     }
     return commits;
   }
 
   @Override
-  public synchronized List<InodeId> left() {
-    return List.copyOf(left.keySet());
+  public synchronized List<InodeId> recoveredFiles() {
+    return List.copyOf(recovered.keySet());
   }
 
   @Override
-  public Optional<StagedUsage> staged() {
+  public Optional<WriteBackUsage> staged() {
     return Optional.of(uploads.usage());
   }
 
   @Override
-  public void hurry() {
+  public void expedite() {
     uploads.hurry();
   }
 

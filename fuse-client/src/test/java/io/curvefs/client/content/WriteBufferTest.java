@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
@@ -27,7 +27,7 @@ class WriteBufferTest {
           Duration.ofSeconds(150),
           now::get);
 
-  private void crowd(WriteBuffer.Writer answer) throws IOException {
+  private void crowd(WriteBuffer.DirtyFile answer) throws IOException {
     buffer.acquire(PAGES - 1);
     for (int i = 0; i < FILES; i++) {
       buffer.written(
@@ -43,7 +43,7 @@ class WriteBufferTest {
   void when_one_file_cannot_be_sent_the_others_are_not_asked() throws IOException {
     crowd(
         () -> {
-          throw new RefusedException(Refusal.EIO);
+          throw new StatusException(ErrorCode.EIO);
         });
     assertThat(buffer.acquire(1)).as("there is room left").hasSize(1);
     assertThat(asked).hasValue(1);
@@ -59,12 +59,12 @@ class WriteBufferTest {
     large.sending(pagesOf96Mib - 1);
     assertThat(large.acquire(1)).hasSize(1);
     large.sending(1);
-    assertThatThrownBy(() -> large.acquire(1)).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> large.acquire(1)).isInstanceOf(StatusException.class);
 
     window.set(96 << 20);
     assertThat(large.acquire(1)).hasSize(1);
     large.sending(pagesOf96Mib);
-    assertThatThrownBy(() -> large.acquire(1)).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> large.acquire(1)).isInstanceOf(StatusException.class);
 
     large.failed(pagesOf96Mib);
     assertThat(large.acquire(1)).as("failing uploads do not count").hasSize(1);

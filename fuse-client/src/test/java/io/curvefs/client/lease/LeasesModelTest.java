@@ -98,7 +98,7 @@ class LeasesModelTest {
       if (poll.leaseTermMin >= term) {
         leases.reported(mount.session);
       }
-      leases.forgotten(mount.session, poll.forgotten);
+      leases.acknowledgeRecall(mount.session, poll.forgotten);
       if (poll.whole) {
         reported.add(mount.session);
       }
@@ -110,7 +110,7 @@ class LeasesModelTest {
         mount.answer(poll, () -> mount.told(term));
         return;
       }
-      LeaseTable.Renewal renewal = leases.renew(mount.session);
+      LeaseTable.LeaseRenewal renewal = leases.renew(mount.session);
       after(
           delay(),
           () -> {
@@ -120,24 +120,24 @@ class LeasesModelTest {
             CompletableFuture<@Nullable Void> waiting =
                 renewal.isNew()
                     ? CompletableFuture.completedFuture(null)
-                    : leases.awaitForget(mount.session);
+                    : leases.awaitRecall(mount.session);
             after(3000, () -> waiting.complete(null));
             waiting.thenRun(
                 () -> {
-                  LeaseTable.Forget forget = leases.toForget(mount.session);
+                  LeaseTable.PendingRecalls forget = leases.pendingRecalls(mount.session);
                   mount.answer(poll, () -> mount.renewed(poll, renewal, forget));
                 });
           });
     }
 
-    void read(Mount mount, int number, long lease, HeldLeases.Question question) {
+    void read(Mount mount, int number, long lease, HeldLeases.LeaseStamp question) {
       if (!passesBarrier()) {
         return;
       }
       after(
           delay(),
           () -> {
-            long reading = leases.reading();
+            long reading = leases.readTimestamp();
             after(
                 random.nextInt(2),
                 () -> {
@@ -159,15 +159,15 @@ class LeasesModelTest {
     /**
      * @param by the mount that hears of it at once; null: another
      */
-    void change(int number, @Nullable Mount by, HeldLeases.@Nullable Change asked) {
+    void change(int number, @Nullable Mount by, HeldLeases.@Nullable PendingMutation asked) {
       long begun = now;
-      LeaseTable.Change change =
+      LeaseTable.InodeChange change =
           leases.begin(FILE_SYSTEM, List.of(inode(number)), by == null ? null : by.session);
-      if (!change.free().isDone()) {
-        after(change.nanosMax() / MILLI + 1, leases::expire);
+      if (!change.recalled().isDone()) {
+        after(change.maxWaitNanos() / MILLI + 1, leases::expire);
       }
       change
-          .free()
+          .recalled()
           .thenRun(
               () ->
                   after(
@@ -184,7 +184,7 @@ class LeasesModelTest {
                           acknowledge(number, version);
                           change.end();
                         } else {
-                          LeaseTable.Told told = change.end(isTaken ? asked.lease() : 0);
+                          LeaseTable.ChangeLeaseInfo told = change.end(isTaken ? asked.lease() : 0);
                           by.changed(number, version, asked, isTaken ? told : null);
                           after(1100, () -> acknowledge(number, version)); // another has seen it
                         }
@@ -195,7 +195,7 @@ class LeasesModelTest {
   private record Poll(
       long attempt, long asked, long term, long forgotten, boolean whole, long leaseTermMin) {}
 
-  private record Known(int version, HeldLeases.@Nullable Question question) {}
+  private record Known(int version, HeldLeases.@Nullable LeaseStamp question) {}
 
   private final class Mount {
     final SessionId session;
@@ -210,7 +210,7 @@ class LeasesModelTest {
       this.session = new SessionId(session);
       this.clock = () -> (long) (now * clockRate);
       this.leases = new HeldLeases(clock);
-      leases.use(this.session);
+      leases.useSession(this.session);
       poll(0, false, 0);
     }
 
@@ -267,7 +267,7 @@ class LeasesModelTest {
     }
 
     void tellWhole(long term) {
-      leases.letGo(GROUP, term << 32);
+      leases.release(GROUP, term << 32);
       poll(0, true, term);
     }
 
@@ -276,15 +276,16 @@ class LeasesModelTest {
       poll(0, false, 0);
     }
 
-    void renewed(Poll poll, LeaseTable.Renewal renewal, LeaseTable.Forget forget) {
-      forget.inodes().forEach(leases::forget);
+    void renewed(Poll poll, LeaseTable.LeaseRenewal renewal, LeaseTable.PendingRecalls forget) {
+      forget.inodes().forEach(leases::invalidate);
       if (renewal.renewed()) {
-        leases.take(session, GROUP, renewal.lease(), HeldLeases.end(poll.asked, LeaseTable.LEASE));
+        leases.accept(
+            session, GROUP, renewal.lease(), HeldLeases.expiry(poll.asked, LeaseTable.LEASE));
       }
       poll(forget.number(), false, 0);
     }
 
-    void heard(int number, int version, HeldLeases.@Nullable Question question) {
+    void heard(int number, int version, HeldLeases.@Nullable LeaseStamp question) {
       cache.merge(
           number,
           new Known(version, question),
@@ -292,7 +293,7 @@ class LeasesModelTest {
     }
 
     void change(int number) {
-      whomItTakesForTheLeader().change(number, this, leases.change(GROUP));
+      whomItTakesForTheLeader().change(number, this, leases.beginMutation(GROUP));
       if (random.nextInt(3) == 0) { // another mount does so as well
         after(random.nextInt(8), () -> whomItTakesForTheLeader().change(number, null, null));
       }
@@ -303,7 +304,11 @@ class LeasesModelTest {
      *
      * @param told null: it was not made
      */
-    void changed(int number, int version, HeldLeases.Change asked, LeaseTable.@Nullable Told told) {
+    void changed(
+        int number,
+        int version,
+        HeldLeases.PendingMutation asked,
+        LeaseTable.@Nullable ChangeLeaseInfo told) {
       boolean isLost = isLost();
       boolean isAskedAgain = random.nextBoolean();
       after(
@@ -312,19 +317,19 @@ class LeasesModelTest {
               whenRunning(
                   () -> {
                     if (isLost && !isAskedAgain) {
-                      leases.doubt(asked);
+                      leases.markInDoubt(asked);
                       return;
                     }
                     if (told == null) {
-                      leases.answered(asked, List.of());
+                      leases.completeMutation(asked, List.of());
                       return;
                     }
                     if (isLost) {
-                      leases.forgetAll();
-                      leases.answered(asked, List.of());
+                      leases.invalidateAll();
+                      leases.completeMutation(asked, List.of());
                     } else {
-                      HeldLeases.Question known = leases.answered(asked, told.changed());
-                      boolean isLeased = told.lease() != 0 && told.refused().isEmpty();
+                      HeldLeases.LeaseStamp known = leases.completeMutation(asked, told.changed());
+                      boolean isLeased = told.lease() != 0 && told.notLeased().isEmpty();
                       heard(number, version, isLeased ? known : null);
                     }
                     acknowledge(number, version);
@@ -333,7 +338,7 @@ class LeasesModelTest {
 
     void look(int number) {
       Known known = cache.get(number);
-      if (known != null && known.question != null && known.question.holds(inode(number))) {
+      if (known != null && known.question != null && known.question.isValidFor(inode(number))) {
         fromMemory++;
         assertThat(known.version)
             .as("inode %d at mount %s after %d ms", number, session, now / MILLI)
@@ -341,7 +346,7 @@ class LeasesModelTest {
         return;
       }
       asked++;
-      HeldLeases.Question question = leases.ask(GROUP);
+      HeldLeases.LeaseStamp question = leases.stamp(GROUP);
       if (!isLost()) {
         after(
             delay(),

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.client.vfs.Caller;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
 import io.curvefs.proto.FileType;
@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** A fourth metaserver, under a mount that works. */
 @Timeout(120)
 class ClusterGrowthTest {
-  private static final Caller CALLER = new Caller(0, 0);
+  private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final ByteString FILE = ByteString.copyFromUtf8("file");
   private static final int FIRST_PARTITIONS = 12;
 
@@ -43,7 +43,7 @@ class ClusterGrowthTest {
           .isLessThan(mount.meta.fileSystem().getPartitionGroupsCount());
       mount.vfs.make(CALLER, made, FILE, FileType.REGULAR, 0644, 0);
       directories.add(made);
-      mount.meta.beatNow();
+      mount.meta.heartbeatNow();
       LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
     }
   }

@@ -43,7 +43,7 @@ class DeletedFileSystemTest {
         while (client.hasSession()) { // until its next beat
           LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(50));
         }
-        assertThatThrownBy(() -> client.changes().change(InodeId.ROOT, change()))
+        assertThatThrownBy(() -> client.mutations().change(InodeId.ROOT, change()))
             .hasMessageContaining("was deleted and recreated under the same name: unmount");
       }
       try (MetaClient anew =

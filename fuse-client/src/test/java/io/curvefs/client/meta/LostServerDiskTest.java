@@ -53,7 +53,7 @@ class LostServerDiskTest {
   private static void set(LocalCluster cluster, String name) throws IOException {
     try (MetaClient client = cluster.connect("train")) {
       client
-          .changes()
+          .mutations()
           .change(
               InodeId.ROOT,
               MutateRequest.newBuilder()

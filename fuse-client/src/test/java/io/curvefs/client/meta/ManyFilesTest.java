@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.client.vfs.Caller;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
@@ -27,7 +27,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** The read of many files' attributes and extents at once. */
 @Timeout(120)
 class ManyFilesTest {
-  private static final Caller CALLER = new Caller(0, 0);
+  private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
 
   private LocalCluster cluster;
   private LocalMount mount;
@@ -48,7 +48,7 @@ class ManyFilesTest {
   }
 
   private InodeId file(InodeId directory, String name, long... oneByteAt) throws IOException {
-    Vfs.Opened opened =
+    Vfs.OpenResult opened =
         mount.vfs.createOpen(CALLER, directory, ByteString.copyFromUtf8(name), 0644);
     for (long at : oneByteAt) {
       mount.vfs.write(opened.handle(), at, ByteBuffer.wrap(new byte[] {1}));
@@ -79,7 +79,7 @@ class ManyFilesTest {
       assertThat(file.getChunks(0).getChunk().getExtents(0).getChunkOffset())
           .isEqualTo((int) file.getInode().getLength() - 1);
     }
-    assertThat(namespace.lastSeen(files.get(3))).as("attributes are remembered").isNotNull();
+    assertThat(namespace.lastCached(files.get(3))).as("attributes are remembered").isNotNull();
   }
 
   @Test
@@ -91,12 +91,12 @@ class ManyFilesTest {
     NamespaceClient patient =
         new NamespaceClient(
             mount.meta, new MetaOptions(hour, hour, Duration.ZERO, hour, Duration.ofMinutes(1)));
-    patient.listWhole(InodeId.ROOT, ByteString.EMPTY);
+    patient.listWithAttributes(InodeId.ROOT, ByteString.EMPTY);
     double before = mount.requests("LIST_DIRECTORY");
     patient.list(InodeId.ROOT, ByteString.EMPTY, patient.beginListing());
     assertThat(mount.requests("LIST_DIRECTORY") - before).isZero();
 
-    patient.forgetName(InodeId.ROOT, ByteString.copyFromUtf8("f7"));
+    patient.invalidateName(InodeId.ROOT, ByteString.copyFromUtf8("f7"));
     double lookups = mount.requests("LOOKUP");
     patient.list(InodeId.ROOT, ByteString.EMPTY, patient.beginListing());
     assertThat(mount.requests("LIST_DIRECTORY") - before).isEqualTo(1);

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.client.vfs.Caller;
+import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
 import io.curvefs.proto.BalanceReply;
@@ -34,7 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Raft groups that go from server to server, under a mount that works. */
 @Timeout(120)
 class ReplicaMoveTest {
-  private static final Caller CALLER = new Caller(0, 0);
+  private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
 
   /** On a machine that is busy with other tests. */
   private static final Duration PAUSE_MAX = Duration.ofSeconds(10);

@@ -3,7 +3,7 @@ package io.curvefs.client.mount;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,7 +23,7 @@ class MountTableTest {
         """,
         ISO_8859_1);
     assertThat(MountTable.entries(table))
-        .extracting(entry -> RawText.of(entry.point()))
+        .extracting(entry -> FileNameCodec.of(entry.point()))
         .containsExactly("/mnt/caf\udce9", "/mnt/a b\udcff");
     assertThat(MountTable.entries(table).get(1).source()).isEqualTo("[::1]:6700/train");
   }

@@ -17,12 +17,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Every place that speaks of mount options says what {@link OptionList} says. */
+/** Every place that speaks of mount options says what {@link MountOptionCatalog} says. */
 class OptionTextsTest {
   private static final Path CHECKOUT = Path.of("..");
 
   static Stream<MountOption<?>> options() {
-    return OptionList.SECTIONS.stream().flatMap(section -> section.options().stream());
+    return MountOptionCatalog.SECTIONS.stream().flatMap(section -> section.options().stream());
   }
 
   @Test
@@ -37,7 +37,7 @@ class OptionTextsTest {
     String wrapper = Files.readString(CHECKOUT.resolve("bin/mount.curvefs"));
     assertThat(named.matcher(wrapper).results().map(found -> found.group(1)))
         .isNotEmpty()
-        .allMatch(OptionList::isKnown);
+        .allMatch(MountOptionCatalog::isKnown);
   }
 
   @Test
@@ -56,11 +56,11 @@ class OptionTextsTest {
   @MethodSource("options")
   void the_default_is_what_a_mount_has_that_gives_no_options(MountOption<?> option) {
     MountOptions without = parse("");
-    if (option.standard().matches("[0-9]+[GM%]?|read|all|/")) {
-      MountOptions with = parse(option.name() + "=" + option.standard());
+    if (option.defaultText().matches("[0-9]+[GM%]?|read|all|/")) {
+      MountOptions with = parse(option.name() + "=" + option.defaultText());
       assertThat(with).usingRecursiveComparison().ignoringFields("given").isEqualTo(without);
     } else {
-      assertThat(option.standard())
+      assertThat(option.defaultText())
           .matches("off|none|root: .+, else .+|writeback in .+|.+ of (the )?memory.*|adaptive.+");
     }
   }
@@ -70,21 +70,21 @@ class OptionTextsTest {
     Path home = Path.of("/home/me");
     Path ofRoot = parse("").diskCache().directories().get(0);
     Path ofOthers = MountOptions.parse("", false, home).diskCache().directories().get(0);
-    assertThat(OptionList.CACHE_DIR.standard())
+    assertThat(MountOptionCatalog.CACHE_DIR.defaultText())
         .isEqualTo("root: %s, else ~/%s".formatted(ofRoot, home.relativize(ofOthers)));
   }
 
   static Stream<MountOption<?>> bounded() {
-    return options().filter(option -> !option.least().isEmpty());
+    return options().filter(option -> !option.minimumText().isEmpty());
   }
 
   @ParameterizedTest
   @MethodSource("bounded")
   void the_least_value_is_taken_and_what_is_below_is_refused_by_name(MountOption<?> option) {
-    Object least = option.leastValue();
+    Object least = option.minimumValue();
     String below =
         least instanceof Duration ? "0.9" : Long.toString(((Number) least).longValue() - 1);
-    fuse(parse(option.name() + "=" + option.least()));
+    fuse(parse(option.name() + "=" + option.minimumText()));
     assertThatThrownBy(() -> fuse(parse(option.name() + "=" + below)))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining(option.name());
@@ -131,7 +131,7 @@ class OptionTextsTest {
             In /etc/fstab they are the fourth column ([mounting.md](../using/mounting.md)). `bin/curvefs mount --help` prints the same list.
             """);
     Map<String, String> forms = new LinkedHashMap<>();
-    for (OptionList.Section section : OptionList.SECTIONS) {
+    for (MountOptionCatalog.OptionSection section : MountOptionCatalog.SECTIONS) {
       page.append("\n## ").append(section.title()).append("\n\n");
       page.append("| Option | Default | Minimum | Description |\n|---|---|---|---|\n");
       for (MountOption<?> option : section.options()) {
@@ -139,17 +139,17 @@ class OptionTextsTest {
             "| `%s` | %s | %s | %s |\n"
                 .formatted(
                     option.usage().replace("|", "\\|"),
-                    option.standard(),
-                    option.least(),
+                    option.defaultText(),
+                    option.minimumText(),
                     option.help()));
-        forms.put(option.form().sign(), option.form().meaning());
+        forms.put(option.form().placeholder(), option.form().description());
       }
     }
     page.append("\n## Values\n\n| Placeholder | Format |\n|---|---|\n");
     forms.values().removeIf(String::isEmpty);
     forms.forEach((sign, is) -> page.append("| `%s` | %s |\n".formatted(sign, is)));
     page.append("\n## Generic mount options\n\n");
-    GeneralOptions.PARAGRAPHS.forEach(text -> page.append("- %s\n".formatted(text)));
+    GenericMountOptions.HELP_PARAGRAPHS.forEach(text -> page.append("- %s\n".formatted(text)));
     return page.toString();
   }
 
@@ -161,8 +161,11 @@ class OptionTextsTest {
 
             """);
     for (MountOption<?> option :
-        List.of(OptionList.MOUNT_WAIT, OptionList.KNOWN_FILES, OptionList.CACHE_FILES)) {
-      script.append("%s=%s # %s\n".formatted(option.name(), option.standard(), option.help()));
+        List.of(
+            MountOptionCatalog.MOUNT_WAIT,
+            MountOptionCatalog.KNOWN_FILES,
+            MountOptionCatalog.CACHE_FILES)) {
+      script.append("%s=%s # %s\n".formatted(option.name(), option.defaultText(), option.help()));
     }
     return script
         .append(
@@ -179,7 +182,7 @@ class OptionTextsTest {
                 .formatted(
                     String.join(
                         " | ",
-                        Stream.of(GeneralOptions.PASSED, GeneralOptions.SEEN_TO)
+                        Stream.of(GenericMountOptions.PASSED, GenericMountOptions.HANDLED_BY_MOUNT)
                             .flatMap(List::stream)
                             .toList())))
         .toString();

@@ -1,9 +1,9 @@
 package io.curvefs.client.siblings;
 
-import static io.curvefs.client.siblings.ReadOrder.BYTES_MAX;
-import static io.curvefs.client.siblings.ReadOrder.FILES_MAX;
-import static io.curvefs.client.siblings.ReadOrder.SMALL_BYTES_MAX;
-import static io.curvefs.client.siblings.ReadOrder.STEPS_MIN;
+import static io.curvefs.client.siblings.SiblingReadPredictor.BYTES_MAX;
+import static io.curvefs.client.siblings.SiblingReadPredictor.FILES_MAX;
+import static io.curvefs.client.siblings.SiblingReadPredictor.SMALL_BYTES_MAX;
+import static io.curvefs.client.siblings.SiblingReadPredictor.STEPS_MIN;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.testing.TestSeed;
@@ -23,7 +23,7 @@ class ReadOrderTest {
   private static final long DIRECTORY = 1;
   private static final LongUnaryOperator SMALL = inode -> 10_000;
 
-  private final ReadOrder order = new ReadOrder();
+  private final SiblingReadPredictor order = new SiblingReadPredictor();
 
   /** Inodes of a directory's files in the order of their names: not that of their numbers. */
   private static long[] files(int directory, int count) {
@@ -45,7 +45,7 @@ class ReadOrderTest {
   private List<Long> readAll(long[] files, LongUnaryOperator lengths) {
     List<Long> fetched = new ArrayList<>();
     for (long file : files) {
-      fetched.addAll(order.begun(file, lengths));
+      fetched.addAll(order.onRead(file, lengths));
     }
     return fetched;
   }
@@ -60,7 +60,7 @@ class ReadOrderTest {
       if (i > STEPS_MIN) {
         assertThat(fetched).as("file %d", i).contains(files[i]);
       }
-      List<Long> next = order.begun(files[i], SMALL);
+      List<Long> next = order.onRead(files[i], SMALL);
       asked += next.isEmpty() ? 0 : 1;
       for (long inode : next) {
         assertThat(fetched.add(inode)).isTrue();
@@ -87,9 +87,9 @@ class ReadOrderTest {
     long[] files = files(1, 1000);
     list(DIRECTORY, files);
     assertThat(readAll(Arrays.copyOf(files, 50), SMALL)).isNotEmpty();
-    assertThat(order.begun(files[500], SMALL)).isEmpty();
-    assertThat(order.begun(files[700], SMALL)).isEmpty();
-    assertThat(order.begun(files[701], SMALL)).isEmpty();
+    assertThat(order.onRead(files[500], SMALL)).isEmpty();
+    assertThat(order.onRead(files[700], SMALL)).isEmpty();
+    assertThat(order.onRead(files[701], SMALL)).isEmpty();
   }
 
   @Test
@@ -115,7 +115,7 @@ class ReadOrderTest {
     List<Long> fetched = new ArrayList<>();
     for (int i = 0; i < 100; i++) {
       for (int worker = 0; worker < 8; worker++) {
-        fetched.addAll(order.begun(files[worker * 125 + i], SMALL));
+        fetched.addAll(order.onRead(files[worker * 125 + i], SMALL));
       }
     }
     for (int worker = 0; worker < 8; worker++) {
@@ -153,7 +153,7 @@ class ReadOrderTest {
     long[] files = files(1, 500);
     list(DIRECTORY, files);
     for (long file : files) {
-      List<Long> next = order.begun(file, inode -> SMALL_BYTES_MAX);
+      List<Long> next = order.onRead(file, inode -> SMALL_BYTES_MAX);
       assertThat(next.size() * SMALL_BYTES_MAX).isLessThanOrEqualTo(BYTES_MAX);
     }
   }

@@ -50,7 +50,7 @@ class JournalTest extends JournalFixture {
       ByteBuffer part = ByteBuffer.allocate(100_000);
       assertThat(journal.read(second.id(), 3_000_000, 100_000, List.of(part))).isTrue();
       assertThat(part.array()).isEqualTo(Arrays.copyOfRange(large, 3_000_000, 3_100_000));
-      journal.times(new InodeId(6), second.sequence(), at(99)).join();
+      journal.appendMtime(new InodeId(6), second.sequence(), at(99)).join();
     }
     assertThat(SegmentDirectory.bytesIn(directory)).isGreaterThan(4 << 20);
     try (Journal journal = open(SegmentDirectory.open(directory))) {
@@ -163,8 +163,8 @@ class JournalTest extends JournalFixture {
       assertThat(store.list().size()).isGreaterThanOrEqualTo(segments);
       done(journal, 1, puts.get(0).sequence()).join();
       // What one more record comes to is done behind the drop.
-      journal.times(new InodeId(1), 0, at(1)).join();
-      journal.times(new InodeId(1), 0, at(1)).join();
+      journal.appendMtime(new InodeId(1), 0, at(1)).join();
+      journal.appendMtime(new InodeId(1), 0, at(1)).join();
       assertThat(journal.usage().storedBytes()).isLessThan(2 << 20);
       assertThat(put(journal, 51, new byte[700_000])).isNotNull();
     }
@@ -317,7 +317,8 @@ class JournalTest extends JournalFixture {
           put = put(journal, 1, new byte[length]);
         }
       }
-      assertThatThrownBy(() -> journal.times(new InodeId(1), 1, at(5)).get(60, TimeUnit.SECONDS))
+      assertThatThrownBy(
+              () -> journal.appendMtime(new InodeId(1), 1, at(5)).get(60, TimeUnit.SECONDS))
           .hasMessageContaining("full");
     }
   }
@@ -404,7 +405,7 @@ class JournalTest extends JournalFixture {
     store.put(1, HexFormat.of().parseHex(GOLDEN_UNBOUND));
     try (Journal journal = open(store)) {
       StagedBlock block = journal.recovered().get(0);
-      assertThat(block.writer()).isEqualTo(WRITER);
+      assertThat(block.writerId()).isEqualTo(WRITER);
       assertThat(content(journal, block.id())).containsExactly(1, 2, 3);
     }
   }
@@ -415,14 +416,14 @@ class JournalTest extends JournalFixture {
     store.put(1, HexFormat.of().parseHex(GOLDEN_WITHOUT_WRITER));
     try (Journal journal = open(store)) {
       StagedBlock block = journal.recovered().get(0);
-      assertThat(block.writer()).isZero();
+      assertThat(block.writerId()).isZero();
       assertThat(block.sequence()).isEqualTo(1);
       assertThat(block.inode()).isEqualTo(new InodeId(5));
       assertThat(content(journal, block.id())).containsExactly(1, 2, 3);
       put(journal, 5, new byte[10]).await();
       try (Journal next = open(store.copy())) {
         assertThat(next.recovered())
-            .extracting(StagedBlock::writer, StagedBlock::sequence)
+            .extracting(StagedBlock::writerId, StagedBlock::sequence)
             .containsExactly(tuple(0L, 1L), tuple(WRITER, 2L));
       }
     }
@@ -440,7 +441,7 @@ class JournalTest extends JournalFixture {
       put(journal, 6, new byte[3]).await();
       try (Journal next = open(store.copy())) {
         assertThat(next.recovered())
-            .extracting(StagedBlock::born)
+            .extracting(StagedBlock::generation)
             .as("of an earlier release it is not known")
             .containsExactly(77, -1);
       }
@@ -452,15 +453,15 @@ class JournalTest extends JournalFixture {
     Iterator<Long> draws = List.of(0L, 7L, 8L).iterator();
     LossySegments store = new LossySegments();
     try (Journal journal = named(store, draws::next)) {
-      assertThat(journal.writer()).isEqualTo(7);
-      assertThat(journal.lastTaken()).isZero();
-      assertThat(put(journal, 1, new byte[10]).sequence()).isEqualTo(journal.lastTaken());
+      assertThat(journal.writerId()).isEqualTo(7);
+      assertThat(journal.lastAccepted()).isZero();
+      assertThat(put(journal, 1, new byte[10]).sequence()).isEqualTo(journal.lastAccepted());
       put(journal, 1, new byte[10]).await();
       try (Journal next = named(store.copy(), draws::next)) {
-        assertThat(next.writer()).isEqualTo(8);
-        assertThat(next.lastTaken()).isZero();
+        assertThat(next.writerId()).isEqualTo(8);
+        assertThat(next.lastAccepted()).isZero();
         assertThat(put(next, 1, new byte[10]).sequence()).isEqualTo(3);
-        assertThat(next.recovered()).extracting(StagedBlock::writer).containsExactly(7L, 7L);
+        assertThat(next.recovered()).extracting(StagedBlock::writerId).containsExactly(7L, 7L);
       }
     }
   }

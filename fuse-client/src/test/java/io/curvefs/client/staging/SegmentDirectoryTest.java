@@ -66,9 +66,9 @@ class SegmentDirectoryTest {
       for (byte life = 1; life <= 2; life++) {
         try (SegmentStore.Segment segment = segments.create(1)) {
           segment.append(List.of(ByteBuffer.wrap(new byte[] {life})));
-          kept.add(segments.keep(1));
-          assertThat(segments.keep(1)).as("again").isEqualTo(kept.get(life - 1));
-          segments.note(kept.get(life - 1) + ".7", "life " + life);
+          kept.add(segments.setAside(1));
+          assertThat(segments.setAside(1)).as("again").isEqualTo(kept.get(life - 1));
+          segments.writeNote(kept.get(life - 1) + ".7", "life " + life);
           segments.delete(1);
         }
       }

@@ -1,8 +1,8 @@
 package io.curvefs.client.testing;
 
 import com.google.protobuf.MessageLite;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
@@ -12,12 +12,12 @@ import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Target;
+import io.curvefs.rpc.ConnectionAcceptor;
 import io.curvefs.rpc.Deadline;
-import io.curvefs.rpc.Door;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.RefusalReply;
 import io.curvefs.rpc.RpcClient;
+import io.curvefs.rpc.RpcErrors;
 import io.curvefs.rpc.RpcMethod;
 import io.curvefs.rpc.RpcServer;
 import io.curvefs.rpc.testing.FreePorts;
@@ -53,7 +53,10 @@ public final class FaultyLink implements AutoCloseable {
   public FaultyLink(LocalCluster cluster) throws IOException {
     this.cluster = cluster;
     this.server =
-        RpcServer.start(new HostPort("127.0.0.1", FreePorts.pair()), 1, Door.openTo(this::relay));
+        RpcServer.start(
+            new HostPort("127.0.0.1", FreePorts.pair()),
+            1,
+            ConnectionAcceptor.unauthenticated(this::relay));
   }
 
   public HostPort address() {
@@ -103,8 +106,8 @@ public final class FaultyLink implements AutoCloseable {
 
   private static boolean isExpiry(@Nullable Throwable failure) {
     return failure != null
-        && RefusalReply.unwrap(failure) instanceof RefusedException refused
-        && refused.refusal() == Refusal.SESSION_EXPIRED;
+        && RpcErrors.unwrap(failure) instanceof StatusException refused
+        && refused.errorCode() == ErrorCode.SESSION_EXPIRED;
   }
 
   private CompletableFuture<MessageLite> relay(
@@ -113,7 +116,7 @@ public final class FaultyLink implements AutoCloseable {
       return unreachable();
     }
     if (releasedServer && isNew(request)) {
-      return RefusalReply.refused(Refusal.BAD_REQUEST, "a request this server does not know");
+      return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "a request this server does not know");
     }
     Fault next = fault;
     if (next.happened.isDone() || !next.at.test(request)) {
@@ -138,7 +141,7 @@ public final class FaultyLink implements AutoCloseable {
 
   /** Clients retry this as they do a timeout, only sooner. */
   private static CompletableFuture<MessageLite> unreachable() {
-    return RefusalReply.refused(Refusal.BUSY, "the link is down");
+    return RpcErrors.failedWith(ErrorCode.BUSY, "the link is down");
   }
 
   /** Nothing that comes back names the metaserver's own address. */
@@ -148,7 +151,7 @@ public final class FaultyLink implements AutoCloseable {
         .thenApply(this::throughLink)
         .exceptionallyCompose(
             failure ->
-                RefusalReply.unwrap(failure) instanceof NotLeaderException
+                RpcErrors.unwrap(failure) instanceof NotLeaderException
                     ? unreachable()
                     : CompletableFuture.failedFuture(failure));
   }

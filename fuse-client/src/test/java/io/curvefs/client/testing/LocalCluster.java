@@ -2,7 +2,7 @@ package io.curvefs.client.testing;
 
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -37,9 +37,9 @@ import io.curvefs.rpc.testing.FreePorts;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.volume.VolumeHeader;
-import io.curvefs.space.volume.Volumes;
+import io.curvefs.space.volume.VolumeHeaderOperations;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -196,7 +196,7 @@ public final class LocalCluster implements AutoCloseable {
               Deadline.in(LONG))
           .join();
     } catch (CompletionException e) {
-      if (e.getCause() instanceof RefusedException refused) {
+      if (e.getCause() instanceof StatusException refused) {
         throw refused;
       }
       throw e;
@@ -298,8 +298,8 @@ public final class LocalCluster implements AutoCloseable {
       sparse.setLength((long) mebibytes << 20);
     }
     UUID volume = UUID.randomUUID();
-    try (BlockDevice device = BlockDevices.open("file://" + file, DeviceOptions.DEFAULT)) {
-      Volumes.format(
+    try (BlockDevice device = BlockDeviceFactory.open("file://" + file, DeviceOptions.DEFAULT)) {
+      VolumeHeaderOperations.format(
           device,
           new VolumeHeader(
               UUID.fromString(fileSystem),
@@ -311,7 +311,7 @@ public final class LocalCluster implements AutoCloseable {
               poolSet,
               Instant.EPOCH,
               1),
-          Volumes.Overwrite.REFUSED);
+          VolumeHeaderOperations.OverwriteMode.REFUSED);
       return Volume.newBuilder()
           .setNumber(number)
           .setUri("file://" + file)
@@ -364,12 +364,12 @@ public final class LocalCluster implements AutoCloseable {
     relay = address;
   }
 
-  public MetaClient connect(String fileSystem) throws RefusedException {
+  public MetaClient connect(String fileSystem) throws StatusException {
     return connect(fileSystem, MetaOptions.DEFAULTS, new SimpleMeterRegistry());
   }
 
   public MetaClient connect(String fileSystem, MetaOptions options, MeterRegistry registry)
-      throws RefusedException {
+      throws StatusException {
     return MetaClient.connect(
         relay == null ? addresses() : List.of(relay),
         fileSystem,

@@ -6,10 +6,10 @@ import io.curvefs.cache.CacheStatistics;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.TieredBlockCache;
-import io.curvefs.cache.tier.TieredOptions;
+import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.content.WriteBuffer;
-import io.curvefs.client.data.BlockPlaces;
-import io.curvefs.client.data.DataClient;
+import io.curvefs.client.data.BlockSinkProvider;
+import io.curvefs.client.data.ObjectIoProvider;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
@@ -23,7 +23,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.aws.S3Limits;
 import io.curvefs.objectstore.aws.S3ObjectStore;
-import io.curvefs.proto.Asker;
 import io.curvefs.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -48,7 +47,7 @@ public final class LocalMount implements AutoCloseable {
   public final MetaClient meta;
   public final NamespaceClient namespace;
   public final ObjectStore objects;
-  public final DataClient data;
+  public final ObjectIoProvider data;
   public final Vfs vfs;
   public final PagePool pool;
   public final WriteBuffer buffer;
@@ -158,7 +157,7 @@ public final class LocalMount implements AutoCloseable {
                 WallClock.SYSTEM,
                 new SecureRandom(),
                 () -> {});
-    BlockSource source = DataClient.source(objects, meta.fileSystem().getUuid());
+    BlockSource source = ObjectIoProvider.source(objects, meta.fileSystem().getUuid());
     pool = new PagePool(writeBufferBytes + memoryCacheBytes + passingBytes);
     cache =
         new TieredBlockCache(
@@ -167,11 +166,11 @@ public final class LocalMount implements AutoCloseable {
             null,
             null,
             journal == null ? source : Writeback.source(journal, source),
-            TieredOptions.DEFAULTS);
+            TieredCacheOptions.DEFAULTS);
     buffer = new WriteBuffer(pool, writeBufferBytes);
-    Vfs.Seen seen = new Vfs.Seen(1_000);
+    Vfs.KernelCacheState seen = new Vfs.KernelCacheState(1_000);
     data =
-        new DataClient(
+        new ObjectIoProvider(
             namespace,
             objects,
             cache,
@@ -180,7 +179,7 @@ public final class LocalMount implements AutoCloseable {
             COMMIT_AGE,
             seen.listener(),
             journal == null
-                ? BlockPlaces.BUCKET
+                ? BlockSinkProvider.BUCKET
                 : Writeback.over(journal, deadline, writeBufferBytes / 4, Duration.ofMillis(20)));
     vfs =
         new Vfs(
@@ -189,19 +188,19 @@ public final class LocalMount implements AutoCloseable {
 
   private static final class NoControl implements ControlAttributes {
     @Override
-    public ByteString get(Asker asker, InodeId inode, String name) {
+    public ByteString get(CallerCredentials asker, InodeId inode, String name) {
       return null;
     }
 
     @Override
-    public boolean set(Asker asker, InodeId inode, String name, ByteString value) {
+    public boolean set(CallerCredentials asker, InodeId inode, String name, ByteString value) {
       return false;
     }
   }
 
   public void dropCaches() throws IOException {
     cache.dropAll();
-    vfs.forgetCached();
+    vfs.invalidateCaches();
   }
 
   public CacheStatistics cacheStatistics() {

@@ -9,8 +9,8 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.vfs.ControlAttributes;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
-import io.curvefs.client.volume.KnownVolumes;
-import io.curvefs.client.volume.VolumeContents;
+import io.curvefs.client.volume.RegisteredVolumeOpener;
+import io.curvefs.client.volume.VolumeIoProvider;
 import io.curvefs.client.volume.VolumeMeters;
 import io.curvefs.id.InodeId;
 import io.curvefs.space.device.BlockDevice;
@@ -24,7 +24,7 @@ public final class LocalVolumeMount implements AutoCloseable {
   public final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   public final MetaClient meta;
   public final NamespaceClient namespace;
-  public final VolumeContents contents;
+  public final VolumeIoProvider contents;
   public final Vfs vfs;
   private final PagePool pool;
 
@@ -41,11 +41,11 @@ public final class LocalVolumeMount implements AutoCloseable {
     meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry);
     namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
     pool = new PagePool(64 << 20);
-    Vfs.Seen seen = new Vfs.Seen(1_000);
+    Vfs.KernelCacheState seen = new Vfs.KernelCacheState(1_000);
     VolumeMeters meters = new VolumeMeters();
-    KnownVolumes volumes = new KnownVolumes(meta);
+    RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
     contents =
-        new VolumeContents(
+        new VolumeIoProvider(
             namespace,
             (number, bound) -> faults.apply(volumes.open(number, bound)),
             new WriteBuffer(pool, 48 << 20),
@@ -57,7 +57,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     for (int number : volumes.numbers()) {
       contents.openVolume(number);
     }
-    contents.beginUpkeep();
+    contents.startMaintenance();
     vfs =
         new Vfs(
             namespace,
@@ -69,12 +69,12 @@ public final class LocalVolumeMount implements AutoCloseable {
 
   private static final class NoControl implements ControlAttributes {
     @Override
-    public ByteString get(Asker asker, InodeId inode, String name) {
+    public ByteString get(CallerCredentials asker, InodeId inode, String name) {
       return null;
     }
 
     @Override
-    public boolean set(Asker asker, InodeId inode, String name, ByteString value) {
+    public boolean set(CallerCredentials asker, InodeId inode, String name, ByteString value) {
       return false;
     }
   }

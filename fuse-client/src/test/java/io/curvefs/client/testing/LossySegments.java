@@ -226,7 +226,7 @@ public final class LossySegments implements SegmentStore {
   }
 
   @Override
-  public synchronized String keep(long number) throws IOException {
+  public synchronized String setAside(long number) throws IOException {
     requireWritable();
     String where = "memory/damaged/" + number;
     kept.put(where, contents.get(number));
@@ -234,7 +234,7 @@ public final class LossySegments implements SegmentStore {
   }
 
   @Override
-  public synchronized void note(String name, String text) throws IOException {
+  public synchronized void writeNote(String name, String text) throws IOException {
     requireWritable();
     notes.put(name, text);
   }

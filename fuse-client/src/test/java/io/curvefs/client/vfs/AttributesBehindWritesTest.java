@@ -75,7 +75,7 @@ class AttributesBehindWritesTest {
             store -> objects = new FaultyObjectStore(store, 1));
     other = new LocalMount(cluster, fileSystem);
     ByteString name = ByteString.copyFromUtf8("file" + ++number);
-    handle = mount.vfs.createOpen(new Caller(0, 0), mount.vfs.root(), name, 0600).handle();
+    handle = mount.vfs.createOpen(new CallerIdentity(0, 0), mount.vfs.root(), name, 0600).handle();
     file = mount.vfs.inodeOf(handle);
   }
 
@@ -125,7 +125,7 @@ class AttributesBehindWritesTest {
     assertAllSet(shown, 1000);
     assertThat(elsewhere().mode()).isEqualTo(0600);
 
-    mount.vfs.closing(handle);
+    mount.vfs.flushOnClose(handle);
     assertAllSet(elsewhere(), 1000);
     assertThat(mount.requests("SET_ATTRIBUTES")).isZero();
     assertThat(mount.requests("COMMIT")).isEqualTo(1);
@@ -142,7 +142,7 @@ class AttributesBehindWritesTest {
     write(1000);
     setAll();
     write(2000);
-    mount.vfs.closing(handle);
+    mount.vfs.flushOnClose(handle);
     assertThat(elsewhere().mtimeSeconds()).isGreaterThan(BY_HAND);
     assertThat(elsewhere().mode()).isEqualTo(0640);
     assertThat(elsewhere().atimeSeconds()).isEqualTo(BY_HAND);
@@ -156,7 +156,7 @@ class AttributesBehindWritesTest {
     FutureTask<Void> close =
         new FutureTask<>(
             () -> {
-              mount.vfs.closing(handle);
+              mount.vfs.flushOnClose(handle);
               return null;
             });
     new Thread(close).start();
@@ -192,7 +192,7 @@ class AttributesBehindWritesTest {
     assertThat(elsewhere().mode()).isEqualTo(0600);
 
     write(2000);
-    mount.vfs.closing(handle);
+    mount.vfs.flushOnClose(handle);
     assertThat(elsewhere().mode()).isEqualTo(0600);
   }
 
@@ -201,9 +201,9 @@ class AttributesBehindWritesTest {
     write(1000);
     setAll();
     objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.REJECTED);
-    assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(IOException.class);
+    assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(IOException.class);
     mount.vfs.release(handle);
-    handle = mount.vfs.open(file, Vfs.Access.READ).handle();
+    handle = mount.vfs.open(file, Vfs.OpenMode.READ).handle();
     assertThat(mount.vfs.attributes(file).mode()).isEqualTo(0600);
     assertThat(elsewhere().mode()).isEqualTo(0600);
   }
@@ -215,7 +215,7 @@ class AttributesBehindWritesTest {
     begin();
     write(1000);
     setAll();
-    mount.vfs.closing(handle);
+    mount.vfs.flushOnClose(handle);
     assertAllSet(elsewhere(), 1000);
     assertThat(mount.requests("SET_ATTRIBUTES")).isEqualTo(1);
     register(4);

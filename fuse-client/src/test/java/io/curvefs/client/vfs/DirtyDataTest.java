@@ -7,7 +7,7 @@ import io.curvefs.client.meta.LockClaim;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.staging.SegmentDirectory;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
 import io.curvefs.objectstore.ObjectStore;
@@ -73,15 +73,15 @@ class DirtyDataTest extends WritebackFixture {
 
   private void assertNothingIsAcknowledged() {
     for (int i = 0; i < 2; i++) {
-      assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(RefusedException.class);
-      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
-      assertThatThrownBy(this::rename).isInstanceOf(RefusedException.class);
+      assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(StatusException.class);
+      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
+      assertThatThrownBy(this::rename).isInstanceOf(StatusException.class);
     }
   }
 
   private void assertClosesWith(byte[] content) throws IOException {
     mount.vfs.flush(handle);
-    mount.vfs.closing(handle);
+    mount.vfs.flushOnClose(handle);
     mount.vfs.release(handle);
     assertThat(Arrays.mismatch(read(other, file), content)).isEqualTo(-1);
   }
@@ -176,7 +176,7 @@ class DirtyDataTest extends WritebackFixture {
     ServerId server = cluster.running().get(0);
     cluster.stop(server);
     try {
-      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
+      assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
     } finally {
       cluster.start(server);
       cluster.awaitGroups();
@@ -201,11 +201,11 @@ class DirtyDataTest extends WritebackFixture {
     other.namespace.locks().set(lost, lock.toBuilder().setType(FileLock.Type.NONE).build());
     mount.namespace.locks().fence(file, lost); // a lock that cannot be reclaimed
 
-    assertThatThrownBy(() -> mount.vfs.closing(handle)).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> mount.vfs.flushOnClose(handle)).isInstanceOf(StatusException.class);
     mount.namespace.locks().fence(file, null);
 
     assertNothingIsAcknowledged();
-    assertThatThrownBy(() -> write(content, 1000, 2000)).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> write(content, 1000, 2000)).isInstanceOf(StatusException.class);
     overwrite(file, 0, content); // opened afterwards
     assertNothingIsAcknowledged();
     mount.vfs.release(handle);
@@ -249,9 +249,9 @@ class DirtyDataTest extends WritebackFixture {
         Files.delete(path);
       }
     }
-    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
     write(content, 1000, content.length);
-    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> mount.vfs.flush(handle)).isInstanceOf(StatusException.class);
 
     awaitUploaded();
     assertClosesWith(content);

@@ -6,8 +6,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Gives each test a new file system in a bucket, mounted within this JVM. */
 abstract class OnLocalMount {
-  static final Caller CALLER = new Caller(1000, 1000);
+  static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
 
   /** Entries of a directory that is listed in several requests. */
   static final int PAGES_AND_MORE = MetaClient.LIST_PAGE + 200;
@@ -70,11 +70,11 @@ abstract class OnLocalMount {
     return ByteBuffer.wrap(content);
   }
 
-  static Refusal refusal(ThrowingCallable call) {
+  static ErrorCode refusal(ThrowingCallable call) {
     try {
       call.call();
-    } catch (RefusedException e) {
-      return e.refusal();
+    } catch (StatusException e) {
+      return e.errorCode();
     } catch (Throwable e) {
       throw new AssertionError(e);
     }
@@ -82,14 +82,14 @@ abstract class OnLocalMount {
   }
 
   void write(InodeId parent, String file, ByteBuffer content) throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, parent, name(file), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, parent, name(file), 0644);
     vfs.write(opened.handle(), 0, content);
     vfs.flush(opened.handle());
     vfs.release(opened.handle());
   }
 
   static ByteBuffer read(Vfs vfs, InodeId inode, long offset, int length) throws IOException {
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
     try {
       ByteBuffer dst = ByteBuffer.allocate(length);
       while (dst.hasRemaining()) {

@@ -8,8 +8,8 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -35,7 +35,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Opens that need not ask: a mount with {@code open_cache}, and one without beside it. */
 @Timeout(120)
 class OpenCacheVfsTest {
-  private static final Caller CALLER = new Caller(1000, 1000);
+  private static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
   private static final Duration HOUR = Duration.ofHours(1);
   private static final ByteString NAME = ByteString.copyFromUtf8("sample");
   private static LocalCluster cluster;
@@ -79,14 +79,14 @@ class OpenCacheVfsTest {
 
   private static InodeId write(LocalMount by, InodeId directory, String content)
       throws IOException {
-    Vfs.Opened opened = by.vfs.createOpen(CALLER, directory, NAME, 0644);
+    Vfs.OpenResult opened = by.vfs.createOpen(CALLER, directory, NAME, 0644);
     InodeId inode = by.vfs.inodeOf(opened.handle());
     put(by, opened.handle(), content);
     return inode;
   }
 
   private static void overwrite(LocalMount by, InodeId inode, String content) throws IOException {
-    put(by, by.vfs.open(inode, Vfs.Access.WRITE).handle(), content);
+    put(by, by.vfs.open(inode, Vfs.OpenMode.WRITE).handle(), content);
   }
 
   private static void put(LocalMount by, long handle, String content) throws IOException {
@@ -96,7 +96,7 @@ class OpenCacheVfsTest {
   }
 
   private static String read(LocalMount by, InodeId inode) throws IOException {
-    long handle = by.vfs.open(inode, Vfs.Access.READ).handle();
+    long handle = by.vfs.open(inode, Vfs.OpenMode.READ).handle();
     String content = read(by, handle);
     by.vfs.release(handle);
     return content;
@@ -136,7 +136,7 @@ class OpenCacheVfsTest {
     Crowd.make(
         names.size(),
         i -> {
-          Vfs.Opened opened = other.vfs.createOpen(CALLER, root, names.get(i), 0644);
+          Vfs.OpenResult opened = other.vfs.createOpen(CALLER, root, names.get(i), 0644);
           put(other, opened.handle(), names.get(i).toStringUtf8());
         });
     Collections.shuffle(names, new Random(1));
@@ -158,7 +158,7 @@ class OpenCacheVfsTest {
       ByteString absent = ByteString.copyFromUtf8("absent" + i);
       assertThatThrownBy(() -> mount.vfs.lookup(root, absent))
           .isInstanceOfSatisfying(
-              RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.ENOENT));
+              StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
     }
     ByteString late = ByteString.copyFromUtf8("late");
     other.vfs.release(other.vfs.createOpen(CALLER, root, late, 0644).handle());
@@ -174,7 +174,7 @@ class OpenCacheVfsTest {
               while (!over.get()) {
                 try {
                   mount.namespace.list(root, ByteString.EMPTY, mount.namespace.beginListing());
-                } catch (RefusedException e) {
+                } catch (StatusException e) {
                   throw new CompletionException(e);
                 }
               }
@@ -185,7 +185,7 @@ class OpenCacheVfsTest {
         mount.vfs.unlink(root, NAME);
         for (int look = 0; look < 3; look++) {
           assertThatThrownBy(() -> mount.vfs.lookup(root, NAME))
-              .isInstanceOf(RefusedException.class);
+              .isInstanceOf(StatusException.class);
         }
       }
     } finally {
@@ -234,7 +234,7 @@ class OpenCacheVfsTest {
   @Test
   void a_file_removed_here_stays_readable_to_who_holds_it_open() throws IOException {
     InodeId inode = knownAndClosed("one");
-    long handle = mount.vfs.open(inode, Vfs.Access.READ).handle();
+    long handle = mount.vfs.open(inode, Vfs.OpenMode.READ).handle();
     assertThat(mount.requests("OPEN")).isEqualTo(1);
 
     mount.vfs.unlink(root, NAME);
@@ -246,7 +246,7 @@ class OpenCacheVfsTest {
   @Test
   void a_file_removed_elsewhere_stays_readable_once_the_open_was_told() throws IOException {
     InodeId inode = knownAndClosed("one");
-    long handle = mount.vfs.open(inode, Vfs.Access.READ).handle();
+    long handle = mount.vfs.open(inode, Vfs.OpenMode.READ).handle();
     mount.meta.reportOpensNow();
 
     other.vfs.unlink(root, NAME);
@@ -264,7 +264,7 @@ class OpenCacheVfsTest {
   @Test
   void a_file_read_without_opening_it_is_open_until_it_was_read_to_its_end() throws IOException {
     InodeId inode = write(other, root, "one");
-    mount.vfs.tellStalePages(stale -> {});
+    mount.vfs.setStalePageListener(stale -> {});
 
     assertThat(readUnopened(mount, inode, 2)).isEqualTo("on");
     assertThat(mount.vfs.openHandles()).isEqualTo(1);
@@ -281,7 +281,7 @@ class OpenCacheVfsTest {
   void pages_read_without_opening_a_file_are_stale_once_news_of_it_have_come() throws IOException {
     InodeId inode = write(other, root, "one");
     List<InodeId> stale = new ArrayList<>();
-    mount.vfs.tellStalePages(stale::add);
+    mount.vfs.setStalePageListener(stale::add);
     readUnopened(mount, inode, 100);
 
     mount.namespace.freshAttributes(inode);
@@ -295,7 +295,7 @@ class OpenCacheVfsTest {
     assertThat(stale).containsExactly(inode);
     assertThat(readUnopened(mount, inode, 100)).isEqualTo("TWO");
 
-    mount.vfs.forgetCached();
+    mount.vfs.invalidateCaches();
     assertThat(stale).as("nothing may be kept").containsExactly(inode, inode);
   }
 
@@ -305,7 +305,7 @@ class OpenCacheVfsTest {
     InodeId inode = write(other, root, "one");
     List<InodeId> stale = new ArrayList<>();
     LocalMount asking = new LocalMount(cluster, "fs" + number);
-    asking.vfs.tellStalePages(stale::add);
+    asking.vfs.setStalePageListener(stale::add);
     readUnopened(asking, inode, 100);
     overwrite(other, inode, "TWO");
     assertThat(readUnopened(asking, inode, 100)).isEqualTo("TWO");

@@ -37,7 +37,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** What reading costs: requests, bytes, and memory. */
 @Timeout(120)
 class ReadPathTest {
-  private static final Caller CALLER = new Caller(0, 0);
+  private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final int MIB = 1 << 20;
   private static LocalCluster cluster;
   private static int number;
@@ -72,7 +72,7 @@ class ReadPathTest {
 
   private static InodeId write(Vfs vfs, InodeId parent, String file, ByteBuffer content)
       throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, parent, name(file), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, parent, name(file), 0644);
     try {
       while (content.hasRemaining()) {
         ByteBuffer some = content.slice();
@@ -90,7 +90,7 @@ class ReadPathTest {
 
   /** As the kernel reads a file from beginning to end. */
   private static ByteBuffer readAll(Vfs vfs, InodeId inode, int length) throws IOException {
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
     try {
       ByteBuffer all = ByteBuffer.allocate(length);
       while (all.hasRemaining()) {
@@ -193,7 +193,7 @@ class ReadPathTest {
     Collections.shuffle(files, new Random(2));
     try (LocalMount mount = mount(UnaryOperator.identity())) {
       for (int i = 0; i < files.size(); i++) {
-        Vfs.Opened opened = mount.vfs.open(files.get(i), Vfs.Access.READ);
+        Vfs.OpenResult opened = mount.vfs.open(files.get(i), Vfs.OpenMode.READ);
         mount.vfs.read(opened.handle(), i % 2 * 3L * MIB, ByteBuffer.allocate(4096));
         mount.vfs.release(opened.handle());
       }
@@ -207,7 +207,7 @@ class ReadPathTest {
       throws Exception {
     InodeId file = smallFiles(1, 4 * MIB).get(0);
     try (LocalMount mount = mount(UnaryOperator.identity())) {
-      Vfs.Opened opened = mount.vfs.open(file, Vfs.Access.READ);
+      Vfs.OpenResult opened = mount.vfs.open(file, Vfs.OpenMode.READ);
       CyclicBarrier together = new CyclicBarrier(32);
       List<Callable<ByteBuffer>> readers = new ArrayList<>();
       for (int i = 0; i < 32; i++) {
@@ -251,7 +251,7 @@ class ReadPathTest {
             160 * MIB,
             32 * MIB,
             UnaryOperator.identity())) {
-      Vfs.Opened opened = mount.vfs.open(file, Vfs.Access.READ);
+      Vfs.OpenResult opened = mount.vfs.open(file, Vfs.OpenMode.READ);
       List<Callable<Boolean>> readers = new ArrayList<>();
       for (int i = 0; i < 4; i++) {
         int from = i * part;

@@ -18,8 +18,8 @@ import io.curvefs.client.testing.FaultyLink.Loss;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LocalVolumeMount;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.posix.LockList;
@@ -159,11 +159,14 @@ class SessionExpiryTest {
   }
 
   private long openElsewhere(String file) throws IOException {
-    return other.vfs.open(other.namespace.ask(ROOT, name(file)), Vfs.Access.WRITE).handle();
+    return other
+        .vfs
+        .open(other.namespace.fetchChild(ROOT, name(file)), Vfs.OpenMode.WRITE)
+        .handle();
   }
 
-  private Refusal lookUpElsewhere(InodeId directory, String file) {
-    return refusal(() -> other.namespace.ask(directory, name(file)));
+  private ErrorCode lookUpElsewhere(InodeId directory, String file) {
+    return refusal(() -> other.namespace.fetchChild(directory, name(file)));
   }
 
   private static FileLock flock(long owner, FileLock.Type type) {
@@ -189,7 +192,7 @@ class SessionExpiryTest {
     answer.granted.join();
   }
 
-  private static final class Answer implements FileLocks.Waiter {
+  private static final class Answer implements FileLocks.LockWaiter {
     final AtomicBoolean interrupted = new AtomicBoolean();
     final CompletableFuture<Boolean> granted = new CompletableFuture<>();
 
@@ -219,7 +222,7 @@ class SessionExpiryTest {
         KindCase.CREATE,
         loss,
         () -> vfs.make(CALLER, ROOT, name("dir"), FileType.DIRECTORY, 0755, 0));
-    InodeId dir = other.namespace.ask(ROOT, name("dir"));
+    InodeId dir = other.namespace.fetchChild(ROOT, name("dir"));
     expiring(KindCase.CREATE, loss, () -> vfs.symlink(CALLER, ROOT, name("soft"), name("file")));
     expiring(KindCase.LINK, loss, () -> vfs.renames().link(file, dir, name("hard")));
     assertThat(other.namespace.freshAttributes(file).nlink()).isEqualTo(2);
@@ -229,7 +232,7 @@ class SessionExpiryTest {
         KindCase.EXCHANGE,
         loss,
         () -> vfs.renames().exchange(ROOT, name("soft"), ROOT, name("moved")));
-    assertThat(other.namespace.ask(ROOT, name("soft"))).isEqualTo(file);
+    assertThat(other.namespace.fetchChild(ROOT, name("soft"))).isEqualTo(file);
     SetXattr.Builder xattr =
         SetXattr.newBuilder().setInode(file.value()).setName(name("user.a")).setMustBeNew(true);
     expiring(KindCase.SET_XATTR, loss, () -> mount.namespace.setXattr(xattr));
@@ -238,7 +241,7 @@ class SessionExpiryTest {
     expiring(KindCase.REMOVE_DIR, loss, () -> vfs.removeDirectory(ROOT, name("dir")));
 
     assertThat(other.namespace.freshAttributes(file).nlink()).isEqualTo(1);
-    assertThat(lookUpElsewhere(ROOT, "dir")).isEqualTo(Refusal.ENOENT);
+    assertThat(lookUpElsewhere(ROOT, "dir")).isEqualTo(ErrorCode.ENOENT);
     vfs.write(handle, 0, random(1, 100));
     vfs.flush(handle);
     assertThat(read(other.vfs, file, 0, 200)).isEqualTo(random(1, 100));
@@ -284,7 +287,8 @@ class SessionExpiryTest {
     link.expire(meta.session(), meta.fileSystem());
     link.heal();
 
-    assertThat(vfs.inodeOf(creating.get())).isEqualTo(other.namespace.ask(ROOT, name("file")));
+    assertThat(vfs.inodeOf(creating.get()))
+        .isEqualTo(other.namespace.fetchChild(ROOT, name("file")));
   }
 
   @ParameterizedTest
@@ -299,7 +303,7 @@ class SessionExpiryTest {
             request -> request instanceof ReadRequest read && read.hasOpen(),
             loss,
             NOTHING,
-            () -> vfs.open(file, Vfs.Access.WRITE).handle());
+            () -> vfs.open(file, Vfs.OpenMode.WRITE).handle());
 
     other.vfs.unlink(ROOT, name("file"));
 
@@ -316,11 +320,11 @@ class SessionExpiryTest {
     long theirs = openElsewhere("file");
 
     expiring(KindCase.SET_LOCK, loss, () -> lock(vfs, ours, EXCLUSIVE));
-    assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(Refusal.EAGAIN);
+    assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(ErrorCode.EAGAIN);
     vfs.write(ours, 0, random(1, 100));
     expiring(KindCase.COMMIT, loss, () -> vfs.flush(ours));
     vfs.write(ours, 100, random(2, 100));
-    assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(Refusal.EAGAIN);
+    assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(ErrorCode.EAGAIN);
     expiring(KindCase.SET_LOCK, loss, () -> lock(vfs, ours, NONE));
 
     lock(other.vfs, theirs, EXCLUSIVE);
@@ -336,7 +340,7 @@ class SessionExpiryTest {
     Step locking = () -> lock(vfs, ours, EXCLUSIVE);
 
     assertThat(refusal(() -> expiring(KindCase.SET_LOCK, Loss.REPLY, taken, locking)))
-        .isEqualTo(Refusal.EAGAIN);
+        .isEqualTo(ErrorCode.EAGAIN);
   }
 
   @Test
@@ -371,7 +375,7 @@ class SessionExpiryTest {
 
     vfs.write(ours, 0, random(1, 100));
     vfs.flush(ours);
-    assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(Refusal.EAGAIN);
+    assertThat(refusal(() -> lock(other.vfs, theirs, SHARED))).isEqualTo(ErrorCode.EAGAIN);
   }
 
   /** A lock file guards other files, so its own version says nothing. */
@@ -389,8 +393,8 @@ class SessionExpiryTest {
           lock(other.vfs, theirs, NONE);
         });
 
-    assertThat(refusal(() -> vfs.write(ours, 0, random(1, 100)))).isEqualTo(Refusal.EIO);
-    assertThat(refusal(() -> lock(vfs, ours, NONE))).isEqualTo(Refusal.EIO);
+    assertThat(refusal(() -> vfs.write(ours, 0, random(1, 100)))).isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> lock(vfs, ours, NONE))).isEqualTo(ErrorCode.EIO);
     lock(vfs, ours, EXCLUSIVE);
     vfs.write(untouched, 0, random(1, 100));
     lock(vfs, untouched, NONE);
@@ -412,7 +416,7 @@ class SessionExpiryTest {
     assertThat(
             refusal(
                 () -> expiring(KindCase.COMMIT, Loss.REQUEST, overtaken, () -> vfs.flush(ours))))
-        .isEqualTo(Refusal.EIO);
+        .isEqualTo(ErrorCode.EIO);
 
     assertThat(read(other.vfs, vfs.inodeOf(ours), 0, 200)).isEqualTo(random(2, 50));
   }
@@ -435,7 +439,7 @@ class SessionExpiryTest {
         .withThrowableThat()
         .havingCause()
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.EINTR));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EINTR));
   }
 
   @Test
@@ -447,8 +451,8 @@ class SessionExpiryTest {
     expiring(KindCase.SET_LOCK, Loss.REPLY, () -> lock(vfs, handle, EXCLUSIVE));
 
     assertThat(refusal(() -> expiring(KindCase.CREATE, Loss.REPLY, () -> create("unknown"))))
-        .isEqualTo(Refusal.EIO);
-    assertThat(refusal(() -> vfs.write(handle, 0, random(2, 100)))).isEqualTo(Refusal.EIO);
+        .isEqualTo(ErrorCode.EIO);
+    assertThat(refusal(() -> vfs.write(handle, 0, random(2, 100)))).isEqualTo(ErrorCode.EIO);
     assertThat(read(other.vfs, vfs.inodeOf(handle), 0, 200)).isEqualTo(random(1, 100));
   }
 

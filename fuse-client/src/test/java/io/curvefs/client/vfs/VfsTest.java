@@ -3,9 +3,9 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.data.FileData;
+import io.curvefs.client.data.ObjectFile;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.error.Refusal;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
@@ -27,11 +27,11 @@ import org.junit.jupiter.api.Timeout;
 class VfsTest extends OnLocalMount {
   @Test
   void somebody_else_who_ends_reading_a_file_does_not_end_what_is_being_written() throws Exception {
-    Vfs.Opened writing = vfs.createOpen(CALLER, root, name("f"), 0644);
+    Vfs.OpenResult writing = vfs.createOpen(CALLER, root, name("f"), 0644);
     vfs.write(writing.handle(), 0, random(1, 5_000_000));
     InodeId inode = vfs.lookup(root, name("f"));
 
-    FileData reading = mount.data.open(inode); // as the mount does for a list of paths
+    ObjectFile reading = mount.data.open(inode); // as the mount does for a list of paths
     mount.data.close(reading);
     vfs.flush(writing.handle());
     vfs.release(writing.handle());
@@ -71,7 +71,7 @@ class VfsTest extends OnLocalMount {
 
   @Test
   void sixty_four_mebibytes_in_order_are_sixteen_puts() throws Exception {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("big"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("big"), 0644);
     long puts = mount.objects.metrics().snapshot().puts();
     for (int i = 0; i < 64 * 8; i++) {
       vfs.write(opened.handle(), i * (128L << 10), random(i, 128 << 10));
@@ -91,7 +91,7 @@ class VfsTest extends OnLocalMount {
 
   @Test
   void scattered_small_writes_of_one_window_are_one_put() throws Exception {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("sparse"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("sparse"), 0644);
     long puts = mount.objects.metrics().snapshot().puts();
     for (int i = 0; i < 50; i++) {
       vfs.write(opened.handle(), i * 70_000L, random(i, 4096));
@@ -114,7 +114,7 @@ class VfsTest extends OnLocalMount {
     Random random = new Random(42);
     int size = 9 << 20;
     byte[] model = new byte[size];
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("mixed"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("mixed"), 0644);
     vfs.write(opened.handle(), size - 1, ByteBuffer.wrap(new byte[1]));
     for (int step = 0; step < 400; step++) {
       int offset = random.nextInt(size - 200_000);
@@ -149,16 +149,16 @@ class VfsTest extends OnLocalMount {
     InodeId file = vfs.lookup(dir, name("f"));
 
     assertThat(vfs.attributes(root).nlink()).isEqualTo(3);
-    assertThat(refusal(() -> vfs.removeDirectory(root, name("d")))).isEqualTo(Refusal.ENOTEMPTY);
-    assertThat(refusal(() -> vfs.unlink(root, name("d")))).isEqualTo(Refusal.EISDIR);
-    assertThat(refusal(() -> vfs.lookup(dir, name("g")))).isEqualTo(Refusal.ENOENT);
+    assertThat(refusal(() -> vfs.removeDirectory(root, name("d")))).isEqualTo(ErrorCode.ENOTEMPTY);
+    assertThat(refusal(() -> vfs.unlink(root, name("d")))).isEqualTo(ErrorCode.EISDIR);
+    assertThat(refusal(() -> vfs.lookup(dir, name("g")))).isEqualTo(ErrorCode.ENOENT);
     assertThat(refusal(() -> vfs.make(CALLER, dir, name("f"), FileType.REGULAR, 0, 0)))
-        .isEqualTo(Refusal.EEXIST);
-    assertThat(refusal(() -> vfs.lookup(file, name("x")))).isEqualTo(Refusal.ENOTDIR);
+        .isEqualTo(ErrorCode.EEXIST);
+    assertThat(refusal(() -> vfs.lookup(file, name("x")))).isEqualTo(ErrorCode.ENOTDIR);
 
     assertThat(vfs.renames().link(file, root, name("g")).nlink()).isEqualTo(2);
     vfs.renames().rename(dir, name("f"), root, name("h"));
-    assertThat(refusal(() -> vfs.lookup(dir, name("f")))).isEqualTo(Refusal.ENOENT);
+    assertThat(refusal(() -> vfs.lookup(dir, name("f")))).isEqualTo(ErrorCode.ENOENT);
     assertThat(vfs.lookup(root, name("h"))).isEqualTo(file);
     vfs.unlink(root, name("g"));
     assertThat(vfs.attributes(file).nlink()).isEqualTo(1);
@@ -173,11 +173,11 @@ class VfsTest extends OnLocalMount {
     InodeId file = vfs.lookup(root, name("f"));
     vfs.renames().link(file, root, name("g"));
 
-    assertThat(refusal(() -> vfs.renames().renameToNew(root, name("f"), root, name("g"))))
-        .isEqualTo(Refusal.EEXIST);
-    vfs.renames().renameToNew(root, name("f"), root, name("h"));
+    assertThat(refusal(() -> vfs.renames().renameNoReplace(root, name("f"), root, name("g"))))
+        .isEqualTo(ErrorCode.EEXIST);
+    vfs.renames().renameNoReplace(root, name("f"), root, name("h"));
     assertThat(vfs.lookup(root, name("h"))).isEqualTo(file);
-    assertThat(refusal(() -> vfs.lookup(root, name("f")))).isEqualTo(Refusal.ENOENT);
+    assertThat(refusal(() -> vfs.lookup(root, name("f")))).isEqualTo(ErrorCode.ENOENT);
   }
 
   @Test
@@ -187,7 +187,7 @@ class VfsTest extends OnLocalMount {
     InodeId c = vfs.make(CALLER, b, name("c"), FileType.DIRECTORY, 0755, 0).id();
 
     assertThat(refusal(() -> vfs.renames().rename(root, name("a"), c, name("x"))))
-        .isEqualTo(Refusal.EINVAL);
+        .isEqualTo(ErrorCode.EINVAL);
     vfs.renames().rename(b, name("c"), root, name("c"));
     vfs.renames().rename(root, name("a"), c, name("a"));
     assertThat(vfs.attributes(a).parent()).isEqualTo(c.value());
@@ -197,7 +197,7 @@ class VfsTest extends OnLocalMount {
   void an_unlinked_file_is_readable_until_it_is_closed() throws Exception {
     write(root, "f", random(3, 100_000));
     InodeId inode = vfs.lookup(root, name("f"));
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.READ);
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       other.vfs.unlink(root, name("f"));
     }
@@ -237,26 +237,26 @@ class VfsTest extends OnLocalMount {
     InodeId inode = vfs.lookup(root, name("f"));
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       assertThat(other.vfs.attributes(inode).length()).isEqualTo(1_000);
-      Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
+      Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.WRITE);
       vfs.write(opened.handle(), 1_000, random(6, 500));
       vfs.flush(opened.handle());
       vfs.release(opened.handle());
 
-      Vfs.Opened stale = other.vfs.open(inode, Vfs.Access.READ);
+      Vfs.OpenResult stale = other.vfs.open(inode, Vfs.OpenMode.READ);
       assertThat(stale.lengthChanged()).isTrue();
       assertThat(stale.keepPages()).isFalse();
-      Vfs.Opened meanwhile = other.vfs.open(inode, Vfs.Access.READ);
+      Vfs.OpenResult meanwhile = other.vfs.open(inode, Vfs.OpenMode.READ);
       assertThat(meanwhile.keepPages()).as("the kernel is just dropping them").isFalse();
       other.vfs.release(meanwhile.handle());
       other.vfs.release(stale.handle());
       assertThat(other.vfs.attributes(inode).length()).isEqualTo(1_500);
-      Vfs.Opened again = other.vfs.open(inode, Vfs.Access.READ);
+      Vfs.OpenResult again = other.vfs.open(inode, Vfs.OpenMode.READ);
       assertThat(again.lengthChanged()).isFalse();
       assertThat(again.keepPages()).isTrue();
       other.vfs.release(again.handle());
       assertThat(read(other.vfs, inode, 1_000, 500)).isEqualTo(random(6, 500));
     }
-    Vfs.Opened ours = vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult ours = vfs.open(inode, Vfs.OpenMode.READ);
     assertThat(ours.lengthChanged()).as("what we wrote ourselves is not news").isFalse();
     vfs.release(ours.handle());
   }
@@ -267,25 +267,25 @@ class VfsTest extends OnLocalMount {
     InodeId inode = vfs.lookup(root, name("log"));
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       other.vfs.attributes(inode);
-      Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
+      Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.WRITE);
       vfs.write(opened.handle(), 1_000, random(6, 500));
       vfs.release(opened.handle());
       for (int thread = 1; thread <= 2; thread++) {
         int one = thread;
-        assertThat(refusal(() -> other.vfs.open(inode, Vfs.Access.APPEND, one)))
+        assertThat(refusal(() -> other.vfs.open(inode, Vfs.OpenMode.APPEND, one)))
             .as("thread %d", one)
-            .isEqualTo(Refusal.ESTALE);
+            .isEqualTo(ErrorCode.ESTALE);
       }
       assertThat(other.vfs.attributes(inode).length()).isEqualTo(1_500);
       for (int thread = 1; thread <= 2; thread++) {
-        other.vfs.release(other.vfs.open(inode, Vfs.Access.APPEND, thread).handle());
+        other.vfs.release(other.vfs.open(inode, Vfs.OpenMode.APPEND, thread).handle());
       }
     }
   }
 
   @Test
   void a_flush_waits_for_nothing_that_others_write_meanwhile() throws Exception {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("stream"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("stream"), 0644);
     AtomicBoolean flushed = new AtomicBoolean();
     AtomicLong written = new AtomicLong();
     CompletableFuture<?> writer =
@@ -313,7 +313,7 @@ class VfsTest extends OnLocalMount {
 
   @Test
   void a_read_finds_what_was_written_before_it_whatever_is_flushed_meanwhile() throws Exception {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("flushed"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("flushed"), 0644);
     AtomicBoolean over = new AtomicBoolean();
     CompletableFuture<?> flusher =
         CompletableFuture.runAsync(() -> untilOver(over, () -> vfs.flush(opened.handle())));
@@ -334,7 +334,7 @@ class VfsTest extends OnLocalMount {
 
   @Test
   void the_length_never_falls_behind_what_was_written_while_it_is_committed() throws Exception {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("appended"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("appended"), 0644);
     InodeId inode = vfs.inodeOf(opened.handle());
     AtomicBoolean over = new AtomicBoolean();
     AtomicLong written = new AtomicLong();
@@ -345,7 +345,7 @@ class VfsTest extends OnLocalMount {
                     over,
                     () -> {
                       long before = written.get();
-                      vfs.forgetCached();
+                      vfs.invalidateCaches();
                       assertThat(vfs.attributes(inode).length()).isGreaterThanOrEqualTo(before);
                     }));
     try {
@@ -377,13 +377,14 @@ class VfsTest extends OnLocalMount {
     InodeId inode = vfs.lookup(root, name("log"));
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       other.vfs.attributes(inode);
-      Vfs.Opened opened = vfs.open(inode, Vfs.Access.APPEND);
+      Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.APPEND);
       vfs.write(opened.handle(), 1_000, random(6, 500));
       vfs.release(opened.handle());
 
-      assertThat(refusal(() -> other.vfs.open(inode, Vfs.Access.APPEND))).isEqualTo(Refusal.ESTALE);
+      assertThat(refusal(() -> other.vfs.open(inode, Vfs.OpenMode.APPEND)))
+          .isEqualTo(ErrorCode.ESTALE);
       other.vfs.attributes(inode); // as the kernel does before its retry
-      other.vfs.release(other.vfs.open(inode, Vfs.Access.APPEND).handle());
+      other.vfs.release(other.vfs.open(inode, Vfs.OpenMode.APPEND).handle());
     }
   }
 
@@ -393,12 +394,12 @@ class VfsTest extends OnLocalMount {
     write(root, "f", random(5, 1_000));
     InodeId inode = vfs.lookup(root, name("f"));
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      Vfs.Opened following = other.vfs.open(inode, Vfs.Access.READ);
-      Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
+      Vfs.OpenResult following = other.vfs.open(inode, Vfs.OpenMode.READ);
+      Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.WRITE);
       vfs.write(opened.handle(), 1_000, random(6, 500));
       vfs.release(opened.handle());
 
-      other.vfs.forgetCached();
+      other.vfs.invalidateCaches();
       assertThat(other.vfs.attributes(inode).length()).isEqualTo(1_500);
       ByteBuffer found = ByteBuffer.allocate(500);
       other.vfs.read(following.handle(), 1_000, found);
@@ -412,13 +413,13 @@ class VfsTest extends OnLocalMount {
     write(root, "f", random(5, 1_000));
     InodeId inode = vfs.lookup(root, name("f"));
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      other.vfs.release(other.vfs.open(inode, Vfs.Access.READ).handle());
-      Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
+      other.vfs.release(other.vfs.open(inode, Vfs.OpenMode.READ).handle());
+      Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.WRITE);
       vfs.write(opened.handle(), 0, random(6, 1_000));
       vfs.release(opened.handle());
 
       other.vfs.setAttributes(SetAttributes.newBuilder().setInode(inode.value()).setLength(1_000));
-      Vfs.Opened again = other.vfs.open(inode, Vfs.Access.READ);
+      Vfs.OpenResult again = other.vfs.open(inode, Vfs.OpenMode.READ);
       assertThat(again.keepPages()).isFalse();
       other.vfs.release(again.handle());
     }
@@ -436,11 +437,11 @@ class VfsTest extends OnLocalMount {
       InodeId link = other.vfs.paths().lookupAndHold(root, name("link")).id();
       vfs.renames().rename(root, name("next"), root, name("f"));
       vfs.unlink(root, name("link"));
-      other.vfs.forgetCached();
+      other.vfs.invalidateCaches();
 
       assertThat(other.vfs.readLink(link)).isEqualTo(name("f"));
       assertThat(other.vfs.attributes(file).length()).isEqualTo(1_000);
-      Vfs.Opened opened = other.vfs.open(file, Vfs.Access.READ, 7);
+      Vfs.OpenResult opened = other.vfs.open(file, Vfs.OpenMode.READ, 7);
       ByteBuffer found = ByteBuffer.allocate(1_000);
       other.vfs.read(opened.handle(), 0, found);
       assertThat(found.flip()).isEqualTo(random(1, 1_000));
@@ -462,9 +463,9 @@ class VfsTest extends OnLocalMount {
     assertThat(
             refusal(
                 () -> vfs.make(CALLER, root, longest.concat(name("x")), FileType.REGULAR, 0644, 0)))
-        .isEqualTo(Refusal.ENAMETOOLONG);
+        .isEqualTo(ErrorCode.ENAMETOOLONG);
     assertThat(refusal(() -> vfs.lookup(root, longest.concat(name("x")))))
-        .isEqualTo(Refusal.ENAMETOOLONG);
+        .isEqualTo(ErrorCode.ENAMETOOLONG);
   }
 
   @Test
@@ -472,7 +473,7 @@ class VfsTest extends OnLocalMount {
     byte[] content = random(3, 5_000_000).array();
     write(root, "f", ByteBuffer.wrap(content));
     InodeId inode = vfs.lookup(root, name("f"));
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
+    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.WRITE);
     vfs.write(opened.handle(), 1_000_000, random(4, 10)); // before the hole, in order
     vfs.space().punchHole(opened.handle(), 1_000_000, 3_000_001);
     vfs.space().punchHole(opened.handle(), 4_900_000, 1 << 30);
@@ -487,25 +488,25 @@ class VfsTest extends OnLocalMount {
 
   @Test
   void what_is_appended_goes_to_the_end_that_another_mount_has_made() throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("log"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("log"), 0644);
     vfs.write(opened.handle(), 0, random(1, 100));
     vfs.flush(opened.handle());
     InodeId file = vfs.inodeOf(opened.handle());
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
-      Vfs.Opened there = other.vfs.open(file, Vfs.Access.WRITE);
+      Vfs.OpenResult there = other.vfs.open(file, Vfs.OpenMode.WRITE);
       other.vfs.write(there.handle(), 100, random(2, 50));
       other.vfs.release(there.handle());
     }
-    vfs.forgetCached(); // as attr_timeout does
-    assertThat(vfs.endToAppendTo(opened.handle(), 100)).isEqualTo(150);
+    vfs.invalidateCaches(); // as attr_timeout does
+    assertThat(vfs.appendOffset(opened.handle(), 100)).isEqualTo(150);
     vfs.write(opened.handle(), 150, random(3, 10));
-    assertThat(vfs.endToAppendTo(opened.handle(), 150)).as("not committed yet").isEqualTo(160);
+    assertThat(vfs.appendOffset(opened.handle(), 150)).as("not committed yet").isEqualTo(160);
     vfs.flush(opened.handle());
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       other.vfs.setAttributes(SetAttributes.newBuilder().setInode(file.value()).setLength(20));
     }
-    vfs.forgetCached();
-    assertThat(vfs.endToAppendTo(opened.handle(), 160)).as("cut elsewhere").isEqualTo(20);
+    vfs.invalidateCaches();
+    assertThat(vfs.appendOffset(opened.handle(), 160)).as("cut elsewhere").isEqualTo(20);
     vfs.release(opened.handle());
   }
 
@@ -513,7 +514,7 @@ class VfsTest extends OnLocalMount {
   void the_extents_of_a_file_that_is_rewritten_in_place_are_asked_for_again() throws IOException {
     write(root, "state", random(1, 10));
     InodeId file = vfs.lookup(root, name("state"));
-    Vfs.Opened opened = vfs.open(file, Vfs.Access.WRITE);
+    Vfs.OpenResult opened = vfs.open(file, Vfs.OpenMode.WRITE);
     double before = mount.requests("GET_CHUNKS");
     for (int i = 0; i < 100; i++) {
       vfs.write(opened.handle(), 0, random(i, 10));
@@ -528,7 +529,7 @@ class VfsTest extends OnLocalMount {
 
   @Test
   void in_a_bucket_there_is_room_for_all_that_is_allocated() throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("f"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("f"), 0644);
     InodeId file = vfs.inodeOf(opened.handle());
     vfs.write(opened.handle(), 0, random(1, 100));
     vfs.space().allocate(opened.handle(), 0, 1L << 40, true);

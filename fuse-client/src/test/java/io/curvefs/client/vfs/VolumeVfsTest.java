@@ -7,9 +7,9 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalVolumeMount;
-import io.curvefs.client.volume.KnownVolumes;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.volume.RegisteredVolumeOpener;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
@@ -20,9 +20,9 @@ import io.curvefs.proto.Volume;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
-import io.curvefs.space.volume.VolumeRefusedException;
-import io.curvefs.space.volume.Volumes;
+import io.curvefs.space.device.open.BlockDeviceFactory;
+import io.curvefs.space.volume.VolumeHeaderOperations;
+import io.curvefs.space.volume.VolumeRejectedException;
 import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -44,7 +44,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Files on volumes. */
 @Timeout(120)
 class VolumeVfsTest {
-  private static final Caller CALLER = new Caller(1000, 1000);
+  private static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
   private static final int QUARANTINE_SECONDS = 4;
   private static LocalCluster cluster;
   private static int number;
@@ -105,7 +105,7 @@ class VolumeVfsTest {
   }
 
   private InodeId write(String file, byte[] content) throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name(file), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name(file), 0644);
     InodeId inode = vfs.inodeOf(opened.handle());
     try {
       vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
@@ -129,7 +129,7 @@ class VolumeVfsTest {
             .setAtime(byHand)
             .setMtime(byHand));
     Attributes shown = vfs.attributes(file);
-    vfs.closing(handle);
+    vfs.flushOnClose(handle);
     vfs.release(handle);
     assertThat(mount.requests("SET_ATTRIBUTES")).isZero();
     for (Attributes each : List.of(shown, mount.namespace.freshAttributes(file))) {
@@ -142,7 +142,7 @@ class VolumeVfsTest {
   }
 
   private void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
-    long handle = vfs.open(inode, Vfs.Access.WRITE).handle();
+    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
     vfs.write(handle, offset, ByteBuffer.wrap(content));
     vfs.flush(handle);
     vfs.release(handle);
@@ -153,7 +153,7 @@ class VolumeVfsTest {
   }
 
   private static byte[] read(Vfs vfs, InodeId inode, int bytes) throws IOException {
-    long handle = vfs.open(inode, Vfs.Access.READ).handle();
+    long handle = vfs.open(inode, Vfs.OpenMode.READ).handle();
     try {
       ByteBuffer dst = ByteBuffer.allocate(bytes);
       while (dst.hasRemaining() && vfs.read(handle, dst.position(), dst) > 0) {}
@@ -252,7 +252,7 @@ class VolumeVfsTest {
   void a_file_that_replaces_another_while_it_is_open_is_whole_for_other_mounts()
       throws IOException {
     write("f", random(1, 10_000));
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name("new"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name("new"), 0644);
     byte[] content = random(2, 20_000);
     vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
     vfs.renames().rename(root, name("new"), root, name("f"));
@@ -272,7 +272,7 @@ class VolumeVfsTest {
 
   /** Writes a piece again and again until there is no room. */
   private InodeId fill(String file, byte[] piece) throws IOException {
-    Vfs.Opened opened = vfs.createOpen(CALLER, root, name(file), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, root, name(file), 0644);
     InodeId inode = vfs.inodeOf(opened.handle());
     long written = 0;
     try {
@@ -281,8 +281,8 @@ class VolumeVfsTest {
         ByteBuffer rest = ByteBuffer.wrap(piece, from, piece.length - from);
         written += vfs.write(opened.handle(), written, rest);
       }
-    } catch (RefusedException e) {
-      assertThat(e.refusal()).isEqualTo(Refusal.ENOSPC);
+    } catch (StatusException e) {
+      assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC);
     }
     vfs.flush(opened.handle());
     vfs.release(opened.handle());
@@ -291,7 +291,7 @@ class VolumeVfsTest {
   }
 
   private void assertRepeats(InodeId inode, byte[] piece, int length) throws IOException {
-    long handle = vfs.open(inode, Vfs.Access.READ).handle();
+    long handle = vfs.open(inode, Vfs.OpenMode.READ).handle();
     try {
       for (int at = 0; at < length; at += piece.length) {
         ByteBuffer dst = ByteBuffer.allocate(Math.min(piece.length, length - at));
@@ -314,7 +314,7 @@ class VolumeVfsTest {
     InodeId inode = fill("fill", piece());
     assertThat(mount.namespace.freshAttributes(inode).allocated()).isEqualTo(128 + 32 << 20);
 
-    assertThatThrownBy(() -> write("more", new byte[1])).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> write("more", new byte[1])).isInstanceOf(StatusException.class);
     vfs.unlink(root, name("fill"));
     byte[] content = random(5, 5_000_000);
     cluster.inHaste(() -> write("again", content));
@@ -347,8 +347,8 @@ class VolumeVfsTest {
     while (later == null) {
       try {
         later = write("later", piece);
-      } catch (RefusedException e) {
-        assertThat(e.refusal()).isEqualTo(Refusal.ENOSPC);
+      } catch (StatusException e) {
+        assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC);
         vfs.unlink(root, name("later"));
         Thread.sleep(200); // until the volume is tried again; the test's timeout bounds it
       }
@@ -397,7 +397,7 @@ class VolumeVfsTest {
     InodeId fast = vfs.make(CALLER, root, name("fast"), FileType.DIRECTORY, 0755, 0).id();
     setPoolSet(fast, "ssd");
     InodeId below = vfs.make(CALLER, fast, name("below"), FileType.DIRECTORY, 0755, 0).id();
-    Vfs.Opened opened = vfs.createOpen(CALLER, below, name("f"), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, below, name("f"), 0644);
     vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(2, 10_000)));
     vfs.flush(opened.handle());
     InodeId file = vfs.inodeOf(opened.handle());
@@ -406,10 +406,10 @@ class VolumeVfsTest {
     assertThat(vfs.xattrs().get(null, below, name("curvefs.poolset")).toStringUtf8())
         .isEqualTo("ssd");
 
-    assertThatThrownBy(() -> setPoolSet(fast, "tape")).isInstanceOf(RefusedException.class);
+    assertThatThrownBy(() -> setPoolSet(fast, "tape")).isInstanceOf(StatusException.class);
     assertThatThrownBy(() -> setPoolSet(file, "hdd"))
         .as("it has blocks")
-        .isInstanceOf(RefusedException.class);
+        .isInstanceOf(StatusException.class);
   }
 
   @Test
@@ -418,7 +418,7 @@ class VolumeVfsTest {
     Random random = new Random(seed);
     byte[] model = new byte[0];
     InodeId inode = write("f", model);
-    long handle = vfs.open(inode, Vfs.Access.WRITE).handle();
+    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
     for (int step = 0; step < 300; step++) {
       String at = "seed " + seed + ", step " + step;
       switch (random.nextInt(8)) {
@@ -431,7 +431,7 @@ class VolumeVfsTest {
         case 2 -> {
           vfs.flush(handle);
           vfs.release(handle);
-          handle = vfs.open(inode, Vfs.Access.WRITE).handle();
+          handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
         }
         case 3 -> {
           ByteBuffer dst = ByteBuffer.allocateDirect(200_000);
@@ -524,13 +524,14 @@ class VolumeVfsTest {
     Volume volume = mount.meta.fileSystem().getVolumeStorage().getVolumes(0);
     ByteBuffer block = ByteBuffer.allocateDirect(BlockDevice.BLOCK_BYTES);
     ByteBuffer header = ByteBuffer.allocateDirect(VolumeLayout.HEADER_BYTES);
-    try (BlockDevice device = new KnownVolumes(mount.meta).open(1, Duration.ofSeconds(10));
-        BlockDevice beneath = BlockDevices.open(volume.getUri(), DeviceOptions.DEFAULT)) {
+    try (BlockDevice device =
+            new RegisteredVolumeOpener(mount.meta).open(1, Duration.ofSeconds(10));
+        BlockDevice beneath = BlockDeviceFactory.open(volume.getUri(), DeviceOptions.DEFAULT)) {
       beneath.read(header, 0);
-      Volumes.wipe(beneath);
+      VolumeHeaderOperations.wipe(beneath);
       assertThatThrownBy(() -> device.read(block, device.size())).isInstanceOf(IOException.class);
       assertThatThrownBy(() -> device.write(block, VolumeLayout.HEADER_BYTES))
-          .isInstanceOf(VolumeRefusedException.class)
+          .isInstanceOf(VolumeRejectedException.class)
           .hasMessageContainingAll(volume.getUri(), volume.getUuid());
       beneath.write(header, 0);
       device.write(block, VolumeLayout.HEADER_BYTES);
@@ -566,7 +567,7 @@ class VolumeVfsTest {
   void a_hole_frees_its_blocks_and_reads_as_zeros_everywhere() throws IOException {
     byte[] content = random(9, 300_000);
     InodeId inode = write("f", content);
-    long handle = vfs.open(inode, Vfs.Access.WRITE).handle();
+    long handle = vfs.open(inode, Vfs.OpenMode.WRITE).handle();
     vfs.space().punchHole(handle, 10_000, 200_000);
     vfs.release(handle);
     Arrays.fill(content, 10_000, 210_000, (byte) 0);

@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.content.StagedUsage;
+import io.curvefs.client.content.WriteBackUsage;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -31,7 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Write-back without a kernel: a mount with a journal, an object store that can be shut. */
 @Timeout(120)
 abstract class WritebackFixture {
-  static final Caller CALLER = new Caller(1000, 1000);
+  static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
   static final Duration LONG = Duration.ofSeconds(60);
   static final MetaOptions SHORT_META =
       new MetaOptions(
@@ -148,7 +148,7 @@ abstract class WritebackFixture {
         .anyMatch(frame -> frame.getMethodName().equals(method));
   }
 
-  StagedUsage staged() {
+  WriteBackUsage staged() {
     return mount.data.backlog().staged().orElseThrow();
   }
 
@@ -164,24 +164,24 @@ abstract class WritebackFixture {
 
   InodeId write(String file, byte[] content) throws IOException {
     Vfs vfs = mount.vfs;
-    Vfs.Opened opened = vfs.createOpen(CALLER, vfs.root(), name(file), 0644);
+    Vfs.OpenResult opened = vfs.createOpen(CALLER, vfs.root(), name(file), 0644);
     InodeId inode = vfs.inodeOf(opened.handle());
     vfs.write(opened.handle(), 0, ByteBuffer.wrap(content));
-    vfs.closing(opened.handle());
+    vfs.flushOnClose(opened.handle());
     vfs.release(opened.handle());
     return inode;
   }
 
   void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
     Vfs vfs = mount.vfs;
-    Vfs.Opened opened = vfs.open(inode, Vfs.Access.WRITE);
+    Vfs.OpenResult opened = vfs.open(inode, Vfs.OpenMode.WRITE);
     vfs.write(opened.handle(), offset, ByteBuffer.wrap(content));
-    vfs.closing(opened.handle());
+    vfs.flushOnClose(opened.handle());
     vfs.release(opened.handle());
   }
 
   static byte[] read(LocalMount where, InodeId inode) throws IOException {
-    Vfs.Opened opened = where.vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult opened = where.vfs.open(inode, Vfs.OpenMode.READ);
     try {
       where.vfs.attributes(inode);
       ByteBuffer dst = ByteBuffer.allocate(24 << 20);
@@ -198,7 +198,7 @@ abstract class WritebackFixture {
 
   /** A read of part of a file, by somebody who has just opened it. */
   static byte[] read(LocalMount where, InodeId inode, long offset, int length) throws IOException {
-    Vfs.Opened opened = where.vfs.open(inode, Vfs.Access.READ);
+    Vfs.OpenResult opened = where.vfs.open(inode, Vfs.OpenMode.READ);
     try {
       where.vfs.attributes(inode);
       ByteBuffer dst = ByteBuffer.allocate(length);

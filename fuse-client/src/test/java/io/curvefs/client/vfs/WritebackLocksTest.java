@@ -24,7 +24,7 @@ class WritebackLocksTest extends WritebackFixture {
         .set(
             handle,
             lock,
-            new FileLocks.Waiter() {
+            new FileLocks.LockWaiter() {
               @Override
               public boolean isInterrupted() {
                 return false;
@@ -59,7 +59,7 @@ class WritebackLocksTest extends WritebackFixture {
     Thread unlocking = new Thread(unlock);
     unlocking.start();
 
-    awaitThat("the unlock to wait", () -> unlock.isDone() || isIn(unlocking, "awaitSeen"));
+    awaitThat("the unlock to wait", () -> unlock.isDone() || isIn(unlocking, "awaitVisible"));
     assertThat(unlock.isDone()).as("unlocked before the upload").isFalse();
     objects.release(Operation.PUT);
     unlock.get(LONG.toSeconds(), TimeUnit.SECONDS);

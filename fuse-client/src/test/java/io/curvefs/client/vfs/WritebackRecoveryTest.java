@@ -101,7 +101,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     LossySegments before = segments.copy();
     awaitUploaded();
     // Another mount changes the file; then this host comes back with a journal that does not know.
-    Vfs.Opened opened = other.vfs.open(file, Vfs.Access.WRITE);
+    Vfs.OpenResult opened = other.vfs.open(file, Vfs.OpenMode.WRITE);
     byte[] news = random(2, 1000);
     other.vfs.write(opened.handle(), 10, ByteBuffer.wrap(news));
     other.vfs.flush(opened.handle());
@@ -146,7 +146,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     failJournalsDisk();
     awaitUploaded();
     mount.vfs.setAttributes(set(cut).setLength(1_000_000));
-    Vfs.Opened opened = mount.vfs.open(holed, Vfs.Access.WRITE);
+    Vfs.OpenResult opened = mount.vfs.open(holed, Vfs.OpenMode.WRITE);
     mount.vfs.space().punchHole(opened.handle(), 0, 5_000_000);
     mount.vfs.release(opened.handle());
 
@@ -222,7 +222,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     awaitUploaded();
     Set<Long> hidden = slices(file);
     byte[] news = random(2, 5_000_000);
-    Vfs.Opened opened = other.vfs.open(file, Vfs.Access.WRITE);
+    Vfs.OpenResult opened = other.vfs.open(file, Vfs.OpenMode.WRITE);
     other.vfs.write(opened.handle(), 0, ByteBuffer.wrap(news));
     other.vfs.flush(opened.handle());
     other.vfs.release(opened.handle());

@@ -73,7 +73,8 @@ class WritebackVfsTest extends WritebackFixture {
   @Test
   void processes_that_close_a_new_file_together_bring_its_attributes_once() throws Exception {
     for (int round = 0; round < 20; round++) {
-      Vfs.Opened opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("f" + round), 0600);
+      Vfs.OpenResult opened =
+          mount.vfs.createOpen(CALLER, mount.vfs.root(), name("f" + round), 0600);
       InodeId file = mount.vfs.inodeOf(opened.handle());
       mount.vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(round, 1000)));
       mount.vfs.setAttributes(set(file).setMode(0644));
@@ -82,7 +83,7 @@ class WritebackVfsTest extends WritebackFixture {
         closes.add(
             new FutureTask<>(
                 () -> {
-                  mount.vfs.closing(opened.handle());
+                  mount.vfs.flushOnClose(opened.handle());
                   return null;
                 }));
       }
@@ -103,12 +104,12 @@ class WritebackVfsTest extends WritebackFixture {
     int blocks = 20;
     objects.hold(Operation.PUT);
     objects.failNth(Operation.PUT, blocks, ObjectStoreException.Kind.UNREACHABLE);
-    Vfs.Opened opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
+    Vfs.OpenResult opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
     InodeId file = mount.vfs.inodeOf(opened.handle());
     for (int block = 0; block < blocks; block++) {
       mount.vfs.write(opened.handle(), (long) block << 22, ByteBuffer.wrap(random(block, 1000)));
     }
-    mount.vfs.closing(opened.handle());
+    mount.vfs.flushOnClose(opened.handle());
     mount.vfs.release(opened.handle());
     awaitThat("all are on their way", () -> objects.held(Operation.PUT) == blocks);
     shut(); // for those that are tried again
@@ -125,7 +126,7 @@ class WritebackVfsTest extends WritebackFixture {
   void who_closes_a_file_that_others_see_with_zeros_waits_for_its_upload(boolean isAllocated)
       throws Exception {
     byte[] content = random(1, 9_000_000);
-    Vfs.Opened opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
+    Vfs.OpenResult opened = mount.vfs.createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
     InodeId file = mount.vfs.inodeOf(opened.handle());
     if (isAllocated) {
       mount.vfs.space().allocate(opened.handle(), 0, content.length, false);
@@ -137,7 +138,7 @@ class WritebackVfsTest extends WritebackFixture {
     FutureTask<Void> close =
         new FutureTask<>(
             () -> {
-              mount.vfs.closing(opened.handle());
+              mount.vfs.flushOnClose(opened.handle());
               return null;
             });
     Thread closing = new Thread(close);
@@ -161,7 +162,8 @@ class WritebackVfsTest extends WritebackFixture {
     String prefix = mount.meta.fileSystem().getUuid() + "/data/";
     awaitThat(
         "the end of its objects", () -> mount.objects.list(prefix, null, 10).objects().isEmpty());
-    assertThatThrownBy(() -> mount.vfs.open(file, Vfs.Access.READ)).isInstanceOf(IOException.class);
+    assertThatThrownBy(() -> mount.vfs.open(file, Vfs.OpenMode.READ))
+        .isInstanceOf(IOException.class);
   }
 
   @Test
@@ -214,15 +216,15 @@ class WritebackVfsTest extends WritebackFixture {
   @Test
   void attributes_set_while_a_file_is_written_are_safe_when_its_close_returns() throws Exception {
     shut();
-    Vfs.Opened opened =
-        mount.vfs.createOpen(new Caller(0, 0), mount.vfs.root(), name("file"), 0600);
+    Vfs.OpenResult opened =
+        mount.vfs.createOpen(new CallerIdentity(0, 0), mount.vfs.root(), name("file"), 0600);
     InodeId file = mount.vfs.inodeOf(opened.handle());
     mount.vfs.write(opened.handle(), 0, ByteBuffer.wrap(random(1, 1000)));
     mount.vfs.setAttributes(set(file).setMtime(Timestamp.newBuilder().setSeconds(1_000_000)));
     mount.vfs.setAttributes(set(file).setUid(7));
     mount.vfs.setAttributes(set(file).setMode(0444));
     assertThat(mount.vfs.attributes(file).mode()).isEqualTo(0444);
-    mount.vfs.closing(opened.handle());
+    mount.vfs.flushOnClose(opened.handle());
     mount.vfs.release(opened.handle());
     assertThat(mount.requests("SET_ATTRIBUTES")).isEqualTo(1);
     crash(false);

@@ -3,8 +3,8 @@ package io.curvefs.client.volume;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.BlockExtent;
@@ -31,14 +31,14 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /** Metaservers in memory: one group, one volume, space in a row. Thread-safe. */
-final class FakeVolumeMeta implements VolumeMeta {
+final class FakeVolumeMeta implements VolumeMetadataClient {
   static final long VOLUME = 1L << 48;
 
   @GuardedBy("this")
   private final Map<InodeId, Inode.Builder> inodes = new HashMap<>();
 
   @GuardedBy("this")
-  private final Map<InodeId, Runs> blocks = new HashMap<>();
+  private final Map<InodeId, BlockRunMap> blocks = new HashMap<>();
 
   @GuardedBy("this")
   private final Map<Long, Reservation> reserved = new TreeMap<>();
@@ -128,7 +128,7 @@ final class FakeVolumeMeta implements VolumeMeta {
   synchronized void create(InodeId inode) {
     inodes.put(
         inode, Inode.newBuilder().setId(inode.value()).setType(FileType.REGULAR).setDataVersion(1));
-    blocks.put(inode, new Runs());
+    blocks.put(inode, new BlockRunMap());
   }
 
   /** What another mount does. */
@@ -155,7 +155,7 @@ final class FakeVolumeMeta implements VolumeMeta {
     return reserved.size();
   }
 
-  synchronized List<Run> blocksOf(InodeId inode) {
+  synchronized List<BlockRun> blocksOf(InodeId inode) {
     return blocks.get(inode).all();
   }
 
@@ -175,8 +175,8 @@ final class FakeVolumeMeta implements VolumeMeta {
       reply.addInodes(inodes.get(inode));
       for (int index = first; index < first + count; index++) {
         Chunk.Builder chunk = Chunk.newBuilder();
-        long begin = (long) index * KnownBlocks.CHUNK_BLOCKS;
-        for (Run run : blocks.get(inode).within(begin, begin + KnownBlocks.CHUNK_BLOCKS)) {
+        long begin = (long) index * BlockMapCache.CHUNK_BLOCKS;
+        for (BlockRun run : blocks.get(inode).within(begin, begin + BlockMapCache.CHUNK_BLOCKS)) {
           if (!run.isHole()) {
             chunk.addBlocks(
                 BlockExtent.newBuilder()
@@ -218,24 +218,24 @@ final class FakeVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public boolean tellClosed() {
+  public boolean reportClosedFiles() {
     return closes;
   }
 
   @Override
-  public synchronized Granted reserve(
+  public synchronized BlockGrant reserve(
       InodeId inode, String poolSet, int wanted, int wantedMin, long behind)
-      throws RefusedException {
+      throws StatusException {
     requests.add("RESERVE");
     whileReserving.run();
     awaitSession();
     int count = (int) Math.min(scarce ? wantedMin : wanted, last - next + 1);
     if (count < wantedMin) {
-      throw new RefusedException(
-          rests ? Refusal.SPACE_RESTS : closes ? Refusal.SPACE_HELD_OPEN : Refusal.ENOSPC);
+      throw new StatusException(
+          rests ? ErrorCode.SPACE_RESTS : closes ? ErrorCode.SPACE_HELD_OPEN : ErrorCode.ENOSPC);
     }
     if (count == 0) {
-      return new Granted(session, ++grants, List.of(), true);
+      return new BlockGrant(session, ++grants, List.of(), true);
     }
     BlockRange range = new BlockRange(VOLUME | next, count);
     next += count;
@@ -244,26 +244,27 @@ final class FakeVolumeMeta implements VolumeMeta {
       reserved.put(at, reservation);
       givenBack.remove(at);
     }
-    return new Granted(session, reservation.number, List.of(range), scarce);
+    return new BlockGrant(session, reservation.number, List.of(range), scarce);
   }
 
   @Override
-  public Granted reserveSpare(InodeId inode, String poolSet, long behind) throws RefusedException {
+  public BlockGrant reserveSpare(InodeId inode, String poolSet, long behind)
+      throws StatusException {
     return reserve(inode, poolSet, 1, 1, behind);
   }
 
   @Override
-  public synchronized Granted reserveToMove(InodeId inode, int wanted, int rangesMax, long behind)
-      throws RefusedException {
+  public synchronized BlockGrant reserveToMove(
+      InodeId inode, int wanted, int rangesMax, long behind) throws StatusException {
     movedBehind = behind;
     if (open) {
-      throw new RefusedException(Refusal.EBUSY);
+      throw new StatusException(ErrorCode.EBUSY);
     }
     return reserve(inode, "default", wanted, wanted, behind);
   }
 
   @Override
-  public synchronized void giveBack(
+  public synchronized void releaseBlocks(
       int group, SessionId owner, long numberMax, List<BlockRange> ranges) {
     requests.add("GIVE_BACK");
     for (BlockRange range : ranges) {
@@ -280,47 +281,47 @@ final class FakeVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public void settle() {}
+  public void resolveInDoubtRequests() {}
 
   @Override
   public Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId owner)
-      throws RefusedException {
+      throws StatusException {
     if (commit.getMoved()) {
       beforeMoved.run();
     }
     beforeChange.run();
     Attributes after = committed(commit, owner);
     if (losesAnswers) {
-      throw new RefusedException(Refusal.TIMED_OUT);
+      throw new StatusException(ErrorCode.TIMED_OUT);
     }
     return after;
   }
 
   private synchronized Attributes committed(CommitBlocks.Builder commit, @Nullable SessionId owner)
-      throws RefusedException {
+      throws StatusException {
     requests.add("COMMIT");
     InodeId inode = new InodeId(commit.getInode());
     Inode.Builder file = inodes.get(inode);
     if (owner != null && !owner.equals(session)) {
-      throw new RefusedException(Refusal.EIO);
+      throw new StatusException(ErrorCode.EIO);
     }
     if (commit.hasBasedOn() && commit.getBasedOn() != file.getDataVersion()) {
-      throw new RefusedException(Refusal.CHANGED);
+      throw new StatusException(ErrorCode.CHANGED);
     }
     for (ChunkBlocks chunk : commit.getChunksList()) {
       for (BlockExtent extent : chunk.getBlocksList()) {
         for (long at = extent.getAddress(); at < extent.getAddress() + extent.getCount(); at++) {
           Reservation held = reserved.remove(at);
           if (held == null || !held.session.equals(session)) {
-            throw new RefusedException(Refusal.NOT_RESERVED);
+            throw new StatusException(ErrorCode.NOT_RESERVED);
           }
         }
         blocks
             .get(inode)
             .put(
-                new Run(
-                    (long) chunk.getIndex() * KnownBlocks.CHUNK_BLOCKS + extent.getChunkBlock(),
+                new BlockRun(
+                    (long) chunk.getIndex() * BlockMapCache.CHUNK_BLOCKS + extent.getChunkBlock(),
                     extent.getCount(),
                     extent.getAddress()));
       }
@@ -332,19 +333,19 @@ final class FakeVolumeMeta implements VolumeMeta {
 
   @Override
   public Attributes punchHole(
-      InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
-      throws RefusedException {
+      InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
+      throws StatusException {
     beforeChange.run();
     return punched(inode, first, count, basedOn);
   }
 
   private synchronized Attributes punched(
-      InodeId inode, long first, long count, KnownBlocks.@Nullable Version basedOn)
-      throws RefusedException {
+      InodeId inode, long first, long count, BlockMapCache.@Nullable FileVersion basedOn)
+      throws StatusException {
     requests.add("PUNCH");
     Inode.Builder file = inodes.get(inode);
     if (basedOn != null && basedOn.dataVersion() != file.getDataVersion()) {
-      throw new RefusedException(Refusal.CHANGED);
+      throw new StatusException(ErrorCode.CHANGED);
     }
     blocks.get(inode).remove(first, first + count);
     return Attributes.of(file.setDataVersion(file.getDataVersion() + 1).build());
@@ -361,24 +362,24 @@ final class FakeVolumeMeta implements VolumeMeta {
   }
 
   @Override
-  public void awaitSession() throws RefusedException {
+  public void awaitSession() throws StatusException {
     CountDownLatch until = answer;
     if (silent && until != null) {
       waiting.incrementAndGet();
       try {
         until.await();
       } catch (InterruptedException e) {
-        throw new RefusedException(Refusal.EINTR);
+        throw new StatusException(ErrorCode.EINTR);
       }
       waiting.decrementAndGet();
     }
     if (silent) {
-      throw new RefusedException(Refusal.BUSY);
+      throw new StatusException(ErrorCode.BUSY);
     }
   }
 
   @Override
-  public synchronized boolean isOver(SessionId owner) {
+  public synchronized boolean hasEnded(SessionId owner) {
     return !owner.equals(session);
   }
 

@@ -7,8 +7,8 @@ import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.content.AttributesToCommit;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.space.BlockRange;
@@ -67,7 +67,7 @@ class SharedFileTest {
             on.meta.truncate(INODE, 100); // just before ours
           }
           if (set.getBasedOn() != on.meta.attributes(INODE).dataVersion()) {
-            throw new RefusedException(Refusal.CHANGED);
+            throw new StatusException(ErrorCode.CHANGED);
           }
           on.meta.truncate(INODE, set.getLength());
           return on.meta.attributes(INODE);
@@ -80,7 +80,7 @@ class SharedFileTest {
   void who_overwrites_blocks_that_another_mount_has_freed_is_told() {
     assertThatThrownBy(() -> afterTheirTruncateTo100(7_000))
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.EIO));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO));
   }
 
   @Test
@@ -158,7 +158,7 @@ class SharedFileTest {
     VolumeFile later = on.open();
     later.write(1 << 20, ByteBuffer.wrap(filled(10, 6)));
     on.meta.grow(-200_000); // nothing is left
-    on.pool.giveBackSpare(true);
+    on.pool.releaseSpare(true);
     on.meta.rests = true; // who waited would wait for this file's own blocks
     later.flush();
     byte[] expected = Arrays.copyOf(filled(100, 5), (1 << 20) + 10);
@@ -212,7 +212,8 @@ class SharedFileTest {
     writeFarBehind(other, expected);
 
     on.assertHolds(expected);
-    assertThat(on.meta.blocksOf(INODE).stream().mapToInt(Run::count).sum()).isEqualTo(2049 + 1);
+    assertThat(on.meta.blocksOf(INODE).stream().mapToInt(BlockRun::count).sum())
+        .isEqualTo(2049 + 1);
   }
 
   @Test
@@ -224,7 +225,7 @@ class SharedFileTest {
         set,
         () -> {
           if (set.getBasedOn() != on.meta.attributes(INODE).dataVersion()) {
-            throw new RefusedException(Refusal.CHANGED);
+            throw new StatusException(ErrorCode.CHANGED);
           }
           on.meta.truncate(INODE, set.getLength());
           return on.meta.attributes(INODE);
@@ -246,7 +247,7 @@ class SharedFileTest {
     Arrays.fill(expected, 4_000, 24_000, (byte) 0);
     assertThat(on.read(on.file, 0, 50_000)).isEqualTo(expected);
     assertThat(on.read(on.open(), 0, 50_000)).isEqualTo(expected);
-    assertThat(on.meta.blocksOf(INODE).stream().mapToInt(Run::count).sum()).isEqualTo(10 - 4);
+    assertThat(on.meta.blocksOf(INODE).stream().mapToInt(BlockRun::count).sum()).isEqualTo(10 - 4);
   }
 
   @Test
@@ -255,7 +256,8 @@ class SharedFileTest {
     on.file.flush();
     on.file.punchHole(4_096, 1 << 30);
     assertThat(on.read(on.open(), 0, 50_000)).isEqualTo(Arrays.copyOf(filled(4_096, 1), 10_000));
-    assertThat(on.meta.blocksOf(INODE)).containsExactly(new Run(0, 1, FakeVolumeMeta.VOLUME | 1));
+    assertThat(on.meta.blocksOf(INODE))
+        .containsExactly(new BlockRun(0, 1, FakeVolumeMeta.VOLUME | 1));
   }
 
   @Test
@@ -346,9 +348,9 @@ class SharedFileTest {
   void a_commit_that_takes_several_requests_leaves_no_block_behind_the_end() throws IOException {
     int blocks = 50_001;
     BlockRange space = on.meta.reserve(INODE, "default", blocks, blocks, 0).ranges().get(0);
-    List<Run> runs = new ArrayList<>();
+    List<BlockRun> runs = new ArrayList<>();
     for (int i = 0; i < blocks; i++) {
-      runs.add(new Run(2L * i, 1, space.address() + i));
+      runs.add(new BlockRun(2L * i, 1, space.address() + i));
     }
     List<Long> lengths = new ArrayList<>();
     on.meta.beforeChange = () -> lengths.add(on.meta.attributes(INODE).length());
@@ -356,10 +358,10 @@ class SharedFileTest {
     new BlockCommit(
             on.store,
             INODE,
-            new KnownBlocks(on.meta, INODE, on.freshness, on.nanos::get),
-            new Runs())
+            new BlockMapCache(on.meta, INODE, on.freshness, on.nanos::get),
+            new BlockRunMap())
         .run(
-            new BlockCommit.Written(
+            new BlockCommit.CommitInput(
                 runs,
                 end,
                 Timestamp.getDefaultInstance(),

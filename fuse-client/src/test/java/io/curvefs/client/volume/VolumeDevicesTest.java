@@ -43,7 +43,7 @@ class VolumeDevicesTest {
               return new MemoryDevice(1 << 20);
             },
             new VolumeMeters());
-    VolumeDevices.Unflushed written = new VolumeDevices.Unflushed();
+    VolumeDevices.UnflushedVolumes written = new VolumeDevices.UnflushedVolumes();
     written.add(devices, new BlockRange(FakeVolumeMeta.VOLUME | 1, 1));
     Thread opens = new Thread(() -> open(devices));
     opens.setDaemon(true);
@@ -73,10 +73,10 @@ class VolumeDevicesTest {
     devices.openUntried(List.of(1, 2), Duration.ofDays(1));
     devices.openUntried(List.of(1, 2), Duration.ofDays(1));
     assertThat(tried).containsExactlyInAnyOrder(1, 2);
-    assertThat(devices.reached()).containsExactly(1);
+    assertThat(devices.reachableVolumes()).containsExactly(1);
     there.set(true);
     devices.open(2);
-    assertThat(devices.reached()).containsExactlyInAnyOrder(1, 2);
+    assertThat(devices.reachableVolumes()).containsExactlyInAnyOrder(1, 2);
     devices.close();
   }
 
@@ -92,9 +92,9 @@ class VolumeDevicesTest {
             new VolumeMeters());
     devices.openUntried(List.of(2), Duration.ofMillis(1));
     devices.openUntried(List.of(2), Duration.ofDays(1));
-    assertThat(devices.reached()).isEmpty();
+    assertThat(devices.reachableVolumes()).isEmpty();
     answers.countDown();
-    while (devices.reached().isEmpty()) {
+    while (devices.reachableVolumes().isEmpty()) {
       Thread.onSpinWait();
     }
     devices.close();
@@ -106,7 +106,7 @@ class VolumeDevicesTest {
     FaultyDevice faults = new FaultyDevice(new MemoryDevice(4 << 20));
     RecordingDevice device = new RecordingDevice(faults);
     VolumeDevices devices = new VolumeDevices(number -> device, new VolumeMeters());
-    VolumeDevices.Unflushed written = new VolumeDevices.Unflushed();
+    VolumeDevices.UnflushedVolumes written = new VolumeDevices.UnflushedVolumes();
 
     write(devices, written, VolumeDevices.UNFLUSHED_BYTES_MAX);
     assertThat(device.flushes()).isZero();
@@ -132,23 +132,23 @@ class VolumeDevicesTest {
     MemoryDevice putBack = new MemoryDevice(4 << 20);
     Deque<BlockDevice> present = new ConcurrentLinkedDeque<>(List.of(takenAway, putBack));
     VolumeDevices devices = new VolumeDevices(number -> present.remove(), new VolumeMeters());
-    VolumeDevices.Unflushed before = new VolumeDevices.Unflushed();
+    VolumeDevices.UnflushedVolumes before = new VolumeDevices.UnflushedVolumes();
     write(devices, before, MIB);
 
     takenAway.failAll(FaultyDevice.Operation.READ);
     takenAway.failAll(FaultyDevice.Operation.WRITE);
     while (putBack.allocatedBlocks() == 0) {
       try {
-        write(devices, new VolumeDevices.Unflushed(), MIB);
+        write(devices, new VolumeDevices.UnflushedVolumes(), MIB);
       } catch (IOException e) {
         TimeUnit.MILLISECONDS.sleep(1);
       }
     }
     assertThatThrownBy(() -> devices.flush(before)).isInstanceOf(LostWritesException.class);
-    VolumeDevices.Unflushed after = new VolumeDevices.Unflushed();
+    VolumeDevices.UnflushedVolumes after = new VolumeDevices.UnflushedVolumes();
     write(devices, after, MIB);
     devices.flush(after);
-    assertThat(devices.areSettled()).isTrue();
+    assertThat(devices.hasNoInDoubtWrites()).isTrue();
     devices.close();
   }
 
@@ -168,7 +168,7 @@ class VolumeDevicesTest {
               return next;
             },
             new VolumeMeters());
-    VolumeDevices.Unflushed written = new VolumeDevices.Unflushed();
+    VolumeDevices.UnflushedVolumes written = new VolumeDevices.UnflushedVolumes();
     write(devices, written, MIB);
     device.failNth(FaultyDevice.Operation.WRITE, 1);
     assertThatThrownBy(() -> write(devices, written, MIB)).isInstanceOf(IOException.class);
@@ -177,7 +177,8 @@ class VolumeDevicesTest {
     devices.close();
   }
 
-  private static void write(VolumeDevices devices, VolumeDevices.Unflushed written, long bytes)
+  private static void write(
+      VolumeDevices devices, VolumeDevices.UnflushedVolumes written, long bytes)
       throws IOException {
     BlockRange range = new BlockRange(FakeVolumeMeta.VOLUME | 1, MIB / VolumeLayout.BLOCK_BYTES);
     ByteBuffer content = ByteBuffer.allocateDirect(MIB);

@@ -5,7 +5,7 @@ import static io.curvefs.client.volume.VolumeFixture.filled;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
@@ -124,7 +124,7 @@ class VolumeFailuresTest {
     on.await(() -> on.meta.waiting.get() == 4);
     end.countDown();
     for (Future<?> flush : flushes) {
-      assertThatThrownBy(flush::get).hasRootCauseInstanceOf(RefusedException.class);
+      assertThatThrownBy(flush::get).hasRootCauseInstanceOf(StatusException.class);
     }
     on.meta.silent = false;
     on.file.flush();
@@ -272,7 +272,7 @@ class VolumeFailuresTest {
   void a_write_that_a_device_kept_waiting_spares_blocks_that_another_mount_has_freed()
       throws Exception {
     Future<?> flush = overwriteAfterLongInTheQueue(() -> on.meta.truncate(INODE, 0));
-    assertThatThrownBy(flush::get).hasRootCauseInstanceOf(RefusedException.class);
+    assertThatThrownBy(flush::get).hasRootCauseInstanceOf(StatusException.class);
     assertThat(on.device.writes()).as("to what may be another file's").isEmpty();
   }
 
@@ -281,7 +281,7 @@ class VolumeFailuresTest {
    */
   private void putCopyInPlaceOfLastBlock() {
     try {
-      VolumeMeta.Granted copy = on.meta.reserve(INODE, "default", 1, 1, 0);
+      VolumeMetadataClient.BlockGrant copy = on.meta.reserve(INODE, "default", 1, 1, 0);
       BlockRange place = copy.ranges().get(0);
       on.devices.write(place, ByteBuffer.allocateDirect(4096));
       BlockExtent extent =
@@ -337,7 +337,7 @@ class VolumeFailuresTest {
     VolumeFile later = on.open();
     later.write(1 << 20, ByteBuffer.wrap(filled(10, 6)));
     on.meta.grow(-200_000); // nothing is left for a copy of the last block
-    on.pool.giveBackSpare(true);
+    on.pool.releaseSpare(true);
     AtomicBoolean appended = new AtomicBoolean();
     on.meta.whileAnswering =
         () -> {
@@ -403,8 +403,8 @@ class VolumeFailuresTest {
     on.faults.heal();
     on.file.close();
     on.advance(Duration.ofMinutes(1));
-    on.pool.giveBackAbandoned();
-    on.pool.giveBackSpare(true);
+    on.pool.releaseAbandoned();
+    on.pool.releaseSpare(true);
     assertThat(on.pool.blocks()).isZero();
     assertThat(on.meta.reservedBlocks()).isZero();
   }
@@ -417,14 +417,14 @@ class VolumeFailuresTest {
     on.flushFails();
     long freed = on.meta.blocksOf(INODE).get(0).address();
     on.meta.truncate(INODE, 0); // by another mount
-    on.pool.giveBackSpare(true);
+    on.pool.releaseSpare(true);
     on.meta.reuse(freed); // the quarantine is shorter than the request was
-    on.pool.promise(INODE, 1, 1, 0);
+    on.pool.earmark(INODE, 1, 1, 0);
 
     on.advance(Duration.ofMinutes(1));
-    on.pool.giveBackAbandoned();
+    on.pool.releaseAbandoned();
     assertThat(on.meta.reservedBlocks()).isEqualTo((int) on.pool.blocks());
-    on.pool.unpromise(1);
+    on.pool.unearmark(1);
   }
 
   @Test
@@ -436,8 +436,8 @@ class VolumeFailuresTest {
     on.faults.heal();
     on.await(() -> !on.file.isDirty());
     on.advance(Duration.ofMinutes(1));
-    on.pool.giveBackAbandoned();
-    on.pool.giveBackSpare(true);
+    on.pool.releaseAbandoned();
+    on.pool.releaseSpare(true);
     assertThat(on.meta.reservedBlocks()).isZero();
   }
 

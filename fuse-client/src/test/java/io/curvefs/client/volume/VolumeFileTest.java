@@ -6,8 +6,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.content.ReadStream;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import io.curvefs.testing.TestSeed;
@@ -67,7 +67,7 @@ class VolumeFileTest {
     ByteBuffer bytes = ByteBuffer.wrap(filled(1 << 20, 1));
     assertThatThrownBy(() -> on.file.write(100, bytes))
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.ENOSPC));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
     assertThat(bytes.position()).isEqualTo(37 * 4096 - 100);
     on.file.flush();
     assertThat(on.read(on.file, 100, 1 << 20)).isEqualTo(filled(37 * 4096 - 100, 1));
@@ -133,14 +133,14 @@ class VolumeFileTest {
             inode -> {
               asked.add(inode);
               if (asked.size() == 1) {
-                throw new RefusedException(Refusal.BUSY);
+                throw new StatusException(ErrorCode.BUSY);
               }
               return on.pool;
             });
     assertThatThrownBy(() -> file.write(0, ByteBuffer.allocate(10)))
         .isInstanceOfSatisfying(
-            RefusedException.class,
-            refused -> assertThat(refused.refusal()).isEqualTo(Refusal.BUSY));
+            StatusException.class,
+            refused -> assertThat(refused.errorCode()).isEqualTo(ErrorCode.BUSY));
     file.write(0, ByteBuffer.wrap(filled(10_000, 1)));
     file.write(20_000, ByteBuffer.wrap(filled(10_000, 2)));
     file.flush();
@@ -264,7 +264,7 @@ class VolumeFileTest {
         .isInstanceOf(IllegalStateException.class);
     on.await( // nothing is given back while somebody asks ahead
         () -> {
-          on.pool.giveBackSpare(true);
+          on.pool.releaseSpare(true);
           return on.meta.reservedBlocks() == 0;
         });
   }

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.client.content.ContentListener;
+import io.curvefs.client.content.FileDataListener;
 import io.curvefs.client.content.ReadStream;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.meta.Attributes;
@@ -46,12 +46,12 @@ final class VolumeFixture implements AutoCloseable {
   final PagePool pages = new PagePool(64 << 20);
   final ExecutorService background = Executors.newFixedThreadPool(4);
   final ExecutorService transfers = Executors.newFixedThreadPool(8);
-  final Freshness freshness = new Freshness(QUARANTINE, nanos::get);
+  final BlockMapTtl freshness = new BlockMapTtl(QUARANTINE, nanos::get);
   private final Set<Integer> opened = ConcurrentHashMap.newKeySet();
   final VolumeDevices devices;
-  final SpacePool pool;
-  final ReadAhead readAhead;
-  final VolumeStore store;
+  final ReservedBlockPool pool;
+  final VolumeReadAheadCache readAhead;
+  final VolumeIoContext store;
   final VolumeFile file;
   private final ReadStream stream = new ReadStream(32 << 20);
 
@@ -62,8 +62,8 @@ final class VolumeFixture implements AutoCloseable {
   VolumeFixture(UnaryOperator<BlockDevice> wrapper) {
     faults = new FaultyDevice(wrapper.apply(device));
     devices = new VolumeDevices(this::open, new VolumeMeters());
-    pool = new SpacePool(meta, 1, "default", QUARANTINE, background, () -> {}, nanos::get);
-    readAhead = new ReadAhead(pages, transfers, nanos::get);
+    pool = new ReservedBlockPool(meta, 1, "default", QUARANTINE, background, () -> {}, nanos::get);
+    readAhead = new VolumeReadAheadCache(pages, transfers, nanos::get);
     store = store(inode -> pool);
     meta.create(INODE);
     file = open();
@@ -77,8 +77,8 @@ final class VolumeFixture implements AutoCloseable {
     return faults;
   }
 
-  private VolumeStore store(VolumeStore.Pools pools) {
-    return new VolumeStore(
+  private VolumeIoContext store(VolumeIoContext.PoolLookup pools) {
+    return new VolumeIoContext(
         meta,
         devices,
         pools,
@@ -92,12 +92,12 @@ final class VolumeFixture implements AutoCloseable {
         nanos::get);
   }
 
-  private static final class Deaf implements ContentListener {
+  private static final class Deaf implements FileDataListener {
     @Override
-    public void changedHere(InodeId inode, long dataVersion) {}
+    public void changedLocally(InodeId inode, long dataVersion) {}
 
     @Override
-    public void lostHere(InodeId inode) {}
+    public void localWritesLost(InodeId inode) {}
   }
 
   /** The file as another mount with the same volume would open it. */
@@ -106,18 +106,18 @@ final class VolumeFixture implements AutoCloseable {
   }
 
   /** The same, with pools of its own. */
-  VolumeFile open(VolumeStore.Pools pools) {
+  VolumeFile open(VolumeIoContext.PoolLookup pools) {
     return open(store(pools));
   }
 
-  private VolumeFile open(VolumeStore in) {
+  private VolumeFile open(VolumeIoContext in) {
     VolumeFile opened = new VolumeFile(in, INODE);
     FileChunks chunks =
         FileChunks.newBuilder()
             .addAllChunks(meta.chunks(INODE, 0, 4).getChunksList())
             .setChunksKnown(4)
             .build();
-    opened.opened(new NamespaceClient.Opened(meta.attributes(INODE), chunks, nanos.get()));
+    opened.opened(new NamespaceClient.OpenedInode(meta.attributes(INODE), chunks, nanos.get()));
     meta.takeRequests();
     return opened;
   }

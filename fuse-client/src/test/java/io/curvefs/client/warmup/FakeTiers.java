@@ -3,10 +3,10 @@ package io.curvefs.client.warmup;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.Hold;
-import io.curvefs.cache.LastingTiers;
-import io.curvefs.cache.TierRoom;
-import io.curvefs.cache.WholeFile;
+import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.WholeFileId;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -23,15 +23,15 @@ import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /** Tiers in memory that keep what is held, and fail on demand. */
-final class FakeTiers implements LastingTiers {
-  private final Map<CacheTier, Map<BlockId, Hold>> tiers = new EnumMap<>(CacheTier.class);
+final class FakeTiers implements WarmupTiers {
+  private final Map<CacheTier, Map<BlockId, WarmupHold>> tiers = new EnumMap<>(CacheTier.class);
   private final Map<CacheTier, Long> bytesMax = new EnumMap<>(CacheTier.class);
 
   /** Bytes that ever came in: when they fit, nothing has to be added up. */
   private final Map<CacheTier, Long> used = new EnumMap<>(CacheTier.class);
 
   /** Of a block that nobody holds. */
-  private static final Hold NOBODY = new Hold(Integer.MAX_VALUE, false);
+  private static final WarmupHold NOBODY = new WarmupHold(Integer.MAX_VALUE, false);
 
   /** Blocks in the order in which they were asked for. */
   final List<BlockId> asked = new ArrayList<>();
@@ -57,7 +57,7 @@ final class FakeTiers implements LastingTiers {
   volatile boolean wholeFiles;
 
   /** Files that were to be kept whole. */
-  final Set<WholeFile> keptWhole = ConcurrentHashMap.newKeySet();
+  final Set<WholeFileId> keptWhole = ConcurrentHashMap.newKeySet();
 
   /** How many may be warmed; more wait. */
   final Semaphore allowed = new Semaphore(Integer.MAX_VALUE / 2);
@@ -112,15 +112,15 @@ final class FakeTiers implements LastingTiers {
   }
 
   @Override
-  public int warm(BlockId id, CacheTier tier, Hold hold) throws IOException {
+  public int warm(BlockId id, CacheTier tier, WarmupHold hold) throws IOException {
     synchronized (this) {
       askedAlone.add(id);
     }
-    return bring(id, tier, hold);
+    return warmMissing(id, tier, hold);
   }
 
   @Override
-  public int bring(BlockId id, CacheTier tier, Hold hold) throws IOException {
+  public int warmMissing(BlockId id, CacheTier tier, WarmupHold hold) throws IOException {
     if (!allowed.tryAcquire()) {
       waiting.countDown();
       allowed.acquireUninterruptibly();
@@ -132,13 +132,13 @@ final class FakeTiers implements LastingTiers {
         failures.put(id.slice(), fails - 1);
         throw new IOException("object " + id + " is damaged");
       }
-      Map<BlockId, Hold> there = tiers.get(tier);
+      Map<BlockId, WarmupHold> there = tiers.get(tier);
       if (there.containsKey(id)) {
         there.computeIfPresent(id, (same, before) -> before.pinned() ? before : hold);
         return 0;
       }
       boolean mayNotFit = used.merge(tier, 0L, Long::sum) + id.length() > bytesMax.get(tier);
-      if (mayNotFit && id.length() > room(tier).bytesObtainable()) {
+      if (mayNotFit && id.length() > capacity(tier).bytesObtainable()) {
         throw new CacheFullException("full");
       }
       if (evictions.merge(id.slice(), -1, Integer::sum) < 0) {
@@ -174,8 +174,8 @@ final class FakeTiers implements LastingTiers {
   }
 
   @Override
-  public synchronized void giveUp(BlockId id, CacheTier tier, int job) {
-    Hold hold = tiers.get(tier).get(id);
+  public synchronized void releaseAndEvict(BlockId id, CacheTier tier, int job) {
+    WarmupHold hold = tiers.get(tier).get(id);
     if (hold != null && (hold == NOBODY || (hold.job() == job && !hold.pinned()))) {
       evict(id, tier);
     }
@@ -185,7 +185,7 @@ final class FakeTiers implements LastingTiers {
   public void release(int job) {
     releasing.accept(job);
     synchronized (this) {
-      for (Map<BlockId, Hold> there : tiers.values()) {
+      for (Map<BlockId, WarmupHold> there : tiers.values()) {
         there.replaceAll((id, hold) -> hold.job() == job && !hold.pinned() ? NOBODY : hold);
       }
     }
@@ -195,7 +195,7 @@ final class FakeTiers implements LastingTiers {
   @Override
   public synchronized long unpinAll() {
     long bytes = 0;
-    for (Map.Entry<BlockId, Hold> there : tiers.get(CacheTier.DISK).entrySet()) {
+    for (Map.Entry<BlockId, WarmupHold> there : tiers.get(CacheTier.DISK).entrySet()) {
       if (there.getValue().pinned()) {
         bytes += there.getKey().length();
         there.setValue(NOBODY);
@@ -237,13 +237,13 @@ final class FakeTiers implements LastingTiers {
 
   @Override
   public long blocksOf(CacheTier tier, long length, long bytes) {
-    return wholeFiles && bytes >= WholeFile.BYTES_MIN
-        ? WholeFile.blocksOf(length)
-        : LastingTiers.super.blocksOf(tier, length, bytes);
+    return wholeFiles && bytes >= WholeFileId.BYTES_MIN
+        ? WholeFileId.blocksOf(length)
+        : WarmupTiers.super.blocksOf(tier, length, bytes);
   }
 
   @Override
-  public void warmWhole(WholeFile file, long offset, List<BlockId> blocks) {
+  public void warmWhole(WholeFileId file, long offset, List<BlockId> blocks) {
     keptWhole.add(file);
   }
 
@@ -252,15 +252,15 @@ final class FakeTiers implements LastingTiers {
   }
 
   @Override
-  public synchronized TierRoom room(CacheTier tier) {
+  public synchronized TierSpace capacity(CacheTier tier) {
     Error thrown = defect;
     if (thrown != null) {
       throw thrown;
     }
     if (!exists(tier)) {
-      return TierRoom.NONE;
+      return TierSpace.NONE;
     }
     long held = room(held(tier)) + bytesSetAside;
-    return new TierRoom(bytesMax.get(tier), room(tiers.get(tier).keySet()), held);
+    return new TierSpace(bytesMax.get(tier), room(tiers.get(tier).keySet()), held);
   }
 }

@@ -2,16 +2,16 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockId;
-import io.curvefs.client.data.BlockLists.FilePart;
+import io.curvefs.client.data.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient.WholeEntry;
-import io.curvefs.client.meta.NamespaceClient.WholePage;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.meta.NamespaceClient.EntryWithAttributes;
+import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -22,7 +22,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** A tree in memory; block n of a file is block n of the slice with the inode's number. */
-final class FakeTree implements FileTree {
+final class FakeTree implements WarmupNamespace {
   static final int PAGE = 100;
 
   private final Map<Long, Attributes> inodes = new HashMap<>();
@@ -134,10 +134,10 @@ final class FakeTree implements FileTree {
 
   static List<BlockId> blocksOf(InodeId file, long length) {
     List<BlockId> blocks = new ArrayList<>();
-    for (long at = 0; at < length; at += Layout.BLOCK_BYTES) {
+    for (long at = 0; at < length; at += ChunkLayout.BLOCK_BYTES) {
       blocks.add(
           new BlockId(
-              file.value(), blocks.size(), (int) Math.min(Layout.BLOCK_BYTES, length - at)));
+              file.value(), blocks.size(), (int) Math.min(ChunkLayout.BLOCK_BYTES, length - at)));
     }
     return blocks;
   }
@@ -148,50 +148,52 @@ final class FakeTree implements FileTree {
   }
 
   @Override
-  public synchronized Attributes child(InodeId parent, ByteString name) throws RefusedException {
+  public synchronized Attributes child(InodeId parent, ByteString name) throws StatusException {
     lookups.incrementAndGet();
     Long child = directories.get(parent.value()).get(name.toStringUtf8());
     if (child == null) {
-      throw new RefusedException(Refusal.ENOENT);
+      throw new StatusException(ErrorCode.ENOENT);
     }
     return inodes.get(child);
   }
 
   @Override
-  public synchronized WholePage list(InodeId directory, ByteString after) throws RefusedException {
+  public synchronized PageWithAttributes list(InodeId directory, ByteString after)
+      throws StatusException {
     AtomicInteger failures = unlistable.get(directory);
     if (failures != null && !after.isEmpty() && failures.getAndDecrement() > 0) {
-      throw new RefusedException(Refusal.TIMED_OUT);
+      throw new StatusException(ErrorCode.TIMED_OUT);
     }
-    List<WholeEntry> children = new ArrayList<>();
+    List<EntryWithAttributes> children = new ArrayList<>();
     Integer made = madeUp.get(directory.value());
     if (made != null) {
       int from = after.isEmpty() ? 0 : Integer.parseInt(after.toStringUtf8().substring(1)) + 1;
       for (int i = from; i < Math.min(made, from + PAGE); i++) {
         children.add(
-            new WholeEntry(
+            new EntryWithAttributes(
                 ByteString.copyFromUtf8("f%08d".formatted(i)),
                 attributes(1_000_000 + i, FileType.REGULAR, 10, "", 0)));
       }
       filesListed.addAndGet(children.size());
-      return new WholePage(children, from + PAGE >= made);
+      return new PageWithAttributes(children, from + PAGE >= made);
     }
     TreeMap<String, Long> names = directories.get(directory.value());
     if (names == null) {
-      throw new RefusedException(Refusal.ENOENT);
+      throw new StatusException(ErrorCode.ENOENT);
     }
     for (Map.Entry<String, Long> entry : names.tailMap(after.toStringUtf8(), false).entrySet()) {
       if (children.size() == PAGE) {
-        return new WholePage(children, false);
+        return new PageWithAttributes(children, false);
       }
       children.add(
-          new WholeEntry(ByteString.copyFromUtf8(entry.getKey()), inodes.get(entry.getValue())));
+          new EntryWithAttributes(
+              ByteString.copyFromUtf8(entry.getKey()), inodes.get(entry.getValue())));
     }
-    return new WholePage(children, true);
+    return new PageWithAttributes(children, true);
   }
 
   @Override
-  public synchronized List<FilePart> firstParts(Collection<InodeId> files, Share share) {
+  public synchronized List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share) {
     partRequests.incrementAndGet();
     List<FilePart> parts = new ArrayList<>();
     for (InodeId file : files) {
@@ -205,7 +207,7 @@ final class FakeTree implements FileTree {
   }
 
   @Override
-  public synchronized FilePart partFrom(InodeId file, int chunk, Share share) {
+  public synchronized FilePart partFrom(InodeId file, int chunk, WarmupShare share) {
     return part(file, chunk, 2, share);
   }
 
@@ -214,9 +216,9 @@ final class FakeTree implements FileTree {
     return new FilePart(file, length, 1, 0, blocksOf(file, length), true, 1);
   }
 
-  private FilePart part(InodeId file, int chunk, int chunks, Share share) {
+  private FilePart part(InodeId file, int chunk, int chunks, WarmupShare share) {
     long length = inodes.get(file.value()).length();
-    int perChunk = Layout.CHUNK_BYTES / Layout.BLOCK_BYTES;
+    int perChunk = ChunkLayout.CHUNK_BYTES / ChunkLayout.BLOCK_BYTES;
     List<BlockId> some = new ArrayList<>();
     for (BlockId block : blocksOf(file, length)) {
       int of = block.index() / perChunk;
@@ -225,13 +227,15 @@ final class FakeTree implements FileTree {
       }
     }
     long rest =
-        Math.min(length - (long) chunk * Layout.CHUNK_BYTES, (long) chunks * Layout.CHUNK_BYTES);
+        Math.min(
+            length - (long) chunk * ChunkLayout.CHUNK_BYTES,
+            (long) chunks * ChunkLayout.CHUNK_BYTES);
     AtomicInteger version = restless.get(file);
     return new FilePart(
         file,
         length,
         version == null ? 1 : version.incrementAndGet(),
-        (long) chunk * Layout.CHUNK_BYTES,
+        (long) chunk * ChunkLayout.CHUNK_BYTES,
         some,
         rest > 0 && some.stream().mapToLong(BlockId::length).sum() == rest,
         chunk + chunks);

@@ -28,13 +28,13 @@ abstract class JobsInMemory {
   final InodeId root = tree.root().id();
   FakeTiers tiers = FakeTiers.disk(PLENTY);
   final SimpleMeterRegistry registry = new SimpleMeterRegistry();
-  final List<WarmupJobs> opened = new ArrayList<>();
+  final List<WarmupJobScheduler> opened = new ArrayList<>();
   private int uploads;
 
   @AfterEach
   void close() throws IOException {
     tiers.allowed.release(Integer.MAX_VALUE / 2);
-    for (WarmupJobs jobs : opened) {
+    for (WarmupJobScheduler jobs : opened) {
       jobs.close();
     }
   }
@@ -42,13 +42,13 @@ abstract class JobsInMemory {
   /** Nanoseconds by which the clock of jobs is ahead. */
   final AtomicLong passed = new AtomicLong();
 
-  WarmupJobs open() throws IOException {
+  WarmupJobScheduler open() throws IOException {
     return open(directory.resolve("jobs"));
   }
 
-  WarmupJobs open(Path where) throws IOException {
-    WarmupJobs jobs =
-        new WarmupJobs(
+  WarmupJobScheduler open(Path where) throws IOException {
+    WarmupJobScheduler jobs =
+        new WarmupJobScheduler(
             tree,
             ByteString.copyFromUtf8("/mnt"),
             tiers,
@@ -61,11 +61,11 @@ abstract class JobsInMemory {
     return jobs;
   }
 
-  static JobRequest add() {
-    return JobRequest.of(JobKind.ADD, "test", Storage.DISK);
+  static WarmupJobRequest add() {
+    return WarmupJobRequest.of(WarmupJobKind.ADD, "test", WarmupTarget.DISK);
   }
 
-  int begin(WarmupJobs jobs, JobRequest request, String... paths) throws IOException {
+  int begin(WarmupJobScheduler jobs, WarmupJobRequest request, String... paths) throws IOException {
     String token = "t" + ++uploads;
     jobs.upload(token, ByteString.EMPTY);
     for (String path : paths) {
@@ -82,9 +82,9 @@ abstract class JobsInMemory {
     }
   }
 
-  static JobStatus end(WarmupJobs jobs, int id) {
+  static WarmupJobStatus end(WarmupJobScheduler jobs, int id) {
     while (true) {
-      JobStatus job = jobs.status(id).orElseThrow();
+      WarmupJobStatus job = jobs.status(id).orElseThrow();
       if (job.state().isEnd()) {
         return job;
       }
@@ -92,8 +92,8 @@ abstract class JobsInMemory {
     }
   }
 
-  JobStatus run(JobRequest request, String... paths) throws IOException {
-    WarmupJobs jobs = opened.isEmpty() ? open() : opened.get(0);
+  WarmupJobStatus run(WarmupJobRequest request, String... paths) throws IOException {
+    WarmupJobScheduler jobs = opened.isEmpty() ? open() : opened.get(0);
     return end(jobs, begin(jobs, request, paths));
   }
 
@@ -105,7 +105,7 @@ abstract class JobsInMemory {
     return named(opened.get(0).skipped(id, 0));
   }
 
-  static Map<String, String> named(WarmupJobs.Records records) {
+  static Map<String, String> named(WarmupJobScheduler.ResultPage records) {
     Map<String, String> names = new TreeMap<>();
     for (int i = 0; i < records.paths().size(); i++) {
       names.put(records.paths().get(i).toStringUtf8(), records.reasons().get(i));
@@ -113,7 +113,8 @@ abstract class JobsInMemory {
     return names;
   }
 
-  static JobRequest with(boolean pin, boolean force, Share share, long window) {
-    return new JobRequest(JobKind.ADD, "test", Storage.DISK, 4, 0, pin, force, share, window);
+  static WarmupJobRequest with(boolean pin, boolean force, WarmupShare share, long window) {
+    return new WarmupJobRequest(
+        WarmupJobKind.ADD, "test", WarmupTarget.DISK, 4, 0, pin, force, share, window);
   }
 }

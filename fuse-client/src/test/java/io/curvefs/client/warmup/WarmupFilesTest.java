@@ -3,7 +3,7 @@ package io.curvefs.client.warmup;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.pace.Bandwidth;
+import io.curvefs.client.pace.ByteRateLimiter;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.FilterOutputStream;
 import java.io.IOException;
@@ -19,9 +19,9 @@ import org.junit.jupiter.api.io.TempDir;
 class WarmupFilesTest {
   @TempDir private Path directory;
 
-  private static Entry entry(int i) {
-    return new Entry(
-        Entry.Kind.FILE,
+  private static WarmupEntry entry(int i) {
+    return new WarmupEntry(
+        WarmupEntry.Kind.FILE,
         ByteString.copyFrom(new byte[] {'/', (byte) 0xff, '\n', (byte) i}),
         ByteString.EMPTY,
         "größer",
@@ -32,53 +32,53 @@ class WarmupFilesTest {
   @Test
   void entries_come_back_page_by_page_whatever_bytes_they_have() throws Exception {
     Path path = directory.resolve("entries");
-    List<Entry> written = new ArrayList<>();
-    try (EntryFile file = new EntryFile(path, 10_000)) {
+    List<WarmupEntry> written = new ArrayList<>();
+    try (WarmupEntryFile file = new WarmupEntryFile(path, 10_000)) {
       file.clear();
       for (int i = 0; i < 100; i++) {
         written.add(entry(i));
         file.append(entry(i));
       }
-      List<Entry> read = new ArrayList<>();
-      EntryFile.Page page = EntryFile.page(path, 0, 300);
+      List<WarmupEntry> read = new ArrayList<>();
+      WarmupEntryFile.EntryPage page = WarmupEntryFile.page(path, 0, 300);
       while (true) {
         read.addAll(page.entries());
         if (page.next() == 0) {
           break;
         }
         assertThat(page.entries()).hasSizeBetween(1, 8);
-        page = EntryFile.page(path, page.next(), 300);
+        page = WarmupEntryFile.page(path, page.next(), 300);
       }
       assertThat(read).isEqualTo(written);
       file.moveTo(directory.resolve("moved"));
     }
-    List<Entry> moved = new ArrayList<>();
-    EntryFile.forEach(directory.resolve("moved"), moved::add);
+    List<WarmupEntry> moved = new ArrayList<>();
+    WarmupEntryFile.forEach(directory.resolve("moved"), moved::add);
     assertThat(moved).isEqualTo(written);
-    assertThat(EntryFile.page(path, 0, 300).entries()).isEmpty();
+    assertThat(WarmupEntryFile.page(path, 0, 300).entries()).isEmpty();
   }
 
   @Test
   void a_torn_entry_ends_its_file_and_what_is_too_much_is_counted() throws Exception {
     Path path = directory.resolve("entries");
-    try (EntryFile file = new EntryFile(path, 120)) {
+    try (WarmupEntryFile file = new WarmupEntryFile(path, 120)) {
       file.clear();
       file.append(entry(1));
       file.append(entry(2));
       file.append(entry(3));
-      assertThat(file.left()).isEqualTo(1);
+      assertThat(file.droppedCount()).isEqualTo(1);
     }
     byte[] bytes = Files.readAllBytes(path);
     Files.write(path, java.util.Arrays.copyOf(bytes, bytes.length - 3));
-    assertThat(EntryFile.page(path, 0, 300).entries()).containsExactly(entry(1));
-    assertThat(EntryFile.page(directory.resolve("none"), 0, 300).entries()).isEmpty();
+    assertThat(WarmupEntryFile.page(path, 0, 300).entries()).containsExactly(entry(1));
+    assertThat(WarmupEntryFile.page(directory.resolve("none"), 0, 300).entries()).isEmpty();
   }
 
   @Test
   void what_a_full_disk_takes_no_more_is_counted_and_the_rest_can_be_read() throws Exception {
     Path path = directory.resolve("entries");
     int[] writes = {0};
-    EntryFile.Opener filling =
+    WarmupEntryFile.OutputOpener filling =
         file ->
             new FilterOutputStream(Files.newOutputStream(file)) {
               @Override
@@ -90,19 +90,20 @@ class WarmupFilesTest {
                 out.write(bytes, from, count);
               }
             };
-    try (EntryFile failed = new EntryFile(path, 10_000, filling);
-        EntryFile skipped = new EntryFile(directory.resolve("skipped"), 10_000)) {
+    try (WarmupEntryFile failed = new WarmupEntryFile(path, 10_000, filling);
+        WarmupEntryFile skipped = new WarmupEntryFile(directory.resolve("skipped"), 10_000)) {
       failed.clear();
       skipped.clear();
-      Outcomes outcomes =
-          new Outcomes(failed, skipped, new Outcomes.Counters(new SimpleMeterRegistry()));
+      WarmupResults outcomes =
+          new WarmupResults(
+              failed, skipped, new WarmupResults.WarmupCounters(new SimpleMeterRegistry()));
       for (int i = 0; i < 5; i++) {
         outcomes.failed(entry(i));
       }
       assertThat(outcomes.filesFailed).hasValue(5);
-      assertThat(outcomes.unnoted()).isEqualTo(3);
-      assertThat(failed.left()).as("failures that a retry cannot find").isEqualTo(3);
-      assertThat(EntryFile.page(path, 0, 300).entries()).containsExactly(entry(0), entry(1));
+      assertThat(outcomes.unrecordedCount()).isEqualTo(3);
+      assertThat(failed.droppedCount()).as("failures that a retry cannot find").isEqualTo(3);
+      assertThat(WarmupEntryFile.page(path, 0, 300).entries()).containsExactly(entry(0), entry(1));
     }
   }
 
@@ -120,12 +121,12 @@ class WarmupFilesTest {
     Path file = directory.resolve("7.job");
     Files.writeString(file, "curvefs-warmup-job 1 %08x\n%s".formatted(crc.getValue(), json));
 
-    SavedJob job = JobStore.read(file);
+    SavedWarmupJob job = WarmupJobStore.read(file);
     assertThat(job.origin()).isEqualTo(3);
-    assertThat(job.status().request().share()).isEqualTo(new Share(1, 2));
-    assertThat(job.status().request().storage()).isEqualTo(Storage.BOTH);
+    assertThat(job.status().request().share()).isEqualTo(new WarmupShare(1, 2));
+    assertThat(job.status().request().storage()).isEqualTo(WarmupTarget.BOTH);
 
-    try (JobStore store = JobStore.open(directory)) {
+    try (WarmupJobStore store = WarmupJobStore.open(directory)) {
       store.save(job);
       assertThat(store.load()).containsExactly(job);
       assertThat(store.nextId()).isEqualTo(8);
@@ -136,12 +137,12 @@ class WarmupFilesTest {
     }
   }
 
-  private SavedJob saved(int id) {
-    return new SavedJob(
-        new JobStatus(
+  private SavedWarmupJob saved(int id) {
+    return new SavedWarmupJob(
+        new WarmupJobStatus(
             id,
-            JobRequest.of(JobKind.ADD, "/d", Storage.DISK),
-            JobState.WAITING,
+            WarmupJobRequest.of(WarmupJobKind.ADD, "/d", WarmupTarget.DISK),
+            WarmupJobState.WAITING,
             1,
             0,
             0,
@@ -161,15 +162,15 @@ class WarmupFilesTest {
   void the_list_of_a_job_is_on_the_disk_before_the_job_is() throws IOException {
     List<String> forced = new ArrayList<>();
     Path jobs = directory.resolve("jobs");
-    try (JobStore store =
-        JobStore.open(
+    try (WarmupJobStore store =
+        WarmupJobStore.open(
             jobs,
             path -> forced.add(path.getFileName() + " " + Files.exists(jobs.resolve("7.job"))))) {
       Files.writeString(store.upload("t"), "/d\0");
-      store.take("t", 7);
+      store.adoptUpload("t", 7);
       store.save(saved(7));
       assertThat(forced).containsExactly("upload-t false", "7.job.tmp false", "jobs true");
-      assertThat(store.part(7, JobStore.Part.LIST)).hasContent("/d\0");
+      assertThat(store.part(7, WarmupJobStore.JobFileKind.LIST)).hasContent("/d\0");
     }
   }
 
@@ -180,7 +181,7 @@ class WarmupFilesTest {
       Files.writeString(directory.resolve(name), name);
     }
     Files.writeString(directory.resolve("8.job"), "damaged");
-    try (JobStore store = JobStore.open(directory)) {
+    try (WarmupJobStore store = WarmupJobStore.open(directory)) {
       assertThat(store.load()).isEmpty();
       assertThat(store.nextId()).isEqualTo(8);
     }
@@ -193,18 +194,18 @@ class WarmupFilesTest {
   @Test
   void bytes_are_paid_for_in_time() throws InterruptedException {
     long[] now = {0};
-    Bandwidth bandwidth = new Bandwidth(1000, () -> now[0], nanos -> now[0] += nanos);
+    ByteRateLimiter bandwidth = new ByteRateLimiter(1000, () -> now[0], nanos -> now[0] += nanos);
     for (int i = 0; i < 10; i++) {
-      bandwidth.spent(500);
+      bandwidth.throttle(500);
     }
     assertThat(now[0]).isBetween(4_800_000_000L, 5_000_000_000L);
 
     now[0] += 1_000_000_000_000L; // a long pause gives no more than a little credit
     long before = now[0];
-    bandwidth.spent(5000);
+    bandwidth.throttle(5000);
     assertThat(now[0] - before).isBetween(4_800_000_000L, 5_000_000_000L);
 
-    new Bandwidth(0, () -> now[0], nanos -> now[0] += nanos).spent(Long.MAX_VALUE);
+    new ByteRateLimiter(0, () -> now[0], nanos -> now[0] += nanos).throttle(Long.MAX_VALUE);
     assertThat(now[0] - before).isLessThan(5_000_000_001L);
   }
 }

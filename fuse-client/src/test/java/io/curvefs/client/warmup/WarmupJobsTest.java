@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
-import io.curvefs.client.pace.Bandwidth;
+import io.curvefs.client.pace.ByteRateLimiter;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
@@ -34,9 +34,9 @@ class WarmupJobsTest extends JobsInMemory {
     tree.other(d, "device", FileType.CHARACTER_DEVICE);
     tiers.failures.put(bad.value(), Integer.MAX_VALUE);
 
-    JobStatus job = run(add(), "/d", "/none", "!elsewhere");
+    WarmupJobStatus job = run(add(), "/d", "/none", "!elsewhere");
 
-    assertThat(job.state()).isEqualTo(JobState.DONE);
+    assertThat(job.state()).isEqualTo(WarmupJobState.DONE);
     assertThat(job.filesTotal()).isEqualTo(4);
     assertThat(job.bytesTotal()).isEqualTo(1000 + 300L * MIB + 5);
     assertThat(job.filesCached()).isEqualTo(3);
@@ -65,7 +65,7 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.failures.put(files.get(0).value(), 1);
     tiers.failures.put(files.get(1).value(), 2);
 
-    JobStatus job = run(add(), "/");
+    WarmupJobStatus job = run(add(), "/");
 
     assertThat(failed(job.id())).containsOnlyKeys("/f01");
     assertThat(job.filesCached()).isEqualTo(19);
@@ -79,7 +79,7 @@ class WarmupJobsTest extends JobsInMemory {
     InodeId file = tree.file(root, "f", 8 * MIB);
     tiers.failures.put(file.value(), 1); // one of its two blocks
 
-    JobStatus job = run(add(), "/f");
+    WarmupJobStatus job = run(add(), "/f");
 
     assertThat(job.filesCached()).isEqualTo(1);
     assertThat(job.bytesDone()).isEqualTo(8 * MIB);
@@ -94,7 +94,7 @@ class WarmupJobsTest extends JobsInMemory {
     }
     tree.unlistable.put(d, new AtomicInteger(2)); // once while counting, once while warming
 
-    JobStatus job = run(add(), "/d");
+    WarmupJobStatus job = run(add(), "/d");
 
     assertThat(job.filesFailed()).isZero();
     assertThat(job.filesCached()).isEqualTo(2 * FakeTree.PAGE);
@@ -106,11 +106,12 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.tier(CacheTier.MEMCACHED, PLENTY);
     tree.file(root, "a", 6 * MIB);
     tree.file(root, "b", 100);
-    assertThat(run(JobRequest.of(JobKind.ADD, "", Storage.BOTH), "/a").state())
-        .isEqualTo(JobState.DONE);
+    assertThat(run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.BOTH), "/a").state())
+        .isEqualTo(WarmupJobState.DONE);
     tiers.evict(new BlockId(tree.root().id().value() + 1, 0, 4 * MIB), CacheTier.MEMCACHED);
 
-    JobStatus check = run(JobRequest.of(JobKind.CHECK, "", Storage.BOTH), "/");
+    WarmupJobStatus check =
+        run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.BOTH), "/");
 
     assertThat(check.filesCached()).isEqualTo(2);
     assertThat(check.bytesDone()).isEqualTo(6 * MIB + 100);
@@ -133,14 +134,15 @@ class WarmupJobsTest extends JobsInMemory {
     int passes = 2; // to warm, and to verify
 
     for (int run = 0; run < 2; run++) {
-      JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/d");
-      assertThat(job.state()).isEqualTo(JobState.DONE);
+      WarmupJobStatus job =
+          run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/d");
+      assertThat(job.state()).isEqualTo(WarmupJobState.DONE);
       assertThat(job.filesCached()).isEqualTo(601);
       assertThat(job.bytesMoved()).isEqualTo(run == 0 ? 600_000 + 200L * MIB : 0);
       assertThat(tiers.askedAlone).isEmpty();
       assertThat(tiers.asked).as("what was there is not touched again").hasSize(blocks);
       assertThat(tiers.presenceAsked).hasSizeLessThanOrEqualTo(passes * batches);
-      assertThat(tiers.presenceAsked).allMatch(size -> size <= PresenceAhead.BATCH_MAX);
+      assertThat(tiers.presenceAsked).allMatch(size -> size <= BlockPresencePrefetcher.BATCH_MAX);
       assertThat(tiers.presenceAsked.stream().mapToInt(size -> size).sum())
           .isEqualTo(passes * blocks);
       tiers.presenceAsked.clear();
@@ -154,7 +156,8 @@ class WarmupJobsTest extends JobsInMemory {
       tree.file(root, "f" + i, 1000);
     }
     tiers.presenceFails = true;
-    JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/");
+    WarmupJobStatus job =
+        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/");
     assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(20);
     assertThat(Set.copyOf(tiers.askedAlone)).hasSize(20);
     assertThat(job.filesCached()).as("none could be verified").isZero();
@@ -169,7 +172,8 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.evictions.put(tree.file(root, "always evicted", 100).value(), 1000);
     tiers.failures.put(tree.file(root, "damaged", 1000).value(), 1000);
 
-    JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/");
+    WarmupJobStatus job =
+        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/");
 
     assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(2);
     assertThat(job.filesCached()).isEqualTo(2);
@@ -184,14 +188,14 @@ class WarmupJobsTest extends JobsInMemory {
     }
     tiers.allowed.drainPermits();
     tiers.allowed.release(5);
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     int id = begin(jobs, add(), "/");
     tiers.waiting.await();
 
     assertThat(jobs.cancel(id)).isTrue();
     tiers.allowed.release(1000);
 
-    assertThat(end(jobs, id).state()).isEqualTo(JobState.CANCELLED);
+    assertThat(end(jobs, id).state()).isEqualTo(WarmupJobState.CANCELLED);
     assertThat(tiers.blocks(CacheTier.DISK)).hasSizeLessThan(50);
     assertThat(tiers.held(CacheTier.DISK)).isEmpty();
     assertThat(jobs.cancel(999)).isFalse();
@@ -200,15 +204,15 @@ class WarmupJobsTest extends JobsInMemory {
   @Test
   void a_job_is_seen_to_have_ended_once_it_holds_nothing_and_is_saved() throws Exception {
     tree.file(root, "f", 10);
-    WarmupJobs jobs = open();
-    List<JobState> seen = new CopyOnWriteArrayList<>();
+    WarmupJobScheduler jobs = open();
+    List<WarmupJobState> seen = new CopyOnWriteArrayList<>();
     tiers.releasing = job -> seen.add(jobs.status(job).orElseThrow().state());
 
-    JobStatus job = run(add(), "/f");
+    WarmupJobStatus job = run(add(), "/f");
 
-    assertThat(seen).containsExactly(JobState.RUNNING);
+    assertThat(seen).containsExactly(WarmupJobState.RUNNING);
     Path saved = directory.resolve("jobs").resolve(job.id() + ".job");
-    assertThat(JobStore.read(saved).status()).isEqualTo(job);
+    assertThat(WarmupJobStore.read(saved).status()).isEqualTo(job);
   }
 
   @Test
@@ -216,9 +220,9 @@ class WarmupJobsTest extends JobsInMemory {
     tree.file(root, "f", 10);
     tiers.defect = new StackOverflowError("made up");
 
-    JobStatus job = run(add(), "/f");
+    WarmupJobStatus job = run(add(), "/f");
 
-    assertThat(job.state()).isEqualTo(JobState.BROKEN);
+    assertThat(job.state()).isEqualTo(WarmupJobState.BROKEN);
     assertThat(job.message()).contains("StackOverflowError", "made up");
   }
 
@@ -226,7 +230,7 @@ class WarmupJobsTest extends JobsInMemory {
   void a_job_that_waits_for_its_turn_is_cancelled_at_once() throws Exception {
     tree.file(root, "f", 10);
     tiers.allowed.drainPermits();
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     for (int i = 0; i < 8; i++) {
       begin(jobs, add(), "/f");
     }
@@ -234,44 +238,51 @@ class WarmupJobsTest extends JobsInMemory {
 
     assertThat(jobs.cancel(waiting)).isTrue();
 
-    assertThat(jobs.status(waiting).orElseThrow().state()).isEqualTo(JobState.CANCELLED);
+    assertThat(jobs.status(waiting).orElseThrow().state()).isEqualTo(WarmupJobState.CANCELLED);
     Path store = directory.resolve("jobs");
     assertThat(store.resolve(waiting + ".list")).doesNotExist();
-    assertThat(JobStore.read(store.resolve(waiting + ".job")).status().state())
-        .isEqualTo(JobState.CANCELLED);
+    assertThat(WarmupJobStore.read(store.resolve(waiting + ".job")).status().state())
+        .isEqualTo(WarmupJobState.CANCELLED);
   }
 
   @Test
   void a_check_and_an_eviction_wait_for_no_warmup() throws Exception {
     tree.file(root, "f", 10);
     tiers.allowed.drainPermits();
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     for (int i = 0; i < 9; i++) {
       begin(jobs, add(), "/f");
     }
 
-    assertThat(run(JobRequest.of(JobKind.CHECK, "", Storage.DISK), "/f").filesCached()).isOne();
-    assertThat(run(JobRequest.of(JobKind.EVICT, "", Storage.DISK), "/f").filesCached()).isOne();
+    assertThat(
+            run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.DISK), "/f")
+                .filesCached())
+        .isOne();
+    assertThat(
+            run(WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTarget.DISK), "/f")
+                .filesCached())
+        .isOne();
   }
 
   @Test
   void a_block_that_comes_after_its_job_was_given_up_is_not_held() throws Exception {
     tiers.allowed.drainPermits();
-    try (EntryFile none = new EntryFile(directory.resolve("none"), 0)) {
-      Outcomes outcomes = new Outcomes(none, none, new Outcomes.Counters(registry));
-      Warmer warmer =
-          new Warmer(
+    try (WarmupEntryFile none = new WarmupEntryFile(directory.resolve("none"), 0)) {
+      WarmupResults outcomes =
+          new WarmupResults(none, none, new WarmupResults.WarmupCounters(registry));
+      BlockWarmer warmer =
+          new BlockWarmer(
               tiers,
               add(),
               7,
-              new InFlight(32 * MIB),
-              new Bandwidth(0, System::nanoTime, nanos -> {}),
+              new InFlightByteLimiter(32 * MIB),
+              new ByteRateLimiter(0, System::nanoTime, nanos -> {}),
               outcomes,
-              new Stop(),
+              new CancellationToken(),
               null);
       InodeId file = tree.file(root, "f", 10);
       warmer
-          .begin(new Parts.Target(ByteString.copyFromUtf8("/f"), file, 10))
+          .begin(new BlockListFetcher.TargetFile(ByteString.copyFromUtf8("/f"), file, 10))
           .part(FakeTree.part(file, 10));
       tiers.waiting.await();
       warmer.close(1);
@@ -287,13 +298,13 @@ class WarmupJobsTest extends JobsInMemory {
   @Test
   void jobs_that_could_not_be_opened_are_opened_later() throws IOException {
     tree.file(root, "f", 10);
-    JobStatus job = run(add(), "/f");
+    WarmupJobStatus job = run(add(), "/f");
     opened.remove(0).close();
     Path jobs = directory.resolve("jobs");
     Path odd = Files.createDirectories(jobs.resolve("9.failed").resolve("odd"));
-    SavedJob unfinished = JobStore.read(jobs.resolve(job.id() + ".job"));
-    try (JobStore store = JobStore.open(jobs)) {
-      store.save(withState(unfinished, 9, JobState.RUNNING));
+    SavedWarmupJob unfinished = WarmupJobStore.read(jobs.resolve(job.id() + ".job"));
+    try (WarmupJobStore store = WarmupJobStore.open(jobs)) {
+      store.save(withState(unfinished, 9, WarmupJobState.RUNNING));
     }
     assertThatThrownBy(this::open).isInstanceOf(IOException.class).hasMessageContaining("9.failed");
 
@@ -301,10 +312,10 @@ class WarmupJobsTest extends JobsInMemory {
     assertThat(open().status(job.id())).contains(job);
   }
 
-  private static SavedJob withState(SavedJob job, int id, JobState state) {
-    JobStatus s = job.status();
-    return new SavedJob(
-        new JobStatus(
+  private static SavedWarmupJob withState(SavedWarmupJob job, int id, WarmupJobState state) {
+    WarmupJobStatus s = job.status();
+    return new SavedWarmupJob(
+        new WarmupJobStatus(
             id, s.request(), state, s.createdSeconds(), 0, 0, 0, 0, 0, 0, 0, 0, 0, "", List.of()),
         job.origin());
   }
@@ -314,8 +325,8 @@ class WarmupJobsTest extends JobsInMemory {
     for (int i = 0; i < 50; i++) {
       tree.file(root, "f" + i, 10);
     }
-    WarmupJobs first = open();
-    JobStatus ended = run(add(), "/f0");
+    WarmupJobScheduler first = open();
+    WarmupJobStatus ended = run(add(), "/f0");
     tiers.allowed.drainPermits();
     int id = begin(first, add(), "/");
     tiers.waiting.await();
@@ -337,16 +348,16 @@ class WarmupJobsTest extends JobsInMemory {
     assertThat(tiers.blocks(CacheTier.DISK)).hasSizeLessThan(50);
 
     for (Path where : List.of(directory.resolve("jobs"), crashed)) {
-      WarmupJobs next = open(where);
+      WarmupJobScheduler next = open(where);
       assertThat(next.status(ended.id()).orElseThrow()).isEqualTo(ended);
-      assertThat(end(next, id).state()).isEqualTo(JobState.DONE);
+      assertThat(end(next, id).state()).isEqualTo(WarmupJobState.DONE);
       assertThat(next.status(id).orElseThrow().filesCached()).isEqualTo(50);
       assertThat(begin(next, add(), "/f0")).isGreaterThan(id);
     }
   }
 
   /** Once it refuses jobs, those that run have been told to end. */
-  private static void awaitEnding(WarmupJobs jobs) {
+  private static void awaitEnding(WarmupJobScheduler jobs) {
     while (true) {
       try {
         jobs.add(add(), "none", null);
@@ -382,7 +393,7 @@ class WarmupJobsTest extends JobsInMemory {
     int files = 50_000;
     tree.hugeDirectory(root, "huge", files);
     tiers.allowed.drainPermits();
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     int id = begin(jobs, add(), "/huge");
     tiers.waiting.await();
     long counted = files; // the first pass lists everything once
@@ -394,7 +405,7 @@ class WarmupJobsTest extends JobsInMemory {
       assertThat(tree.filesListed.get() - counted - tiers.askedFor()).isLessThan(1000);
     }
 
-    JobStatus job = end(jobs, id);
+    WarmupJobStatus job = end(jobs, id);
     assertThat(job.filesCached()).isEqualTo(files);
     assertThat(tree.partRequests.get()).isLessThanOrEqualTo(files / 256 + 1);
   }
@@ -405,9 +416,9 @@ class WarmupJobsTest extends JobsInMemory {
     tree.restless.put(restless, new AtomicInteger());
     tree.file(root, "quiet", 300L * MIB);
 
-    JobStatus job = run(add(), "/");
+    WarmupJobStatus job = run(add(), "/");
 
-    assertThat(skipped(job.id())).isEqualTo(Map.of("/restless", Reasons.CHANGED));
+    assertThat(skipped(job.id())).isEqualTo(Map.of("/restless", WarmupFailureReasons.CHANGED));
     assertThat(job.filesCached()).isEqualTo(1);
     assertThat(job.bytesDone()).isBetween(300L * MIB, job.bytesTotal());
   }
@@ -429,7 +440,7 @@ class WarmupJobsTest extends JobsInMemory {
     tree.link(d, "l3", "l2");
     tree.link(d, "l4", "l3");
 
-    JobStatus job = run(add(), "/d");
+    WarmupJobStatus job = run(add(), "/d");
 
     assertThat(skipped(job.id()))
         .containsOnlyKeys("/d/again", "/d/outside", "/d/above", "/d/dangling", "/d/loop", "/d/l4");
@@ -444,15 +455,15 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.failures.put(root.value() + 1, Integer.MAX_VALUE);
     tiers.allowed.drainPermits();
     tiers.allowed.release(1);
-    WarmupJobs jobs = open();
-    int id = begin(jobs, with(false, false, Share.ALL, 0), "/a", "/b");
+    WarmupJobScheduler jobs = open();
+    int id = begin(jobs, with(false, false, WarmupShare.ALL, 0), "/a", "/b");
     tiers.waiting.await();
     tree.remove(root, "a"); // has failed once
     tiers.allowed.release(10);
 
-    JobStatus job = end(jobs, id);
+    WarmupJobStatus job = end(jobs, id);
     assertThat(job.filesFailed() + job.filesSkipped() + job.filesCached()).isEqualTo(2);
-    assertThat(skipped(id)).isEqualTo(Map.of("/a", Reasons.VANISHED));
+    assertThat(skipped(id)).isEqualTo(Map.of("/a", WarmupFailureReasons.VANISHED));
   }
 
   @Test
@@ -465,7 +476,7 @@ class WarmupJobsTest extends JobsInMemory {
     wanted.addAll(FakeTree.blocksOf(tree.file(root, "large", length), length));
     long files = 0;
     for (int host = 1; host <= 3; host++) {
-      JobStatus job = run(with(false, false, new Share(host, 3), 0), "/");
+      WarmupJobStatus job = run(with(false, false, new WarmupShare(host, 3), 0), "/");
       assertThat(job.filesCached()).isEqualTo(job.filesTotal()).isPositive();
       assertThat(job.bytesDone()).isEqualTo(job.bytesTotal());
       files += job.filesTotal();
@@ -479,12 +490,15 @@ class WarmupJobsTest extends JobsInMemory {
   void the_number_of_jobs_is_bounded_and_a_missing_tier_is_named() throws IOException {
     tree.file(root, "f", 10);
     tiers.allowed.drainPermits();
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     for (int i = 0; i < 64; i++) {
       begin(jobs, add(), "/f");
     }
     assertThatThrownBy(() -> begin(jobs, add(), "/f")).hasMessageContaining("64 jobs");
-    assertThatThrownBy(() -> begin(jobs, JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/f"))
+    assertThatThrownBy(
+            () ->
+                begin(
+                    jobs, WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/f"))
         .hasMessageContaining("no memcached servers");
     assertThatThrownBy(() -> jobs.add(add(), "unknown", null)).hasMessage("no paths were given");
   }
@@ -494,7 +508,7 @@ class WarmupJobsTest extends JobsInMemory {
     tree.file(root, "f", 10);
     int warmup = run(add(), "/f").id();
     for (int i = 0; i < 70; i++) {
-      run(JobRequest.of(JobKind.CHECK, "", Storage.DISK), "/f");
+      run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.DISK), "/f");
     }
     assertThat(opened.get(0).status(warmup)).isPresent();
   }
@@ -507,8 +521,8 @@ class WarmupJobsTest extends JobsInMemory {
       tree.file(root, "f%03d".formatted(i), 10);
     }
     tiers.allowed.drainPermits();
-    WarmupJobs jobs = open();
-    int id = begin(jobs, JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/");
+    WarmupJobScheduler jobs = open();
+    int id = begin(jobs, WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/");
     tiers.allowed.release(200);
     while (tiers.askedFor() < 200) {
       pause();
@@ -532,13 +546,15 @@ class WarmupJobsTest extends JobsInMemory {
     for (int i = 0; i < 4; i++) {
       tree.file(root, "f" + i, 4 * MIB);
     }
-    JobRequest both =
-        new JobRequest(JobKind.ADD, "test", Storage.BOTH, 1, 0, false, true, Share.ALL, 0);
+    WarmupJobRequest both =
+        new WarmupJobRequest(
+            WarmupJobKind.ADD, "test", WarmupTarget.BOTH, 1, 0, false, true, WarmupShare.ALL, 0);
     assertThat(run(both, "/").filesFailed()).isEqualTo(3);
     assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(4);
 
     tiers.silent = CacheTier.MEMCACHED;
-    JobStatus check = run(JobRequest.of(JobKind.CHECK, "", Storage.BOTH), "/");
+    WarmupJobStatus check =
+        run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTarget.BOTH), "/");
     assertThat(check.filesFailed()).isZero();
     assertThat(check.tiers())
         .containsExactly(
@@ -551,9 +567,10 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.tier(CacheTier.MEMCACHED, 0);
     tree.file(root, "f", 10);
 
-    JobStatus job = run(JobRequest.of(JobKind.ADD, "", Storage.MEMCACHED), "/f");
+    WarmupJobStatus job =
+        run(WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTarget.MEMCACHED), "/f");
 
-    assertThat(job.state()).isEqualTo(JobState.REFUSED);
+    assertThat(job.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(job.message()).startsWith("none of the memcached servers responds");
   }
 }

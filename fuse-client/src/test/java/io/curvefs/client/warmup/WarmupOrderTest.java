@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.BlockId;
 import io.curvefs.cache.CacheTier;
-import io.curvefs.cache.Hold;
+import io.curvefs.cache.WarmupHold;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -31,11 +31,11 @@ class WarmupOrderTest extends JobsInMemory {
       paths.append('/').append(name).append('\0');
     }
     BlockId pinned = new BlockId(files.get(7).value(), 0, 4 * MIB);
-    tiers.warm(pinned, CacheTier.DISK, new Hold(1_000, true));
+    tiers.warm(pinned, CacheTier.DISK, new WarmupHold(1_000, true));
     tiers.asked.clear();
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, Share.ALL, 32 * MIB), "order", null);
+    int id = jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), "order", null);
     for (int i = 0; i < 40; i++) {
       InodeId file = files.get(i);
       while (!tiers.blocks(CacheTier.DISK).contains(new BlockId(file.value(), 0, 4 * MIB))) {
@@ -60,9 +60,9 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, 4 * MIB));
       paths.append('/').append(name).append('\0');
     }
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, Share.ALL, 32 * MIB), "order", null);
+    int id = jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), "order", null);
     while (tiers.askedFor() < 8) {
       pause();
     }
@@ -71,7 +71,7 @@ class WarmupOrderTest extends JobsInMemory {
       jobs.closed(files.get(i));
     }
 
-    JobStatus job = end(jobs, id);
+    WarmupJobStatus job = end(jobs, id);
     assertThat(job.filesCached() + job.filesSkipped()).isEqualTo(200);
     assertThat(skipped(id).values()).containsOnly("read before its turn came");
     assertThat(tiers.asked).doesNotContain(new BlockId(files.get(100).value(), 0, 4 * MIB));
@@ -89,9 +89,9 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, MIB));
       paths.append('/').append(name).append('\0');
     }
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, Share.ALL, 300 * MIB), "order", null);
+    int id = jobs.add(with(false, false, WarmupShare.ALL, 300 * MIB), "order", null);
     for (int round = 0; round < 12; round++) {
       for (int step = 0; step < batch + workers * 8; step++) {
         for (int worker = 0; worker < workers; worker++) {
@@ -123,9 +123,9 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, MIB));
       paths.append('/').append(name).append('\0');
     }
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     jobs.upload("order", ByteString.copyFromUtf8(paths.toString()));
-    int id = jobs.add(with(false, false, Share.ALL, 32 * MIB), "order", null);
+    int id = jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), "order", null);
     while (tiers.askedFor() < 32) {
       pause();
     }
@@ -145,20 +145,21 @@ class WarmupOrderTest extends JobsInMemory {
       tree.file(root, "f" + i, 4 * MIB);
       paths.add("/f" + i);
     }
-    WarmupJobs jobs = open();
+    WarmupJobScheduler jobs = open();
     List<Integer> ids = new ArrayList<>();
     for (int i = 0; i < 9; i++) {
-      ids.add(begin(jobs, with(false, false, Share.ALL, 8 * MIB), paths.toArray(new String[0])));
+      ids.add(
+          begin(jobs, with(false, false, WarmupShare.ALL, 8 * MIB), paths.toArray(new String[0])));
     }
-    assertThat(run(add(), "/f0").state()).isEqualTo(JobState.DONE);
+    assertThat(run(add(), "/f0").state()).isEqualTo(WarmupJobState.DONE);
 
     while (tiers.askedFor() < 9 * 2 + 1) { // then each has its window, and it is full
       pause();
     }
-    passed.addAndGet(OrderedWindow.READER_MAX.toNanos() + 1);
+    passed.addAndGet(OrderedPrefetchWindow.READER_IDLE_TIMEOUT.toNanos() + 1);
     for (int id : ids) {
-      JobStatus job = end(jobs, id);
-      assertThat(job.state()).isEqualTo(JobState.CANCELLED);
+      WarmupJobStatus job = end(jobs, id);
+      assertThat(job.state()).isEqualTo(WarmupJobState.CANCELLED);
       assertThat(job.message()).isEqualTo("the reader made no progress for 3 hours");
     }
     assertThat(tiers.held(CacheTier.DISK)).isEmpty();
@@ -173,8 +174,9 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, 4 * MIB));
       paths.add("/" + name);
     }
-    WarmupJobs jobs = open();
-    int id = begin(jobs, with(false, false, Share.ALL, 32 * MIB), paths.toArray(new String[0]));
+    WarmupJobScheduler jobs = open();
+    int id =
+        begin(jobs, with(false, false, WarmupShare.ALL, 32 * MIB), paths.toArray(new String[0]));
     while (tiers.askedFor() < 8) {
       pause();
     }
@@ -194,30 +196,30 @@ class WarmupOrderTest extends JobsInMemory {
     assertThat(skipped(id)).containsOnlyKeys("/f150");
   }
 
-  private OrderedWindow window(long bytesMax) {
+  private OrderedPrefetchWindow window(long bytesMax) {
     return window(bytesMax, directory.resolve("no-manifest"));
   }
 
-  private OrderedWindow window(long bytesMax, Path manifest) {
-    return new OrderedWindow(
-        1, bytesMax, tiers, CacheTier.DISK, manifest, new Stop(), System::nanoTime);
+  private OrderedPrefetchWindow window(long bytesMax, Path manifest) {
+    return new OrderedPrefetchWindow(
+        1, bytesMax, tiers, CacheTier.DISK, manifest, new CancellationToken(), System::nanoTime);
   }
 
-  private static Parts.Target target(InodeId file, long length) {
-    return new Parts.Target(ByteString.copyFromUtf8("/f"), file, length);
+  private static BlockListFetcher.TargetFile target(InodeId file, long length) {
+    return new BlockListFetcher.TargetFile(ByteString.copyFromUtf8("/f"), file, length);
   }
 
   @Test
   void what_was_read_while_its_blocks_were_on_their_way_is_evicted_with_all_of_them()
       throws Exception {
-    OrderedWindow window = window(10);
+    OrderedPrefetchWindow window = window(10);
     InodeId first = new InodeId(11);
     BlockId block = new BlockId(11, 0, 10);
-    OrderedWindow.Ahead ahead = window.admit(target(first, 10));
-    window.named(ahead, List.of(block));
+    OrderedPrefetchWindow.WindowEntry ahead = window.admit(target(first, 10));
+    window.addBlocks(ahead, List.of(block));
     window.opened(first);
     window.closed(first); // read before its block was there
-    CompletableFuture<OrderedWindow.Ahead> second =
+    CompletableFuture<OrderedPrefetchWindow.WindowEntry> second =
         CompletableFuture.supplyAsync(
             () -> {
               try {
@@ -226,8 +228,8 @@ class WarmupOrderTest extends JobsInMemory {
                 throw new AssertionError(e);
               }
             });
-    tiers.warm(block, CacheTier.DISK, new Hold(1, false));
-    window.settled(ahead);
+    tiers.warm(block, CacheTier.DISK, new WarmupHold(1, false));
+    window.markTransfersDone(ahead);
 
     assertThat(second.get()).isNotNull();
     assertThat(tiers.blocks(CacheTier.DISK)).isEmpty();
@@ -238,9 +240,9 @@ class WarmupOrderTest extends JobsInMemory {
   void no_open_waits_for_the_disk_that_has_the_order() throws Exception {
     Path hung = directory.resolve("hung");
     assertThat(new ProcessBuilder("mkfifo", hung.toString()).start().waitFor()).isZero();
-    OrderedWindow window = window(10, hung);
+    OrderedPrefetchWindow window = window(10, hung);
     InodeId file = new InodeId(11);
-    AtomicReference<OrderedWindow.@Nullable Ahead> admitted = new AtomicReference<>();
+    AtomicReference<OrderedPrefetchWindow.@Nullable WindowEntry> admitted = new AtomicReference<>();
     Thread job =
         new Thread(
             () -> {
@@ -266,12 +268,12 @@ class WarmupOrderTest extends JobsInMemory {
 
   @Test
   void files_without_bytes_fill_the_window_too() throws Exception {
-    OrderedWindow window = window(10);
-    for (int i = 0; i < OrderedWindow.FILES_MAX + 1000; i++) {
+    OrderedPrefetchWindow window = window(10);
+    for (int i = 0; i < OrderedPrefetchWindow.FILES_MAX + 1000; i++) {
       InodeId file = new InodeId(i + 11);
-      window.settled(window.admit(target(file, 0)));
+      window.markTransfersDone(window.admit(target(file, 0)));
       window.closed(file);
-      assertThat(window.files()).isLessThanOrEqualTo(OrderedWindow.FILES_MAX);
+      assertThat(window.files()).isLessThanOrEqualTo(OrderedPrefetchWindow.FILES_MAX);
     }
   }
 
@@ -283,12 +285,12 @@ class WarmupOrderTest extends JobsInMemory {
       tree.file(root, "f%04d".formatted(i), 500);
       paths[i] = "/f%04d".formatted(i);
     }
-    WarmupJobs jobs = open();
-    int id = begin(jobs, with(false, false, Share.ALL, 100_000), paths);
+    WarmupJobScheduler jobs = open();
+    int id = begin(jobs, with(false, false, WarmupShare.ALL, 100_000), paths);
     while (tiers.askedFor() == 0 && !jobs.status(id).orElseThrow().state().isEnd()) {
       pause();
     }
 
-    assertThat(jobs.status(id).orElseThrow().state()).isEqualTo(JobState.RUNNING);
+    assertThat(jobs.status(id).orElseThrow().state()).isEqualTo(WarmupJobState.RUNNING);
   }
 }

@@ -16,13 +16,13 @@ class WarmupRoomTest extends JobsInMemory {
     tree.file(root, "large", 12 * MIB);
     tree.file(root, "more", 4 * MIB);
 
-    JobStatus refused = run(add(), "/");
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupJobStatus refused = run(add(), "/");
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 16.0 MiB, the disk cache can take 8.0 MiB");
     assertThat(tiers.askedFor()).isZero();
 
-    JobStatus forced = run(with(false, true, Share.ALL, 0), "/");
-    assertThat(forced.state()).isEqualTo(JobState.DONE);
+    WarmupJobStatus forced = run(with(false, true, WarmupShare.ALL, 0), "/");
+    assertThat(forced.state()).isEqualTo(WarmupJobState.DONE);
     assertThat(tiers.blocks(CacheTier.DISK)).hasSize(2);
     assertThat(failed(forced.id())).isNotEmpty();
     assertThat(failed(forced.id()).values()).allMatch(reason -> reason.contains("full"));
@@ -40,10 +40,10 @@ class WarmupRoomTest extends JobsInMemory {
     for (int i = 0; i < 10; i++) {
       tree.file(root, "f" + i, 100);
     }
-    assertThat(run(add(), "/").state()).isEqualTo(JobState.DONE);
+    assertThat(run(add(), "/").state()).isEqualTo(WarmupJobState.DONE);
     tree.file(root, "one too many", 100);
-    JobStatus refused = run(add(), "/");
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupJobStatus refused = run(add(), "/");
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 11 files").contains("cache_files");
   }
 
@@ -52,12 +52,12 @@ class WarmupRoomTest extends JobsInMemory {
     tiers.wholeFiles = true;
     tiers.blocksMax = 10;
     tree.file(root, "large", 16 * MIB);
-    assertThat(run(add(), "/").state()).isEqualTo(JobState.DONE);
+    assertThat(run(add(), "/").state()).isEqualTo(WarmupJobState.DONE);
     tree.file(root, "more", MIB);
-    assertThat(run(add(), "/").state()).isEqualTo(JobState.DONE);
+    assertThat(run(add(), "/").state()).isEqualTo(WarmupJobState.DONE);
     tree.file(root, "one too many", MIB);
-    JobStatus refused = run(add(), "/");
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupJobStatus refused = run(add(), "/");
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 12 files in the disk cache, which can take 10");
   }
 
@@ -69,14 +69,14 @@ class WarmupRoomTest extends JobsInMemory {
     InodeId file = tree.file(d, "f", 8 * MIB);
     tree.hardLink(d, "same", file);
     tree.hardLink(root, "again", file);
-    JobRequest pin = with(true, false, Share.ALL, 0);
-    JobStatus job = run(pin, "/", "/d/f", "/d/f", "/d");
-    assertThat(job.state()).as(job.message()).isEqualTo(JobState.DONE);
+    WarmupJobRequest pin = with(true, false, WarmupShare.ALL, 0);
+    WarmupJobStatus job = run(pin, "/", "/d/f", "/d/f", "/d");
+    assertThat(job.state()).as(job.message()).isEqualTo(WarmupJobState.DONE);
     assertThat(job.filesCached()).as("names").isEqualTo(4 + 2 + 2);
 
     tree.file(d, "new", 16 * MIB);
-    JobStatus refused = run(add(), "/d"); // of what it needs 8 are pinned, not twice as much
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupJobStatus refused = run(add(), "/d"); // of what it needs 8 are pinned, not twice as much
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 16.0 MiB, the disk cache can take 12.0 MiB");
   }
 
@@ -87,10 +87,10 @@ class WarmupRoomTest extends JobsInMemory {
     for (int i = 0; i < 1000; i++) {
       tree.file(root, "f" + i, 100);
     }
-    JobRequest pin = with(true, false, Share.ALL, 0);
-    assertThat(run(pin, "/").state()).isEqualTo(JobState.DONE);
-    JobStatus again = run(pin, "/");
-    assertThat(again.state()).as(again.message()).isEqualTo(JobState.DONE);
+    WarmupJobRequest pin = with(true, false, WarmupShare.ALL, 0);
+    assertThat(run(pin, "/").state()).isEqualTo(WarmupJobState.DONE);
+    WarmupJobStatus again = run(pin, "/");
+    assertThat(again.state()).as(again.message()).isEqualTo(WarmupJobState.DONE);
   }
 
   @Test
@@ -99,16 +99,16 @@ class WarmupRoomTest extends JobsInMemory {
     for (int i = 0; i < 8; i++) {
       tree.file(root, "f" + i, 100);
     }
-    JobRequest pin = with(true, false, Share.ALL, 0);
-    assertThat(run(pin, "/").state()).isEqualTo(JobState.DONE);
-    assertThat(run(pin, "/").state()).isEqualTo(JobState.DONE);
+    WarmupJobRequest pin = with(true, false, WarmupShare.ALL, 0);
+    assertThat(run(pin, "/").state()).isEqualTo(WarmupJobState.DONE);
+    assertThat(run(pin, "/").state()).isEqualTo(WarmupJobState.DONE);
 
     InodeId d = tree.directory(root, "d");
     for (int i = 0; i < 3; i++) {
       tree.file(d, "f" + i, 100);
     }
-    JobStatus refused = run(add(), "/d");
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupJobStatus refused = run(add(), "/d");
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 3 files in the disk cache, which can take 2");
   }
 
@@ -118,8 +118,11 @@ class WarmupRoomTest extends JobsInMemory {
     tree.file(root, "b", 8 * MIB);
     tiers.failures.put(bad.value(), Integer.MAX_VALUE);
     tiers.bytesSetAside = PLENTY;
-    JobStatus job =
-        run(new JobRequest(JobKind.ADD, "", Storage.DISK, 1, 0, false, true, Share.ALL, 0), "/");
+    WarmupJobStatus job =
+        run(
+            new WarmupJobRequest(
+                WarmupJobKind.ADD, "", WarmupTarget.DISK, 1, 0, false, true, WarmupShare.ALL, 0),
+            "/");
     assertThat(failed(job.id())).containsOnlyKeys("/a");
   }
 
@@ -127,7 +130,7 @@ class WarmupRoomTest extends JobsInMemory {
   void a_disk_keeps_no_file_whole_that_other_hosts_have_a_share_of() throws IOException {
     tree.file(root, "large", 1000L * MIB);
     for (int host = 1; host <= 3; host++) {
-      run(with(false, false, new Share(host, 3), 0), "/");
+      run(with(false, false, new WarmupShare(host, 3), 0), "/");
     }
     assertThat(tiers.keptWhole).isEmpty();
     run(add(), "/");
@@ -140,11 +143,12 @@ class WarmupRoomTest extends JobsInMemory {
     for (int i = 0; i < 40; i++) {
       tree.file(root, "f" + i, MIB);
     }
-    Share half = new Share(1, 2);
-    JobRequest request =
-        new JobRequest(JobKind.ADD, "test", Storage.MEMCACHED, 4, 0, false, false, half, 0);
-    JobStatus refused = run(request, "/");
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupShare half = new WarmupShare(1, 2);
+    WarmupJobRequest request =
+        new WarmupJobRequest(
+            WarmupJobKind.ADD, "test", WarmupTarget.MEMCACHED, 4, 0, false, false, half, 0);
+    WarmupJobStatus refused = run(request, "/");
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 40.0 MiB");
     assertThat(refused.bytesTotal()).as("its own share").isBetween(10L * MIB, 30L * MIB);
   }
@@ -153,8 +157,16 @@ class WarmupRoomTest extends JobsInMemory {
   void memcached_pins_nothing() {
     assertThatThrownBy(
             () ->
-                new JobRequest(
-                    JobKind.ADD, "test", Storage.MEMCACHED, 4, 0, true, false, Share.ALL, 0))
+                new WarmupJobRequest(
+                    WarmupJobKind.ADD,
+                    "test",
+                    WarmupTarget.MEMCACHED,
+                    4,
+                    0,
+                    true,
+                    false,
+                    WarmupShare.ALL,
+                    0))
         .hasMessageContaining("--pin");
   }
 
@@ -163,34 +175,37 @@ class WarmupRoomTest extends JobsInMemory {
     tiers = FakeTiers.disk(17 * MIB);
     tree.file(root, "f", 16 * MIB);
 
-    assertThat(run(with(true, false, Share.ALL, 0), "/f").state()).isEqualTo(JobState.DONE);
+    assertThat(run(with(true, false, WarmupShare.ALL, 0), "/f").state())
+        .isEqualTo(WarmupJobState.DONE);
     assertThat(tiers.held(CacheTier.DISK)).hasSize(4);
-    JobStatus again = run(with(true, false, Share.ALL, 0), "/f");
-    assertThat(again.state()).isEqualTo(JobState.DONE);
+    WarmupJobStatus again = run(with(true, false, WarmupShare.ALL, 0), "/f");
+    assertThat(again.state()).isEqualTo(WarmupJobState.DONE);
     assertThat(again.bytesMoved()).isZero();
 
     tree.file(root, "g", 4 * MIB);
-    assertThat(run(add(), "/g").state()).isEqualTo(JobState.REFUSED);
-    assertThat(run(JobRequest.of(JobKind.EVICT, "", Storage.DISK), "/f").tiers())
+    assertThat(run(add(), "/g").state()).isEqualTo(WarmupJobState.REFUSED);
+    assertThat(run(WarmupJobRequest.of(WarmupJobKind.EVICT, "", WarmupTarget.DISK), "/f").tiers())
         .containsExactly(new TierCount(CacheTier.DISK, 1, 16 * MIB));
-    assertThat(run(add(), "/g").state()).isEqualTo(JobState.DONE);
+    assertThat(run(add(), "/g").state()).isEqualTo(WarmupJobState.DONE);
   }
 
   @Test
   void pins_of_a_removed_file_are_ended_as_the_refusal_says() throws IOException {
     tiers = FakeTiers.disk(17 * MIB);
     tree.file(root, "old", 16 * MIB);
-    assertThat(run(with(true, false, Share.ALL, 0), "/old").state()).isEqualTo(JobState.DONE);
+    assertThat(run(with(true, false, WarmupShare.ALL, 0), "/old").state())
+        .isEqualTo(WarmupJobState.DONE);
     tree.remove(root, "old");
     tree.file(root, "new", 16 * MIB);
-    JobStatus refused = run(with(true, false, Share.ALL, 0), "/new");
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupJobStatus refused = run(with(true, false, WarmupShare.ALL, 0), "/new");
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).contains("curvefs warmup unpin");
 
-    JobStatus unpinned = run(JobRequest.of(JobKind.UNPIN, "", Storage.DISK));
-    assertThat(unpinned.state()).isEqualTo(JobState.DONE);
+    WarmupJobStatus unpinned = run(WarmupJobRequest.of(WarmupJobKind.UNPIN, "", WarmupTarget.DISK));
+    assertThat(unpinned.state()).isEqualTo(WarmupJobState.DONE);
     assertThat(unpinned.bytesDone()).isEqualTo(16 * MIB);
-    assertThat(run(with(true, false, Share.ALL, 0), "/new").state()).isEqualTo(JobState.DONE);
+    assertThat(run(with(true, false, WarmupShare.ALL, 0), "/new").state())
+        .isEqualTo(WarmupJobState.DONE);
     assertThat(tiers.held(CacheTier.DISK)).hasSize(4);
   }
 
@@ -200,13 +215,14 @@ class WarmupRoomTest extends JobsInMemory {
     tree.file(root, "pinned", 8 * MIB);
     tree.file(root, "half", 4 * MIB);
     tree.file(root, "rest", 8 * MIB);
-    assertThat(run(with(true, false, Share.ALL, 0), "/pinned").state()).isEqualTo(JobState.DONE);
-    assertThat(run(add(), "/half").state()).isEqualTo(JobState.DONE);
+    assertThat(run(with(true, false, WarmupShare.ALL, 0), "/pinned").state())
+        .isEqualTo(WarmupJobState.DONE);
+    assertThat(run(add(), "/half").state()).isEqualTo(WarmupJobState.DONE);
 
-    JobStatus refused = run(add(), "/half", "/rest"); // 12 of the 9 that are not pinned
-    assertThat(refused.state()).isEqualTo(JobState.REFUSED);
+    WarmupJobStatus refused = run(add(), "/half", "/rest"); // 12 of the 9 that are not pinned
+    assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message()).startsWith("needs 12.0 MiB, the disk cache can take 9.0 MiB");
-    assertThat(run(add(), "/pinned", "/rest").state()).isEqualTo(JobState.DONE);
+    assertThat(run(add(), "/pinned", "/rest").state()).isEqualTo(WarmupJobState.DONE);
   }
 
   @Test

@@ -18,7 +18,7 @@ class PendingBlocksTest {
   private static final int REQUEST_BYTES = 16 << 20;
 
   private final PendingBlocks blocks = new PendingBlocks();
-  private final BlocksInJournal staged = new BlocksInJournal(blocks);
+  private final JournaledBlockQueue staged = new JournaledBlockQueue(blocks);
 
   private static PendingBlock block(long sequence, int extents) {
     List<Extent> all = new ArrayList<>();
@@ -35,7 +35,7 @@ class PendingBlocksTest {
     PendingBlock block =
         new PendingBlock(
             new BlockId(1L << 40, 0, extents), 0, all, 1, Timestamp.getDefaultInstance(), null);
-    BlockInJournal.of(block).sequence = sequence;
+    BlockJournalState.of(block).sequence = sequence;
     block.uploaded = true;
     return block;
   }
@@ -43,11 +43,11 @@ class PendingBlocksTest {
   @Test
   void a_block_that_goes_through_is_seen_also_when_one_in_the_journal_follows() {
     blocks.add(block(1, 1));
-    assertThat(blocks.hasGoingThrough()).isFalse();
+    assertThat(blocks.hasWriteThrough()).isFalse();
     blocks.add(block(0, 1));
     blocks.add(block(2, 1));
-    assertThat(blocks.hasGoingThrough()).isTrue();
-    assertThat(staged.mayGoOn()).isFalse();
+    assertThat(blocks.hasWriteThrough()).isTrue();
+    assertThat(staged.mayAppendToJournal()).isFalse();
   }
 
   @Test
@@ -56,16 +56,16 @@ class PendingBlocksTest {
     PendingBlock second = block(0, 1);
     blocks.add(first);
     blocks.add(second);
-    long last = blocks.lastTurn();
+    long last = blocks.lastSequence();
     blocks.add(block(0, 1));
     staged.replace(Map.of(second, block(0, 1)));
     blocks.removeAll(List.of(first));
     assertThat(blocks.hasUpTo(last)).isTrue();
-    assertThat(blocks.hasGoingThrough(last)).isTrue();
+    assertThat(blocks.hasWriteThrough(last)).isTrue();
     blocks.removeAll(List.of(blocks.all().get(0)));
     assertThat(blocks.hasUpTo(last)).isFalse();
-    assertThat(blocks.hasGoingThrough(last)).isFalse();
-    assertThat(blocks.hasGoingThrough()).isTrue();
+    assertThat(blocks.hasWriteThrough(last)).isFalse();
+    assertThat(blocks.hasWriteThrough()).isTrue();
   }
 
   @Test
@@ -83,10 +83,10 @@ class PendingBlocksTest {
     int[] ready = new int[5];
     for (int i = 0; i < 5; i++) {
       all.get(i).uploaded = true;
-      ready[i] = staged.uploadedClosed();
+      ready[i] = staged.uploadedUpToClose();
     }
     assertThat(ready).containsExactly(0, 2, 2, 4, 4);
-    assertThat(blocks.committable(staged.uploadedClosed())).isEqualTo(all.subList(0, 4));
+    assertThat(blocks.committable(staged.uploadedUpToClose())).isEqualTo(all.subList(0, 4));
   }
 
   @Test

@@ -7,7 +7,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.content.WriteBuffer;
 import io.curvefs.client.data.ChunkMap;
-import io.curvefs.client.data.FileStore;
+import io.curvefs.client.data.ObjectIoContext;
 import io.curvefs.client.data.PendingBlock;
 import io.curvefs.client.data.WriteState;
 import io.curvefs.client.meta.Attributes;
@@ -15,7 +15,7 @@ import io.curvefs.client.staging.Journal;
 import io.curvefs.client.staging.StagedBlock;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.proto.Extent;
@@ -61,10 +61,10 @@ class StagedUploadsTest {
   private final PagePool pool = new PagePool(32 << 20);
   private final Map<BlockId, byte[]> copies = new HashMap<>();
   private Journal journal;
-  private StagedUploads uploads;
-  private FileStore store;
+  private JournalUploadQueue uploads;
+  private ObjectIoContext store;
   private WriteState state;
-  private StagedCommits commits;
+  private JournaledBlockUploader commits;
 
   /** Puts that wait for the test. */
   private static final class HeldPuts implements ObjectStore {
@@ -101,7 +101,7 @@ class StagedUploadsTest {
     public void delete(Collection<String> keys) {}
 
     @Override
-    public ListPage list(String prefix, String startAfter, int limit) {
+    public ObjectListPage list(String prefix, String startAfter, int limit) {
       throw new UnsupportedOperationException();
     }
 
@@ -134,21 +134,23 @@ class StagedUploadsTest {
     journal =
         Journal.open(segments, new UUID(1, 2), 64 << 20, true, CLOCK, new Random(1), () -> {});
     uploads =
-        new StagedUploads(
+        new JournalUploadQueue(
             journal,
             objects,
             pool,
-            4 * StagedUploads.BYTES_MIN,
+            4 * JournalUploadQueue.BYTES_MIN,
             this::copy,
             (id, content) -> objects.put(Long.toString(id.slice()), content),
             CLOCK,
             Duration.ofSeconds(30),
-            StagedUploads.PAUSE_MIN,
+            JournalUploadQueue.PAUSE_MIN,
             timer);
     WriteBuffer buffer = new WriteBuffer(new PagePool(1 << 20), 1 << 20);
-    store = new FileStore(null, objects, null, buffer, null, "uuid", CLOCK, background::add, null);
+    store =
+        new ObjectIoContext(
+            null, objects, null, buffer, null, "uuid", CLOCK, background::add, null);
     state = new WriteState(store, INODE, new ChunkMap(null, INODE, null));
-    commits = new StagedCommits(store, INODE, null, state, uploads, inode -> {});
+    commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
   }
 
   @AfterEach
@@ -187,9 +189,9 @@ class StagedUploadsTest {
             .orElseThrow();
     safe.join();
     PendingBlock block =
-        BlocksInJournal.of(
+        JournaledBlockQueue.of(
             new StagedBlock(
-                journal.writer(),
+                journal.writerId(),
                 sequence,
                 INODE,
                 id,
@@ -222,11 +224,11 @@ class StagedUploadsTest {
       uploads.add(commits, staged(slice));
       underWay.put(slice, objects.await());
     }
-    PendingBlock renamed = BlocksInJournal.renamed(old, 100);
+    PendingBlock renamed = JournaledBlockQueue.renamed(old, 100);
     synchronized (commits.state) {
       commits.staged.replace(Map.of(old, renamed));
     }
-    journal.rename(BlockInJournal.of(renamed).sequence, renamed.id, renamed.extents);
+    journal.rename(BlockJournalState.of(renamed).sequence, renamed.id, renamed.extents);
     uploads.add(commits, renamed);
     again.run();
     underWay.values().forEach(put -> put.end().complete(null));
@@ -235,7 +237,7 @@ class StagedUploadsTest {
 
   @Test
   void uploads_in_flight_follow_the_window_of_the_store_within_the_budget() throws Exception {
-    objects.windowBytes = StagedUploads.BYTES_MIN;
+    objects.windowBytes = JournalUploadQueue.BYTES_MIN;
     for (long slice = 1; slice <= 5 * UNDER_WAY_MAX; slice++) {
       uploads.add(commits, staged(slice));
     }
@@ -281,16 +283,17 @@ class StagedUploadsTest {
       underWay.add(objects.await());
     }
     WriteState otherState = new WriteState(store, INODE, new ChunkMap(null, INODE, null));
-    StagedCommits other = new StagedCommits(store, INODE, null, otherState, uploads, inode -> {});
+    JournaledBlockUploader other =
+        new JournaledBlockUploader(store, INODE, null, otherState, uploads, inode -> {});
     uploads.add(commits, staged(101));
     List<PendingBlock> awaited = List.of(staged(102), staged(103), staged(104));
     synchronized (otherState) {
       awaited.forEach(otherState.pending::add);
     }
     uploads.add(other, awaited.get(0));
-    uploads.putFirst(other);
+    uploads.prioritize(other);
     uploads.add(other, awaited.get(1)); // it was on its way to the journal
-    uploads.putBack(other);
+    uploads.deprioritize(other);
     uploads.add(other, awaited.get(2));
     for (String next : List.of("102", "103", "101", "104")) {
       underWay.remove().end().complete(null);
@@ -412,18 +415,18 @@ class StagedUploadsTest {
   @Test
   void what_is_uploaded_while_a_commit_is_in_doubt_is_committed_afterwards() throws Exception {
     synchronized (commits.state) {
-      commits.unsure = true;
+      commits.commitInDoubt = true;
     }
     commits.uploadedFromJournal(staged(1), true);
     assertThat(background).as("commits that were begun in doubt").isEmpty();
-    commits.settled(Map.of(), 0);
+    commits.applyReconciliation(Map.of(), 0);
     assertThat(background).as("commits that were begun").hasSize(1);
   }
 
   @Test
   void what_settles_a_commit_does_not_wait_behind_those_who_wait_for_it() throws Exception {
     CountDownLatch settled = new CountDownLatch(1);
-    uploads.settleLater(settled::countDown);
+    uploads.reconcileLater(settled::countDown);
     timer.tasks.take().run();
     assertThat(settled.await(60, TimeUnit.SECONDS)).as("while the background is busy").isTrue();
   }
@@ -433,15 +436,17 @@ class StagedUploadsTest {
     PendingBlock block = staged(1);
     long longAgo = System.nanoTime() - TimeUnit.HOURS.toNanos(1);
     synchronized (commits.state) {
-      assertThat(commits.bucket.stuckAt(longAgo) - System.nanoTime()).isPositive();
-      BlockInJournal.of(block).uploadFailed = true;
-      assertThat(commits.bucket.stuckAt(longAgo)).as("has had its turn").isEqualTo(longAgo);
-      BlockInJournal.of(block).uploadFailed = false;
+      assertThat(commits.bucket.stallDeadline(longAgo) - System.nanoTime()).isPositive();
+      BlockJournalState.of(block).uploadFailed = true;
+      assertThat(commits.bucket.stallDeadline(longAgo)).as("has had its turn").isEqualTo(longAgo);
+      BlockJournalState.of(block).uploadFailed = false;
       block.uploaded = true;
-      assertThat(commits.bucket.stuckAt(longAgo)).as("uploaded").isEqualTo(longAgo);
+      assertThat(commits.bucket.stallDeadline(longAgo)).as("uploaded").isEqualTo(longAgo);
       block.uploaded = false;
       commits.state.committing = true;
-      assertThat(commits.bucket.stuckAt(longAgo)).as("waits for a metaserver").isEqualTo(longAgo);
+      assertThat(commits.bucket.stallDeadline(longAgo))
+          .as("waits for a metaserver")
+          .isEqualTo(longAgo);
     }
   }
 }

@@ -41,7 +41,7 @@ public final class BackupReader {
     }
     BackupRecord first = read();
     if (!first.hasHeader()) {
-      throw damaged();
+      throw corruptionError();
     }
     header = first.getHeader();
   }
@@ -69,18 +69,18 @@ public final class BackupReader {
     return switch (record.getKindCase()) {
       case ROWS -> {
         if (!header.getGroupsList().contains(record.getRows().getGroup())) {
-          throw damaged();
+          throw corruptionError();
         }
         rows += record.getRows().getRowsCount();
         yield record.getRows();
       }
       case END -> {
         if (record.getEnd().getRows() != rows || in.read() != -1) {
-          throw damaged();
+          throw corruptionError();
         }
         yield null;
       }
-      case HEADER, KIND_NOT_SET -> throw damaged();
+      case HEADER, KIND_NOT_SET -> throw corruptionError();
     };
   }
 
@@ -88,16 +88,16 @@ public final class BackupReader {
     ByteBuffer frame = ByteBuffer.wrap(bytes(BackupFormat.FRAME_HEADER_BYTES));
     int length = frame.getInt();
     if (length < 0 || length > BackupFormat.FRAME_BYTES_MAX) {
-      throw damaged();
+      throw corruptionError();
     }
     byte[] message = bytes(length);
     if (BackupFormat.checksum(message) != frame.getInt()) {
-      throw damaged();
+      throw corruptionError();
     }
     try {
       return BackupRecord.parseFrom(message);
     } catch (InvalidProtocolBufferException e) {
-      throw damaged();
+      throw corruptionError();
     }
   }
 
@@ -114,7 +114,7 @@ public final class BackupReader {
     return found;
   }
 
-  private IOException damaged() {
+  private IOException corruptionError() {
     return new IOException(
         name + " is damaged before byte " + position + ": use another backup, or copy it again");
   }

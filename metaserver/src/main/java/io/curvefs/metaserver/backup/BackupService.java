@@ -2,12 +2,12 @@ package io.curvefs.metaserver.backup;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.raft.RaftGroup;
-import io.curvefs.metaserver.store.StateStore.FrozenRows;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.StateStore.RowSnapshot;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.BackupRow;
@@ -42,7 +42,7 @@ public final class BackupService implements AutoCloseable {
   private static final Duration IDLE_MAX = Duration.ofMinutes(2);
 
   private static final int ROWS_PER_SCAN = 100;
-  private static final int BYTES_PER_ANSWER = 1 << 20;
+  private static final int BYTES_PER_RESPONSE = 1 << 20;
   private static final byte[] ALL = new byte[0];
   private static final Logger log = LoggerFactory.getLogger(BackupService.class);
 
@@ -51,7 +51,7 @@ public final class BackupService implements AutoCloseable {
   private final Executor readers;
   private final LongSupplier nanoTime;
   private final ScheduledExecutorService timer;
-  private final Map<GroupId, Cut> cuts = new ConcurrentHashMap<>();
+  private final Map<GroupId, GroupBackupSnapshot> snapshots = new ConcurrentHashMap<>();
 
   /**
    * Creates the service.
@@ -71,7 +71,7 @@ public final class BackupService implements AutoCloseable {
     this.readers = readers;
     this.nanoTime = nanoTime;
     this.timer = timer;
-    timer.scheduleWithFixedDelay(this::look, 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(this::expireAbandoned, 1, 1, TimeUnit.SECONDS);
   }
 
   public CompletableFuture<BackupReply> handle(BackupRequest request) {
@@ -79,70 +79,71 @@ public final class BackupService implements AutoCloseable {
     try {
       return switch (request.getKindCase()) {
         case HOLD -> hold(group, request.getNumber()).frozen;
-        case GO_ON -> find(group, request.getNumber()).goOn();
+        case GO_ON -> find(group, request.getNumber()).resume();
         case READ -> {
-          Cut cut = find(group, request.getNumber());
+          GroupBackupSnapshot snapshot = find(group, request.getNumber());
           byte[] after = request.getRead().getAfter().toByteArray();
-          yield CompletableFuture.supplyAsync(() -> cut.read(after), readers);
+          yield CompletableFuture.supplyAsync(() -> snapshot.read(after), readers);
         }
         case DONE -> {
           end(find(group, request.getNumber()));
           yield CompletableFuture.completedFuture(BackupReply.getDefaultInstance());
         }
         case KIND_NOT_SET ->
-            throw new RefusedException(
-                Refusal.BAD_REQUEST, "this metaserver does not support the request: upgrade it");
+            throw new StatusException(
+                ErrorCode.BAD_REQUEST, "this metaserver does not support the request: upgrade it");
       };
-    } catch (RefusedException | NotLeaderException e) {
+    } catch (StatusException | NotLeaderException e) {
       return CompletableFuture.failedFuture(e);
     }
   }
 
-  private Cut hold(GroupId group, long number) throws RefusedException, NotLeaderException {
+  private GroupBackupSnapshot hold(GroupId group, long number)
+      throws StatusException, NotLeaderException {
     RaftGroup<?> raft = groups.apply(group);
-    if (raft == null || raft.ledTerm() < 0) {
+    if (raft == null || raft.leaderTerm() < 0) {
       throw new NotLeaderException(null);
     }
-    Cut fresh = new Cut(group, number, raft);
-    Cut present = cuts.putIfAbsent(group, fresh);
+    GroupBackupSnapshot fresh = new GroupBackupSnapshot(group, number, raft);
+    GroupBackupSnapshot present = snapshots.putIfAbsent(group, fresh);
     if (present == null) {
       fresh.begin();
       return fresh;
     }
     if (present.number != number) {
-      throw new RefusedException(
-          Refusal.IN_USE,
+      throw new StatusException(
+          ErrorCode.IN_USE,
           "another 'curvefs backup' is running, or was killed less than two minutes ago");
     }
     return present; // retried request
   }
 
-  private Cut find(GroupId group, long number) throws RefusedException {
-    Cut cut = cuts.get(group);
-    if (cut == null || cut.number != number) {
-      throw gone(group);
+  private GroupBackupSnapshot find(GroupId group, long number) throws StatusException {
+    GroupBackupSnapshot snapshot = snapshots.get(group);
+    if (snapshot == null || snapshot.number != number) {
+      throw expiredError(group);
     }
-    return cut;
+    return snapshot;
   }
 
-  private static RefusedException gone(GroupId group) {
-    return new RefusedException(
-        Refusal.WRONG_STATE,
+  private static StatusException expiredError(GroupId group) {
+    return new StatusException(
+        ErrorCode.WRONG_STATE,
         "group " + group + " timed out waiting for the backup: run the backup again");
   }
 
-  private void end(Cut cut) {
-    cut.free(); // first, because the next backup pauses the same group
-    cuts.remove(cut.group, cut);
+  private void end(GroupBackupSnapshot snapshot) {
+    snapshot.free(); // first, because the next backup pauses the same group
+    snapshots.remove(snapshot.group, snapshot);
     // no effect if the snapshot was already taken
-    cut.frozen.completeExceptionally(gone(cut.group));
+    snapshot.frozen.completeExceptionally(expiredError(snapshot.group));
   }
 
-  private void look() {
-    for (Cut cut : cuts.values()) {
-      if (cut.isLate()) {
-        log.warn("backup of group {} abandoned: its client has stopped reading", cut.group);
-        end(cut);
+  private void expireAbandoned() {
+    for (GroupBackupSnapshot snapshot : snapshots.values()) {
+      if (snapshot.isExpired()) {
+        log.warn("backup of group {} abandoned: its client has stopped reading", snapshot.group);
+        end(snapshot);
       }
     }
   }
@@ -150,11 +151,11 @@ public final class BackupService implements AutoCloseable {
   @Override
   public void close() {
     timer.shutdownNow();
-    cuts.values().forEach(this::end);
+    snapshots.values().forEach(this::end);
   }
 
   /** The snapshot of one Raft group for one backup. */
-  private final class Cut {
+  private final class GroupBackupSnapshot {
     final GroupId group;
     final long number;
     final CompletableFuture<BackupReply> frozen = new CompletableFuture<>();
@@ -167,39 +168,39 @@ public final class BackupService implements AutoCloseable {
     private boolean hasEnded;
 
     @GuardedBy("this")
-    private long askedAt = nanoTime.getAsLong();
+    private long lastRequestAt = nanoTime.getAsLong();
 
     /** The Raft term in which the snapshot was taken. */
     @GuardedBy("this")
     private long term;
 
     @GuardedBy("this")
-    private @Nullable FrozenRows rows;
+    private @Nullable RowSnapshot rows;
 
-    Cut(GroupId group, long number, RaftGroup<?> raft) {
+    GroupBackupSnapshot(GroupId group, long number, RaftGroup<?> raft) {
       this.group = group;
       this.number = number;
       this.raft = raft;
     }
 
     void begin() {
-      raft.hold()
+      raft.pauseProposals()
           .whenComplete(
               (drained, failure) -> {
                 try {
                   frozen.complete(freeze());
-                } catch (RefusedException | NotLeaderException | RuntimeException e) {
+                } catch (StatusException | NotLeaderException | RuntimeException e) {
                   frozen.completeExceptionally(e);
                   end(this);
                 }
               });
     }
 
-    private synchronized BackupReply freeze() throws RefusedException, NotLeaderException {
+    private synchronized BackupReply freeze() throws StatusException, NotLeaderException {
       if (hasEnded) {
-        throw gone(group);
+        throw expiredError(group);
       }
-      term = raft.ledTerm();
+      term = raft.leaderTerm();
       if (term < 0) {
         throw new NotLeaderException(null);
       }
@@ -207,7 +208,7 @@ public final class BackupService implements AutoCloseable {
       return BackupReply.newBuilder()
           .setServer(self)
           .setTerm(term)
-          .setRowsAbout(raft.figures().rows())
+          .setRowsAbout(raft.storeStats().rows())
           .build();
     }
 
@@ -215,42 +216,42 @@ public final class BackupService implements AutoCloseable {
      * Resumes the group. Fails if another server may have become leader, and changed rows, before
      * all groups were paused.
      */
-    CompletableFuture<BackupReply> goOn() {
+    CompletableFuture<BackupReply> resume() {
       return raft.readBarrier()
           .thenCompose(
               passed -> {
                 synchronized (this) {
-                  if (hasEnded || raft.ledTerm() != term) {
-                    return CompletableFuture.failedFuture(gone(group));
+                  if (hasEnded || raft.leaderTerm() != term) {
+                    return CompletableFuture.failedFuture(expiredError(group));
                   }
-                  askedAt = nanoTime.getAsLong();
-                  letGo();
+                  lastRequestAt = nanoTime.getAsLong();
+                  unpause();
                   return CompletableFuture.completedFuture(BackupReply.getDefaultInstance());
                 }
               });
     }
 
     @GuardedBy("this")
-    private void letGo() {
+    private void unpause() {
       if (isHeld) {
         isHeld = false;
-        raft.goOn();
+        raft.resumeProposals();
       }
     }
 
-    synchronized boolean isLate() {
-      Duration bound = isHeld ? HELD_MAX : IDLE_MAX;
-      return nanoTime.getAsLong() - askedAt > bound.toNanos();
+    synchronized boolean isExpired() {
+      Duration timeout = isHeld ? HELD_MAX : IDLE_MAX;
+      return nanoTime.getAsLong() - lastRequestAt > timeout.toNanos();
     }
 
     synchronized BackupReply read(byte[] from) {
       if (rows == null) {
-        throw new CompletionException(gone(group));
+        throw new CompletionException(expiredError(group));
       }
       BackupReply.Builder reply = BackupReply.newBuilder();
       byte[] after = from.length == 0 ? null : from;
       int bytes = 0;
-      while (bytes < BYTES_PER_ANSWER && !reply.getLast()) {
+      while (bytes < BYTES_PER_RESPONSE && !reply.getLast()) {
         List<Row> some = rows.scan(ALL, after, ROWS_PER_SCAN);
         for (Row row : some) {
           reply.addRows(
@@ -262,13 +263,13 @@ public final class BackupService implements AutoCloseable {
         }
         reply.setLast(some.size() < ROWS_PER_SCAN);
       }
-      askedAt = nanoTime.getAsLong();
+      lastRequestAt = nanoTime.getAsLong();
       return reply.build();
     }
 
     synchronized void free() {
       hasEnded = true;
-      letGo();
+      unpause();
       if (rows != null) {
         rows.close();
         rows = null;

@@ -2,13 +2,13 @@ package io.curvefs.metaserver.backup;
 
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
-import io.curvefs.metaserver.raft.FirstSnapshot;
-import io.curvefs.metaserver.store.Disk;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.raft.InitialSnapshotWriter;
+import io.curvefs.metaserver.store.DiskFiles;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreResources;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.BackupRows;
@@ -84,18 +84,18 @@ public final class RestoredDirectory {
       try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
         properties.store(writer, "What a metaserver begins from at its next start");
       }
-      Disk.force(partial.resolve(PROPERTIES));
-      Disk.publish(partial, root.resolve(RESTORED));
+      DiskFiles.force(partial.resolve(PROPERTIES));
+      DiskFiles.publish(partial, root.resolve(RESTORED));
       done = true;
     } finally {
       if (!done) {
-        Disk.deleteTree(partial);
+        DiskFiles.deleteTree(partial);
       }
     }
   }
 
   private static void requireEmpty(Path root) throws IOException {
-    if (Disk.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
+    if (DiskFiles.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
       throw new IOException(
           root
               + " is not empty: restore into a new directory, and keep the old one until the"
@@ -127,7 +127,8 @@ public final class RestoredDirectory {
     WriteSet changes = new WriteSet(store);
     for (BackupRow row : rows.getRowsList()) {
       Row restored =
-          RestoredRows.of(new Row(row.getKey().toByteArray(), row.getValue().toByteArray()));
+          RestoreRowTransformer.transform(
+              new Row(row.getKey().toByteArray(), row.getValue().toByteArray()));
       if (restored != null) {
         changes.put(restored.key(), restored.value());
       }
@@ -146,7 +147,7 @@ public final class RestoredDirectory {
   public static @Nullable String adopt(
       Path root, Function<GroupId, Path> groups, SortedMap<Integer, HostPort> servers)
       throws IOException {
-    Disk.deleteTree(root.resolve(ADOPTED));
+    DiskFiles.deleteTree(root.resolve(ADOPTED));
     if (Files.exists(root.resolve(PARTIAL))) {
       throw new IOException(
           "'curvefs restore' into "
@@ -167,11 +168,11 @@ public final class RestoredDirectory {
     long term = Long.parseLong(properties.getProperty(TERM));
     List<HostPort> members = List.copyOf(servers.values());
     try (StoreResources resources = new StoreResources(MEMORY_BYTES, MEMORY_BYTES)) {
-      for (Path rows : Disk.list(restored).stream().filter(Files::isDirectory).toList()) {
+      for (Path rows : DiskFiles.list(restored).stream().filter(Files::isDirectory).toList()) {
         GroupId group = new GroupId(Integer.parseInt(rows.getFileName().toString()));
         try (StateStore store = StateStore.open(rows, resources, damage -> {})) {
           setMembers(store, servers);
-          FirstSnapshot.write(groups.apply(group), store, term, members);
+          InitialSnapshotWriter.write(groups.apply(group), store, term, members);
         }
       }
     }
@@ -183,22 +184,22 @@ public final class RestoredDirectory {
     Path rows = root.resolve(RESTORED).resolve(GroupId.COORDINATOR.toString());
     try (StoreResources resources = new StoreResources(MEMORY_BYTES, MEMORY_BYTES);
         StateStore store = StateStore.open(rows, resources, damage -> {})) {
-      return Optional.ofNullable(store.get(Keys.clusterKey(), KeyMaterial.parser()));
+      return Optional.ofNullable(store.get(RowKeys.clusterKey(), KeyMaterial.parser()));
     }
   }
 
   /** Removes the restored data once the groups have taken it over. */
-  public static void adopted(Path root) throws IOException {
+  public static void finishAdoption(Path root) throws IOException {
     Path restored = root.resolve(RESTORED);
     if (Files.exists(restored)) {
       Files.move(restored, root.resolve(ADOPTED), StandardCopyOption.ATOMIC_MOVE);
-      Disk.force(root);
-      Disk.deleteTree(root.resolve(ADOPTED));
+      DiskFiles.force(root);
+      DiskFiles.deleteTree(root.resolve(ADOPTED));
     }
   }
 
   /** Whether the next start in this directory uses a restored backup. */
-  public static boolean isIn(Path root) {
+  public static boolean isRestored(Path root) {
     return Files.exists(root.resolve(RESTORED));
   }
 
@@ -210,18 +211,18 @@ public final class RestoredDirectory {
    */
   private static void setMembers(StateStore store, SortedMap<Integer, HostPort> servers) {
     WriteSet changes = new WriteSet(store);
-    for (Row row : store.scan(Keys.groups(), null, GROUPS_MAX)) {
-      GroupInfo group = View.parse(row.value(), GroupInfo.parser());
+    for (Row row : store.scan(RowKeys.groups(), null, GROUPS_MAX)) {
+      GroupInfo group = RowView.parse(row.value(), GroupInfo.parser());
       changes.put(row.key(), group.toBuilder().clearServers().addAllServers(servers.keySet()));
       servers.forEach(
           (id, raft) ->
               changes.put(
-                  Keys.server(id),
+                  RowKeys.server(id),
                   ServerInfo.newBuilder()
                       .setId(id)
                       .setHost(raft.host())
                       .setPort(raft.port() - 1)
-                      .setFeatures(ServerFeatures.OURS)));
+                      .setFeatures(ServerFeatures.CURRENT)));
     }
     store.write(changes);
   }

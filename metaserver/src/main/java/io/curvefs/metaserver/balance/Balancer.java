@@ -16,49 +16,52 @@ public final class Balancer {
    * Returns the steps that can start now, in addition to those in flight. Empty if the cluster is
    * balanced, or if steps in flight must finish first.
    */
-  public static List<Step> plan(ClusterPicture picture, Limits limits) {
-    Cluster cluster = new Cluster(picture, limits);
-    UnderWay underWay = new UnderWay(cluster, picture);
+  public static List<RebalanceStep> plan(ClusterPlacementState picture, BalanceThresholds limits) {
+    BalanceModel cluster = new BalanceModel(picture, limits);
+    InFlightMoves inFlight = new InFlightMoves(cluster, picture);
     // first: leader transfers are quick and need a group with no other change in flight
-    new LeaderSpread(cluster, underWay).begin();
+    new LeaderBalancer(cluster, inFlight).begin();
     if (limits.movesReplicas()) {
       ReplicaLoads loads = new ReplicaLoads(cluster);
-      if (new ReplicaNeeds(cluster, loads, underWay).begin()) {
-        new ReplicaSpread(cluster, loads, underWay).begin();
+      if (new ReplicaRepairPlanner(cluster, loads, inFlight).begin()) {
+        new ReplicaBalancer(cluster, loads, inFlight).begin();
       }
     }
-    return List.copyOf(underWay.begun());
+    return List.copyOf(inFlight.started());
   }
 
   /** Simulates all steps until the cluster is balanced, assuming that nothing else changes. */
-  public static Forecast forecast(ClusterPicture picture, Limits limits) {
-    List<Step> steps = new ArrayList<>();
-    ClusterPicture last = picture.after(List.of());
+  public static Forecast forecast(ClusterPlacementState picture, BalanceThresholds limits) {
+    List<RebalanceStep> steps = new ArrayList<>();
+    ClusterPlacementState last = picture.after(List.of());
     for (int round = 0; round < ROUNDS_MAX; round++) {
-      List<Step> next = plan(last, limits);
+      List<RebalanceStep> next = plan(last, limits);
       if (next.isEmpty()) {
         break;
       }
       steps.addAll(next);
       last = last.after(next);
     }
-    return new Forecast(steps, leaders(picture, limits), leaders(last, limits));
+    return new Forecast(steps, leaderLoadSpread(picture, limits), leaderLoadSpread(last, limits));
   }
 
   /** Returns how evenly leader load, in operations/s, is spread over the servers. */
-  public static Spread leaders(ClusterPicture picture, Limits limits) {
-    Cluster cluster = new Cluster(picture, limits);
-    return new LeaderSpread(cluster, new UnderWay(cluster, List.of())).spread();
+  public static LoadSpread leaderLoadSpread(
+      ClusterPlacementState picture, BalanceThresholds limits) {
+    BalanceModel cluster = new BalanceModel(picture, limits);
+    return new LeaderBalancer(cluster, new InFlightMoves(cluster, List.of())).spread();
   }
 
   /**
    * Returns the groups whose replica on a leaving server has no replacement server. The server must
    * not leave while there are any.
    */
-  public static List<GroupId> withoutHome(ClusterPicture picture, Limits limits, ServerId leaving) {
-    Cluster cluster = new Cluster(picture, limits);
-    UnderWay nothing = new UnderWay(cluster, List.of());
-    return new ReplicaNeeds(cluster, new ReplicaLoads(cluster), nothing).withoutHome(leaving);
+  public static List<GroupId> groupsWithoutReplacement(
+      ClusterPlacementState picture, BalanceThresholds limits, ServerId leaving) {
+    BalanceModel cluster = new BalanceModel(picture, limits);
+    InFlightMoves nothing = new InFlightMoves(cluster, List.of());
+    return new ReplicaRepairPlanner(cluster, new ReplicaLoads(cluster), nothing)
+        .groupsWithoutReplacement(leaving);
   }
 
   /**
@@ -68,7 +71,7 @@ public final class Balancer {
    * @param before the current spread of leader load
    * @param after the spread once all steps are done
    */
-  public record Forecast(List<Step> steps, Spread before, Spread after) {
+  public record Forecast(List<RebalanceStep> steps, LoadSpread before, LoadSpread after) {
     public Forecast {
       steps = List.copyOf(steps);
     }

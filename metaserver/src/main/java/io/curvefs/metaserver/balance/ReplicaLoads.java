@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.balance;
 
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.balance.ClusterPicture.Group;
-import io.curvefs.metaserver.balance.ClusterPicture.Server;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
 import java.util.HashMap;
 import java.util.Map;
 
@@ -18,18 +18,18 @@ final class ReplicaLoads {
   private static final long BYTES_MIN = 64L << 20;
   private static final double[] NOTHING = new double[MEASURES.length];
 
-  private final Cluster cluster;
+  private final BalanceModel cluster;
   private final Map<ServerId, double[]> servers = new HashMap<>();
   private final double[] means = new double[MEASURES.length];
 
-  ReplicaLoads(Cluster cluster) {
+  ReplicaLoads(BalanceModel cluster) {
     this.cluster = cluster;
-    for (Server server : cluster.servers()) {
-      if (cluster.isHome(server.id())) {
+    for (ServerView server : cluster.servers()) {
+      if (cluster.canKeepReplicas(server.id())) {
         servers.put(server.id(), new double[MEASURES.length]);
       }
     }
-    for (Group group : cluster.groups()) {
+    for (GroupView group : cluster.groups()) {
       double[] load = absolute(group);
       for (ServerId member : group.members()) {
         double[] sum = servers.get(member);
@@ -42,7 +42,7 @@ final class ReplicaLoads {
     servers.values().forEach(this::divideByMeans);
   }
 
-  private double[] absolute(Group group) {
+  private double[] absolute(GroupView group) {
     return new double[] {
       cluster.operations(group),
       (double) Math.max(group.load().inodes(), INODES_MIN),
@@ -57,7 +57,7 @@ final class ReplicaLoads {
   }
 
   /** Returns the load of one replica. */
-  double[] of(Group group) {
+  double[] of(GroupView group) {
     double[] load = absolute(group);
     divideByMeans(load);
     return load;

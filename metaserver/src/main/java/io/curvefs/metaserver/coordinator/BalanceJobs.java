@@ -1,14 +1,14 @@
 package io.curvefs.metaserver.coordinator;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.error.Refusal;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.Balancer;
-import io.curvefs.metaserver.balance.ClusterPicture;
-import io.curvefs.metaserver.balance.Limits;
-import io.curvefs.metaserver.balance.Step;
-import io.curvefs.metaserver.balance.Step.MoveLeader;
+import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.RebalanceStep;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
@@ -17,7 +17,7 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBalancing;
 import io.curvefs.proto.SteerRequest;
 import io.curvefs.rpc.Deadline;
-import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcErrors;
 import io.curvefs.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
@@ -37,27 +37,27 @@ import org.slf4j.LoggerFactory;
  * and on command. All steps are started on one thread. A coordinator leader's record of steps is
  * lost with its term; the next leader learns the results from the servers' reports.
  */
-public final class BalanceJobs extends Jobs {
+public final class BalanceJobs extends PeriodicCoordinatorJob {
   private static final Logger log = LoggerFactory.getLogger(BalanceJobs.class);
-  private static final Duration STEP_MAX = Duration.ofSeconds(10);
+  private static final Duration STEP_TIMEOUT = Duration.ofSeconds(10);
 
   /** A new leader only observes for this long, because it has to measure the groups' load first. */
-  static final Duration WATCHED_MIN = Duration.ofMinutes(1);
+  static final Duration OBSERVATION_PERIOD = Duration.ofMinutes(1);
 
   /** Time by which all servers have reported the groups that they lead. */
-  private static final Duration HEARD_MIN = Duration.ofSeconds(3);
+  private static final Duration REPORT_WAIT = Duration.ofSeconds(3);
 
   private final Coordinator coordinator;
-  private final Steering steering;
-  private final ReplicaMoves moves;
-  private final LeavingServers leaving;
+  private final GroupAdminClient steering;
+  private final ReplicaMover moves;
+  private final ServerDrainer leaving;
   private final WallClock clock;
 
   public BalanceJobs(
       Coordinator coordinator,
-      Steering steering,
-      ReplicaMoves moves,
-      LeavingServers leaving,
+      GroupAdminClient steering,
+      ReplicaMover moves,
+      ServerDrainer leaving,
       WallClock clock,
       ScheduledExecutorService thread) {
     super(thread);
@@ -70,37 +70,39 @@ public final class BalanceJobs extends Jobs {
 
   @Override
   void work() {
-    Coordinator.Reign reign = coordinator.reign();
+    Coordinator.LeaderTerm reign = coordinator.leaderTerm();
     if (reign != null) {
-      Steps.attempt("balancing", () -> goOn(reign));
+      JobStepRunner.attempt("balancing", () -> runRound(reign));
     }
   }
 
-  private void goOn(Coordinator.Reign reign) throws IOException {
+  private void runRound(Coordinator.LeaderTerm reign) throws IOException {
     CoordinatorTables tables = coordinator.tables();
-    if (!tables.isFormed() || !hasHeard(reign, tables)) {
+    if (!tables.isFormed() || !hasAllReports(reign, tables)) {
       return;
     }
-    Steps.attempt("removing drained servers", () -> leaving.forgetEmpty(reign, tables));
-    Steps.attempt("skipping lost servers of an older version", () -> letBe(reign, tables));
+    JobStepRunner.attempt("removing drained servers", () -> leaving.removeDrained(reign, tables));
+    JobStepRunner.attempt(
+        "skipping lost servers of an older version", () -> markLostServersUpgraded(reign, tables));
     boolean onCommand = reign.balance().isRunning();
-    boolean byItself =
+    boolean automatic =
         !tables.cluster().hasBalancingPaused()
-            && reign.reports().since().compareTo(WATCHED_MIN) >= 0;
-    boolean isEmptying = tables.cluster().getLeavingServersCount() > 0;
-    if (!onCommand && !byItself && !isEmptying) {
+            && reign.reports().collectionTime().compareTo(OBSERVATION_PERIOD) >= 0;
+    boolean isDraining = tables.cluster().getLeavingServersCount() > 0;
+    if (!onCommand && !automatic && !isDraining) {
       return;
     }
-    ClusterPicture picture = picture(reign, tables);
-    if (!onCommand && !byItself) {
-      picture = LeavingServers.only(picture);
+    ClusterPlacementState picture = clusterState(reign, tables);
+    if (!onCommand && !automatic) {
+      picture = ServerDrainer.restrictToDrains(picture);
     }
-    Limits limits = limits(tables);
-    List<Step> next = Balancer.plan(picture, onCommand ? limits.atOnce() : limits);
-    for (Step step : next) {
+    BalanceThresholds limits = limits(tables);
+    List<RebalanceStep> next =
+        Balancer.plan(picture, onCommand ? limits.withoutMinimumUptime() : limits);
+    for (RebalanceStep step : next) {
       begin(reign, tables, step);
     }
-    if (next.isEmpty() && picture.underWay().isEmpty()) {
+    if (next.isEmpty() && picture.inFlight().isEmpty()) {
       reign.balance().endRun();
     }
   }
@@ -109,8 +111,9 @@ public final class BalanceJobs extends Jobs {
    * Marks lost servers of an older version as upgraded, so that they do not block features that all
    * servers must support. A lost server must be restarted with the other servers' version.
    */
-  private void letBe(Coordinator.Reign reign, CoordinatorTables tables) throws IOException {
-    Duration lostAfter = ClusterLimits.policy(tables).lostAfter();
+  private void markLostServersUpgraded(Coordinator.LeaderTerm reign, CoordinatorTables tables)
+      throws IOException {
+    Duration lostAfter = BalanceLimitsHandler.policy(tables).lostAfter();
     Set<Integer> lost =
         reign.reports().servers(tables).stream()
             .filter(server -> server.silentFor().compareTo(lostAfter) >= 0)
@@ -118,87 +121,91 @@ public final class BalanceJobs extends Jobs {
             .collect(Collectors.toSet());
     List<ServerInfo> older =
         tables.servers().stream()
-            .filter(server -> server.getFeatures() < ServerFeatures.OURS)
+            .filter(server -> server.getFeatures() < ServerFeatures.CURRENT)
             .toList();
     if (older.stream().allMatch(server -> lost.contains(server.getId()))) {
       for (ServerInfo server : older) {
-        ServerInfo updated = server.toBuilder().setFeatures(ServerFeatures.OURS).build();
-        Steps.await(
-            coordinator.propose(reign, Membership.register(updated)), Deadline.in(STEP_MAX));
+        ServerInfo updated = server.toBuilder().setFeatures(ServerFeatures.CURRENT).build();
+        JobStepRunner.await(
+            coordinator.propose(reign, MembershipRequestHandler.register(updated)),
+            Deadline.in(STEP_TIMEOUT));
       }
     }
   }
 
   /**
    * Returns the limits for automatic balancing, which moves nothing to a server that has just
-   * started and may stop again. Commands use {@link Limits#atOnce}.
+   * started and may stop again. Commands use {@link BalanceThresholds#withoutMinimumUptime}.
    */
-  static Limits limits(CoordinatorTables tables) {
-    Limits limits = ClusterLimits.policy(tables);
-    return tables.without(ServerFeatures.MOVES).isEmpty() ? limits : limits.leadersOnly();
+  static BalanceThresholds limits(CoordinatorTables tables) {
+    BalanceThresholds limits = BalanceLimitsHandler.policy(tables);
+    return tables.serversWithout(ServerFeatures.MOVES).isEmpty() ? limits : limits.leadersOnly();
   }
 
   /** Whether the cluster state is complete, which takes a moment after a leader change. */
-  static boolean hasHeard(Coordinator.Reign reign, CoordinatorTables tables) {
-    return reign.reports().areOfAll(tables.servers())
-        || reign.reports().since().compareTo(HEARD_MIN) >= 0;
+  static boolean hasAllReports(Coordinator.LeaderTerm reign, CoordinatorTables tables) {
+    return reign.reports().haveAllReported(tables.servers())
+        || reign.reports().collectionTime().compareTo(REPORT_WAIT) >= 0;
   }
 
   /**
    * Returns the cluster state, including all steps in flight and the groups that must not be
    * changed now.
    */
-  static ClusterPicture picture(Coordinator.Reign reign, CoordinatorTables tables) {
-    BalanceCourse course = reign.balance();
-    course.see(reign.reports().picture(tables, List.of()));
-    Map<GroupId, Step> underWay = new LinkedHashMap<>();
-    course.underWay().forEach(step -> underWay.put(step.group(), step));
+  static ClusterPlacementState clusterState(
+      Coordinator.LeaderTerm reign, CoordinatorTables tables) {
+    BalanceProgress progress = reign.balance();
+    progress.retireReportedSteps(reign.reports().picture(tables, List.of()));
+    Map<GroupId, RebalanceStep> inFlight = new LinkedHashMap<>();
+    progress.inFlight().forEach(step -> inFlight.put(step.group(), step));
     tables.runningMoves().stream()
-        .map(ReplicaMoves::step)
-        .forEach(step -> underWay.put(step.group(), step));
-    ClusterPicture picture = reign.reports().picture(tables, List.copyOf(underWay.values()));
-    Set<Integer> old = tables.without(ServerFeatures.BALANCE);
-    Set<GroupId> resting =
-        new HashSet<>(course.resting(urgent(picture, ClusterLimits.policy(tables))));
+        .map(ReplicaMover::step)
+        .forEach(step -> inFlight.put(step.group(), step));
+    ClusterPlacementState picture = reign.reports().picture(tables, List.copyOf(inFlight.values()));
+    Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
+    Set<GroupId> frozenGroups =
+        new HashSet<>(
+            progress.groupsInBackoff(urgent(picture, BalanceLimitsHandler.policy(tables))));
     picture.groups().stream()
         .filter(group -> group.leader() != null && old.contains(group.leader().value()))
-        .forEach(group -> resting.add(group.id()));
-    return picture.with(resting);
+        .forEach(group -> frozenGroups.add(group.id()));
+    return picture.with(frozenGroups);
   }
 
   /** The groups with a replica on a server that is leaving or lost. */
-  private static Set<GroupId> urgent(ClusterPicture picture, Limits limits) {
+  private static Set<GroupId> urgent(ClusterPlacementState picture, BalanceThresholds limits) {
     Set<ServerId> staying =
         picture.servers().stream()
             .filter(
                 server -> !server.leaving() && server.silentFor().compareTo(limits.lostAfter()) < 0)
-            .map(ClusterPicture.Server::id)
+            .map(ClusterPlacementState.ServerView::id)
             .collect(Collectors.toSet());
     return picture.groups().stream()
         .filter(group -> !staying.containsAll(group.members()))
-        .map(ClusterPicture.Group::id)
+        .map(ClusterPlacementState.GroupView::id)
         .collect(Collectors.toSet());
   }
 
   @CanIgnoreReturnValue
-  private CompletableFuture<?> begin(Coordinator.Reign reign, CoordinatorTables tables, Step step) {
+  private CompletableFuture<?> begin(
+      Coordinator.LeaderTerm reign, CoordinatorTables tables, RebalanceStep step) {
     log.info("group {}: {}", step.group(), step);
-    CompletableFuture<?> outcome = carryOut(reign, tables, step);
+    CompletableFuture<?> outcome = execute(reign, tables, step);
     reign.balance().begin(step, clock.now(), outcome);
     return outcome;
   }
 
-  private CompletableFuture<?> carryOut(
-      Coordinator.Reign reign, CoordinatorTables tables, Step step) {
+  private CompletableFuture<?> execute(
+      Coordinator.LeaderTerm reign, CoordinatorTables tables, RebalanceStep step) {
     if (step instanceof MoveLeader move) {
       SteerRequest request =
           SteerRequest.newBuilder()
               .setGroup(move.group().value())
               .setLead(server(tables, move.to()))
               .build();
-      return steering.ask(move.group(), request, Deadline.in(STEP_MAX));
+      return steering.send(move.group(), request, Deadline.in(STEP_TIMEOUT));
     }
-    BalanceStep.Builder move = BalanceCourse.describe(step);
+    BalanceStep.Builder move = BalanceProgress.describe(step);
     return moves
         .begin(reign, move.getGroup(), move.getFrom(), move.getTo(), step.reason())
         .thenCompose(moves::end);
@@ -212,20 +219,20 @@ public final class BalanceJobs extends Jobs {
   }
 
   /** Handles a request from 'curvefs balance'. */
-  CompletableFuture<CoordinateReply> handle(Coordinator.Reign reign, BalanceRequest request) {
+  CompletableFuture<CoordinateReply> handle(Coordinator.LeaderTerm reign, BalanceRequest request) {
     // Run on the job thread, because planning is slow.
     return coordinator.read().thenComposeAsync(tables -> handle(reign, tables, request), thread);
   }
 
   private CompletableFuture<CoordinateReply> handle(
-      Coordinator.Reign reign, CoordinatorTables tables, BalanceRequest request) {
-    if (!hasHeard(reign, tables)) {
+      Coordinator.LeaderTerm reign, CoordinatorTables tables, BalanceRequest request) {
+    if (!hasAllReports(reign, tables)) {
       return busy("the coordinator's leader has just changed: try again");
     }
     return switch (request.getKind()) {
       case SHOW -> CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
       case RUN -> {
-        reign.balance().run();
+        reign.balance().startRun();
         wake();
         yield CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
       }
@@ -234,15 +241,16 @@ public final class BalanceJobs extends Jobs {
       case LEAD ->
           lead(reign, tables, new GroupId(request.getGroup()), new ServerId(request.getServer()));
       case UNRECOGNIZED ->
-          RefusalReply.refused(Refusal.BAD_REQUEST, "this metaserver does not support the request");
+          RpcErrors.failedWith(
+              ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
     };
   }
 
   private CompletableFuture<CoordinateReply> pause(
-      Coordinator.Reign reign, CoordinatorTables tables, boolean paused) {
-    Set<Integer> old = tables.without(ServerFeatures.BALANCE);
+      Coordinator.LeaderTerm reign, CoordinatorTables tables, boolean paused) {
+    Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
     if (!old.isEmpty()) {
-      return refused(
+      return wrongState(
           "some metaservers run an older version that does not support this: upgrade " + old);
     }
     SetBalancing.Builder set = SetBalancing.newBuilder().setPaused(paused);
@@ -252,16 +260,16 @@ public final class BalanceJobs extends Jobs {
   }
 
   private CompletableFuture<CoordinateReply> lead(
-      Coordinator.Reign reign, CoordinatorTables tables, GroupId id, ServerId to) {
-    ClusterPicture picture = reign.reports().picture(tables, List.of());
-    reign.balance().see(picture);
-    ClusterPicture.Group group =
+      Coordinator.LeaderTerm reign, CoordinatorTables tables, GroupId id, ServerId to) {
+    ClusterPlacementState picture = reign.reports().picture(tables, List.of());
+    reign.balance().retireReportedSteps(picture);
+    ClusterPlacementState.GroupView group =
         picture.groups().stream().filter(one -> one.id().equals(id)).findFirst().orElse(null);
     if (group == null) {
-      return refused("there is no group " + id + ": 'curvefs balance status' shows them");
+      return wrongState("there is no group " + id + ": 'curvefs balance status' shows them");
     }
     if (!group.members().contains(to)) {
-      return refused(
+      return wrongState(
           "server "
               + to
               + " is not a member of group "
@@ -276,13 +284,14 @@ public final class BalanceJobs extends Jobs {
     if (from.equals(to)) {
       return CompletableFuture.completedFuture(BalanceReplies.of(reign, tables));
     }
-    if (tables.without(ServerFeatures.BALANCE).contains(from.value())) {
-      return refused(
+    if (tables.serversWithout(ServerFeatures.BALANCE).contains(from.value())) {
+      return wrongState(
           ("server %s leads group %s, and its version does not support leader transfer:"
                   + " upgrade it")
               .formatted(from, id));
     }
-    CompletableFuture<?> outcome = reign.balance().leading(id, to); // set if the request is a retry
+    // set if the request is a retry
+    CompletableFuture<?> outcome = reign.balance().pendingTransfer(id, to);
     if (outcome == null) {
       if (reign.balance().isChanging(id)) {
         return busy("group " + id + " is being moved: try again");
@@ -292,12 +301,12 @@ public final class BalanceJobs extends Jobs {
     return outcome.thenApplyAsync(done -> BalanceReplies.of(reign, coordinator.tables()), thread);
   }
 
-  private static CompletableFuture<CoordinateReply> refused(String why) {
-    return RefusalReply.refused(Refusal.WRONG_STATE, why);
+  private static CompletableFuture<CoordinateReply> wrongState(String why) {
+    return RpcErrors.failedWith(ErrorCode.WRONG_STATE, why);
   }
 
   /** Fails with BUSY, which clients retry for a while. */
   private static CompletableFuture<CoordinateReply> busy(String why) {
-    return RefusalReply.refused(Refusal.BUSY, why);
+    return RpcErrors.failedWith(ErrorCode.BUSY, why);
   }
 }

@@ -23,12 +23,13 @@ public interface BucketAccess {
    * @return the configuration, as for {@link #claim}
    * @throws IOException as for {@link #claim}
    */
-  ObjectStoreConfig recognise(FileSystem fileSystem, ObjectStoreConfig next) throws IOException;
+  ObjectStoreConfig verifyNewLocation(FileSystem fileSystem, ObjectStoreConfig next)
+      throws IOException;
 
   /**
    * Deletes a bounded number of the file system's objects.
    *
    * @return whether none remain
    */
-  boolean deleteSome(FileSystem fileSystem) throws IOException;
+  boolean deleteBatch(FileSystem fileSystem) throws IOException;
 }

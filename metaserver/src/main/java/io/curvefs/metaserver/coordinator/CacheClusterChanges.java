@@ -4,7 +4,7 @@ import static io.curvefs.metaserver.coordinator.CoordinatorReplica.done;
 import static io.curvefs.metaserver.coordinator.CoordinatorReplica.nextEpoch;
 import static io.curvefs.metaserver.coordinator.CoordinatorReplica.outcome;
 
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BindCacheCluster;
 import io.curvefs.proto.CacheCluster;
@@ -37,7 +37,7 @@ final class CacheClusterChanges {
       return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
     }
     CacheCluster latest = wanted.toBuilder().setVersion(nextEpoch(tables, rows)).build();
-    rows.put(Keys.cacheCluster(wanted.getName()), latest.toByteArray());
+    rows.put(RowKeys.cacheCluster(wanted.getName()), latest.toByteArray());
     return done(0);
   }
 
@@ -54,7 +54,7 @@ final class CacheClusterChanges {
     if (!users.isEmpty()) {
       return outcome(CoordinatorOutcome.Kind.IN_USE, String.join(", ", users));
     }
-    rows.delete(Keys.cacheCluster(remove.getName()));
+    rows.delete(RowKeys.cacheCluster(remove.getName()));
     return done(0);
   }
 

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroup;
@@ -12,7 +12,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcErrors;
 import io.curvefs.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
@@ -35,15 +35,15 @@ public final class Coordinator {
   private volatile @Nullable RaftGroup<CoordinatorOutcome> raft;
   private final WallClock clock;
   private final LongSupplier nanoTime;
-  private volatile @Nullable Reign reign;
+  private volatile @Nullable LeaderTerm leaderTerm;
 
   /** The in-memory state of one leadership term. */
-  record Reign(
+  record LeaderTerm(
       long term,
       SessionLeases leases,
-      LostMounts lost,
+      LostMountTracker lost,
       ServerReports reports,
-      BalanceCourse balance) {}
+      BalanceProgress balance) {}
 
   public Coordinator(WallClock clock) {
     this(clock, System::nanoTime);
@@ -60,7 +60,7 @@ public final class Coordinator {
   }
 
   /** Attaches the local replica of the coordinator group. */
-  public void host(RaftGroup<CoordinatorOutcome> group) {
+  public void attachReplica(RaftGroup<CoordinatorOutcome> group) {
     raft = group;
     group.listen(
         new LeadershipListener() {
@@ -75,18 +75,18 @@ public final class Coordinator {
                         .toList());
             List<Integer> fileSystems =
                 tables().fileSystems().stream().map(FileSystem::getId).toList();
-            reign =
-                new Reign(
+            leaderTerm =
+                new LeaderTerm(
                     term,
                     leases,
-                    new LostMounts(System::nanoTime, fileSystems),
+                    new LostMountTracker(System::nanoTime, fileSystems),
                     new ServerReports(nanoTime),
-                    new BalanceCourse(nanoTime));
+                    new BalanceProgress(nanoTime));
           }
 
           @Override
           public void stopped() {
-            reign = null;
+            leaderTerm = null;
           }
         });
   }
@@ -100,13 +100,13 @@ public final class Coordinator {
     return Objects.requireNonNull(raft, "this server has no replica of the coordinator");
   }
 
-  @Nullable Reign reign() {
-    return reign;
+  @Nullable LeaderTerm leaderTerm() {
+    return leaderTerm;
   }
 
   /** Returns the number of sessions with a lease; 0 if this server is not the leader. */
   public int sessions() {
-    Reign current = reign;
+    LeaderTerm current = leaderTerm;
     return current == null ? 0 : current.leases().count();
   }
 
@@ -120,7 +120,8 @@ public final class Coordinator {
   }
 
   /** Proposes a change to the tables. */
-  CompletableFuture<CoordinatorOutcome> propose(Reign current, CoordinatorChange.Builder change) {
+  CompletableFuture<CoordinatorOutcome> propose(
+      LeaderTerm current, CoordinatorChange.Builder change) {
     return raft()
         .propose(
             LogEntry.newBuilder().setTime(clock.now()).setCoordinator(change).build(),
@@ -129,15 +130,17 @@ public final class Coordinator {
 
   /** Proposes a change and maps its outcome to a response. */
   <T> CompletableFuture<T> propose(
-      Reign current, CoordinatorChange.Builder change, Next<CoordinatorOutcome, T> answer) {
-    return propose(current, change).thenApply(stage(answer));
+      LeaderTerm current,
+      CoordinatorChange.Builder change,
+      ResponseStage<CoordinatorOutcome, T> toResponse) {
+    return propose(current, change).thenApply(stage(toResponse));
   }
 
   /** Proposes a change whose response is empty on success. */
   CompletableFuture<CoordinateReply> change(
-      Reign current,
+      LeaderTerm current,
       CoordinatorChange.Builder change,
-      Function<CoordinatorOutcome, RefusedException> otherwise) {
+      Function<CoordinatorOutcome, StatusException> otherwise) {
     return propose(
         current,
         change,
@@ -161,30 +164,30 @@ public final class Coordinator {
               CoordinatorTables tables = tables();
               return tables.isFormed()
                   ? CompletableFuture.completedFuture(tables)
-                  : RefusalReply.refused(Refusal.BUSY, "the cluster is still starting up");
+                  : RpcErrors.failedWith(ErrorCode.BUSY, "the cluster is still starting up");
             });
   }
 
   /** Runs an asynchronous step on the tables returned by {@link #read()}. */
-  <T> CompletableFuture<T> read(Next<CoordinatorTables, CompletableFuture<T>> next) {
+  <T> CompletableFuture<T> read(ResponseStage<CoordinatorTables, CompletableFuture<T>> next) {
     return read().thenCompose(stage(next));
   }
 
   /** Computes a response from the tables returned by {@link #read()}. */
-  <T> CompletableFuture<T> answer(Next<CoordinatorTables, T> answer) {
-    return read().thenApply(stage(answer));
+  <T> CompletableFuture<T> query(ResponseStage<CoordinatorTables, T> toResponse) {
+    return read().thenApply(stage(toResponse));
   }
 
   /** A stage in computing a response. An exception that it throws fails the response. */
   @FunctionalInterface
-  interface Next<A, T> {
-    T after(A before) throws IOException, NotLeaderException;
+  interface ResponseStage<A, T> {
+    T apply(A before) throws IOException, NotLeaderException;
   }
 
-  private static <A, T> Function<A, T> stage(Next<A, T> next) {
+  private static <A, T> Function<A, T> stage(ResponseStage<A, T> next) {
     return before -> {
       try {
-        return next.after(before);
+        return next.apply(before);
       } catch (IOException | NotLeaderException e) {
         throw new CompletionException(e);
       }

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.Replica;
+import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.CoordinatorChange;
@@ -25,7 +25,7 @@ import java.util.Arrays;
 import java.util.Objects;
 
 /** The state machine of group 0. Deterministic, stateless. */
-public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
+public final class CoordinatorReplica implements LogEntryApplier<CoordinatorOutcome> {
   @Override
   public CoordinatorOutcome apply(LogEntry entry, long index, WriteSet rows) {
     if (!entry.hasCoordinator()) {
@@ -39,18 +39,20 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       case CREATE_FILE_SYSTEM ->
           create(change.getCreateFileSystem().getFileSystem(), entry.getTime(), tables, rows);
       case ACTIVATE_FILE_SYSTEM ->
-          move(change.getActivateFileSystem().getId(), State.CREATING, State.ACTIVE, tables, rows);
+          transition(
+              change.getActivateFileSystem().getId(), State.CREATING, State.ACTIVE, tables, rows);
       case BEGIN_DELETE_FILE_SYSTEM -> {
         int id = change.getBeginDeleteFileSystem().getId();
         yield tables.sessionsOf(id).isEmpty()
-            ? move(id, State.ACTIVE, State.DELETING, tables, rows)
+            ? transition(id, State.ACTIVE, State.DELETING, tables, rows)
             : outcome(CoordinatorOutcome.Kind.MOUNTED);
       }
-      case FORGET_FILE_SYSTEM -> forget(change.getForgetFileSystem().getId(), tables, rows);
+      case FORGET_FILE_SYSTEM ->
+          removeFileSystem(change.getForgetFileSystem().getId(), tables, rows);
       case OPEN_SESSION -> open(change.getOpenSession(), tables, rows);
       case CLOSE_SESSION -> close(change.getCloseSession().getId(), rows);
       case FORGET_SESSION -> {
-        rows.delete(Keys.endedSession(change.getForgetSession().getId()));
+        rows.delete(RowKeys.endedSession(change.getForgetSession().getId()));
         yield done(0);
       }
       case PUT_CACHE_CLUSTER -> CacheClusterChanges.put(change.getPutCacheCluster(), tables, rows);
@@ -59,9 +61,9 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       case BIND_CACHE_CLUSTER ->
           CacheClusterChanges.bind(change.getBindCacheCluster(), tables, rows);
       case ASSIGN_BLOCK_GROUPS ->
-          VolumeChanges.assign(change.getAssignBlockGroups(), index, tables, rows);
-      case RELEASE_BLOCK_GROUPS -> VolumeChanges.release(change.getReleaseBlockGroups(), rows);
-      case PUT_VOLUMES -> VolumeChanges.put(change.getPutVolumes(), tables, rows);
+          VolumeEntryApplier.assign(change.getAssignBlockGroups(), index, tables, rows);
+      case RELEASE_BLOCK_GROUPS -> VolumeEntryApplier.release(change.getReleaseBlockGroups(), rows);
+      case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
       case SET_OBJECT_STORE -> setObjectStore(change.getSetObjectStore(), tables, rows);
       case JOIN_SERVER -> MembershipChanges.join(change.getJoinServer(), tables, rows);
@@ -70,15 +72,16 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       case SET_BALANCING ->
           setBalancing(change.getSetBalancing(), entry.getTime(), tables.cluster(), rows);
       case BEGIN_MOVE ->
-          ReplicaMoveChanges.begin(change.getBeginMove(), entry.getTime(), tables, rows);
-      case END_MOVE -> ReplicaMoveChanges.end(change.getEndMove(), entry.getTime(), tables, rows);
+          ReplicaMoveApplier.begin(change.getBeginMove(), entry.getTime(), tables, rows);
+      case END_MOVE -> ReplicaMoveApplier.end(change.getEndMove(), entry.getTime(), tables, rows);
       case SET_LIMITS -> {
         put(rows, tables.cluster().toBuilder().mergeLimits(change.getSetLimits()));
         yield done(0);
       }
-      case FORM_GROUPS -> GrowthChanges.form(change.getFormGroups(), tables, rows);
-      case ADD_PARTITIONS -> GrowthChanges.add(change.getAddPartitions(), tables, rows);
-      case OPEN_PARTITIONS -> GrowthChanges.open(change.getOpenPartitions(), tables, rows);
+      case FORM_GROUPS -> ClusterExpansionChanges.form(change.getFormGroups(), tables, rows);
+      case ADD_PARTITIONS -> ClusterExpansionChanges.add(change.getAddPartitions(), tables, rows);
+      case OPEN_PARTITIONS ->
+          ClusterExpansionChanges.open(change.getOpenPartitions(), tables, rows);
       case PUT_TOKEN -> putToken(change.getPutToken(), tables, rows);
       case KIND_NOT_SET ->
           throw new IllegalStateException("the log contains a change written by a newer version");
@@ -110,7 +113,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
             .setNextSession(1)
             .setRoutingEpoch(1));
     for (GroupInfo group : form.getGroupsList()) {
-      rows.put(Keys.group(group.getId()), group.toByteArray());
+      rows.put(RowKeys.group(group.getId()), group.toByteArray());
     }
     return done(0);
   }
@@ -121,7 +124,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
       // the server was removed after it sent this heartbeat
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    byte[] key = Keys.server(server.getId());
+    byte[] key = RowKeys.server(server.getId());
     byte[] value = server.toByteArray();
     if (!Arrays.equals(value, rows.get(key))) {
       rows.put(key, value);
@@ -142,7 +145,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     if (wanted.hasVolumeStorage()) {
       String problem = VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems());
       if (problem != null) {
-        return VolumeChanges.badVolumes(problem);
+        return VolumeEntryApplier.badVolumes(problem);
       }
     }
     Cluster cluster = tables.cluster();
@@ -153,7 +156,7 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     return done(id);
   }
 
-  private static CoordinatorOutcome move(
+  private static CoordinatorOutcome transition(
       int id, State from, State to, CoordinatorTables tables, WriteSet rows) {
     FileSystem fileSystem = tables.fileSystem(id);
     if (fileSystem == null) {
@@ -201,11 +204,12 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     return done(0);
   }
 
-  private static CoordinatorOutcome forget(int id, CoordinatorTables tables, WriteSet rows) {
-    if (!VolumeChanges.removeSome(id, rows)) {
+  private static CoordinatorOutcome removeFileSystem(
+      int id, CoordinatorTables tables, WriteSet rows) {
+    if (!VolumeEntryApplier.removeBatch(id, rows)) {
       return outcome(CoordinatorOutcome.Kind.MORE);
     }
-    rows.delete(Keys.fileSystem(id));
+    rows.delete(RowKeys.fileSystem(id));
     nextEpoch(tables, rows);
     return done(0);
   }
@@ -222,18 +226,18 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     }
     Cluster cluster = tables.cluster();
     int id = Math.max(cluster.getNextSession(), open.getIdMin());
-    rows.put(Keys.liveSession(id), session.toBuilder().setId(id));
+    rows.put(RowKeys.liveSession(id), session.toBuilder().setId(id));
     put(rows, cluster.toBuilder().setNextSession(id + 1));
     return done(id);
   }
 
   private static CoordinatorOutcome close(int id, WriteSet rows) {
-    byte[] session = rows.get(Keys.liveSession(id));
+    byte[] session = rows.get(RowKeys.liveSession(id));
     if (session == null) {
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    rows.delete(Keys.liveSession(id));
-    rows.put(Keys.endedSession(id), session);
+    rows.delete(RowKeys.liveSession(id));
+    rows.put(RowKeys.endedSession(id), session);
     return done(id);
   }
 
@@ -242,9 +246,9 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
     long id = put.getToken().getGrant().getId();
     IssuedToken known = Objects.requireNonNullElse(tables.token(id), put.getToken());
     rows.put(
-        Keys.token(id),
+        RowKeys.token(id),
         known.toBuilder().setRevoked(known.getRevoked() || put.getToken().getRevoked()));
-    rows.put(Keys.clusterKey(), put.getKey().toByteArray());
+    rows.put(RowKeys.clusterKey(), put.getKey().toByteArray());
     return done(0);
   }
 
@@ -261,10 +265,10 @@ public final class CoordinatorReplica implements Replica<CoordinatorOutcome> {
   }
 
   static void put(WriteSet rows, Cluster.Builder cluster) {
-    rows.put(Keys.cluster(), cluster);
+    rows.put(RowKeys.cluster(), cluster);
   }
 
   static void put(WriteSet rows, FileSystem.Builder fileSystem) {
-    rows.put(Keys.fileSystem(fileSystem.getId()), fileSystem);
+    rows.put(RowKeys.fileSystem(fileSystem.getId()), fileSystem);
   }
 }

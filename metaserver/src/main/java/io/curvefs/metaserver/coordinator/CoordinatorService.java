@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.access.ClusterKey;
-import io.curvefs.access.Grants;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.access.GrantChecks;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.CacheCluster;
@@ -27,7 +27,7 @@ import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.SetTrashRequest;
 import io.curvefs.proto.Volume;
 import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcErrors;
 import io.curvefs.space.VolumeUri;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -43,15 +43,15 @@ public final class CoordinatorService {
 
   private final Coordinator coordinator;
   private final FileSystemJobs jobs;
-  private final SessionJobs sessions;
+  private final SessionExpiryJob sessions;
   private final BalanceJobs balance;
-  private final ReplicaMoves moves;
-  private final CacheClusters cacheClusters;
-  private final FileSystemVolumes volumes;
-  private final Membership membership;
-  private final LeavingServers leaving;
-  private final ClusterLimits limits;
-  private final Tokens tokens;
+  private final ReplicaMover moves;
+  private final CacheClusterRequestHandler cacheClusters;
+  private final VolumeRequestHandler volumes;
+  private final MembershipRequestHandler membership;
+  private final ServerDrainer leaving;
+  private final BalanceLimitsHandler limits;
+  private final TokenService tokens;
 
   /**
    * Creates the service.
@@ -61,85 +61,90 @@ public final class CoordinatorService {
   public CoordinatorService(
       Coordinator coordinator,
       FileSystemJobs jobs,
-      SessionJobs sessions,
+      SessionExpiryJob sessions,
       BalanceJobs balance,
-      ReplicaMoves moves,
-      LeavingServers leaving,
+      ReplicaMover moves,
+      ServerDrainer leaving,
       Supplier<@Nullable ClusterKey> key) {
-    this.tokens = new Tokens(coordinator, key);
+    this.tokens = new TokenService(coordinator, key);
     this.coordinator = coordinator;
     this.jobs = jobs;
     this.sessions = sessions;
     this.balance = balance;
     this.moves = moves;
-    this.cacheClusters = new CacheClusters(coordinator);
-    this.volumes = new FileSystemVolumes(coordinator);
-    this.membership = new Membership(coordinator);
+    this.cacheClusters = new CacheClusterRequestHandler(coordinator);
+    this.volumes = new VolumeRequestHandler(coordinator);
+    this.membership = new MembershipRequestHandler(coordinator);
     this.leaving = leaving;
-    this.limits = new ClusterLimits(coordinator);
+    this.limits = new BalanceLimitsHandler(coordinator);
   }
 
   /** Handles a request. Fails unless this server leads the coordinator group. */
   public CompletableFuture<CoordinateReply> handle(CoordinateRequest request) {
-    Coordinator.Reign reign = coordinator.reign();
+    Coordinator.LeaderTerm leaderTerm = coordinator.leaderTerm();
     try {
-      return reign == null
+      return leaderTerm == null
           ? CompletableFuture.failedFuture(new NotLeaderException(null))
-          : handle(reign, request);
-    } catch (RefusedException e) {
+          : handle(leaderTerm, request);
+    } catch (StatusException e) {
       return CompletableFuture.failedFuture(e);
     }
   }
 
   private CompletableFuture<CoordinateReply> handle(
-      Coordinator.Reign reign, CoordinateRequest request) throws RefusedException {
-    Permits.require(request, coordinator.tables());
-    Asker asker = request.getAsker();
+      Coordinator.LeaderTerm leaderTerm, CoordinateRequest request) throws StatusException {
+    TokenPermissions.require(request, coordinator.tables());
+    Asker caller = request.getAsker();
     return switch (request.getKindCase()) {
       case GET_ROUTING ->
-          coordinator.answer(tables -> routing(tables, request.getGetRouting(), asker));
-      case LIST_FS -> coordinator.answer(tables -> list(tables, request.getListFs(), asker));
+          coordinator.query(tables -> routing(tables, request.getGetRouting(), caller));
+      case LIST_FS -> coordinator.query(tables -> list(tables, request.getListFs(), caller));
       case LIST_CLIENTS ->
-          coordinator.answer(tables -> clients(reign, tables, request.getListClients(), asker));
-      case CREATE_TOKEN -> tokens.create(reign, request.getCreateToken());
+          coordinator.query(
+              tables -> clients(leaderTerm, tables, request.getListClients(), caller));
+      case CREATE_TOKEN -> tokens.create(leaderTerm, request.getCreateToken());
       case LIST_TOKENS -> tokens.list();
-      case REVOKE_TOKEN -> tokens.revoke(reign, request.getRevokeToken());
-      case CREATE_FS -> jobs.create(reign, request.getCreateFs());
-      case DELETE_FS -> jobs.delete(reign, request.getDeleteFs().getName());
+      case REVOKE_TOKEN -> tokens.revoke(leaderTerm, request.getRevokeToken());
+      case CREATE_FS -> jobs.create(leaderTerm, request.getCreateFs());
+      case DELETE_FS -> jobs.delete(leaderTerm, request.getDeleteFs().getName());
       case OPEN_SESSION ->
-          coordinator.read(tables -> open(reign, tables, request.getOpenSession(), asker));
+          coordinator.read(tables -> open(leaderTerm, tables, request.getOpenSession(), caller));
       case HEARTBEAT ->
-          coordinator.answer(tables -> renew(reign, tables, request.getHeartbeat(), asker));
-      case CLOSE_SESSION -> close(reign, request.getCloseSession().getSession());
-      case SERVER_BEAT -> coordinator.read(tables -> hear(reign, tables, request.getServerBeat()));
-      case PUT_CACHE_CLUSTER -> cacheClusters.put(reign, request.getPutCacheCluster());
-      case LIST_CACHE_CLUSTERS -> coordinator.answer(CacheClusters::list);
-      case REMOVE_CACHE_CLUSTER -> cacheClusters.remove(reign, request.getRemoveCacheCluster());
-      case BIND_CACHE_CLUSTER -> cacheClusters.bind(reign, request.getBindCacheCluster());
-      case ASSIGN_BLOCK_GROUPS -> volumes.assign(reign, request.getAssignBlockGroups());
-      case RELEASE_BLOCK_GROUPS -> volumes.release(reign, request.getReleaseBlockGroups());
+          coordinator.query(tables -> renew(leaderTerm, tables, request.getHeartbeat(), caller));
+      case CLOSE_SESSION -> close(leaderTerm, request.getCloseSession().getSession());
+      case SERVER_BEAT ->
+          coordinator.read(
+              tables -> handleServerHeartbeat(leaderTerm, tables, request.getServerBeat()));
+      case PUT_CACHE_CLUSTER -> cacheClusters.put(leaderTerm, request.getPutCacheCluster());
+      case LIST_CACHE_CLUSTERS -> coordinator.query(CacheClusterRequestHandler::list);
+      case REMOVE_CACHE_CLUSTER ->
+          cacheClusters.remove(leaderTerm, request.getRemoveCacheCluster());
+      case BIND_CACHE_CLUSTER -> cacheClusters.bind(leaderTerm, request.getBindCacheCluster());
+      case ASSIGN_BLOCK_GROUPS -> volumes.assign(leaderTerm, request.getAssignBlockGroups());
+      case RELEASE_BLOCK_GROUPS -> volumes.release(leaderTerm, request.getReleaseBlockGroups());
       case LIST_BLOCK_GROUPS -> volumes.list(request.getListBlockGroups());
-      case PUT_VOLUMES -> volumes.put(reign, request.getPutVolumes());
-      case SET_TRASH -> setTrash(reign, request.getSetTrash());
-      case SET_BUCKET_KEYS -> jobs.setKeys(reign, request.getSetBucketKeys());
-      case SET_BUCKET -> jobs.setBucket(reign, request.getSetBucket());
-      case MOVE_REPLICA -> moves.handle(reign, request.getMoveReplica());
-      case JOIN_SERVER -> membership.join(reign, request.getJoinServer());
-      case REMOVE_SERVER -> membership.remove(reign, request.getRemoveServer());
-      case EMPTY_SERVER -> leaving.handle(reign, request.getEmptyServer());
-      case BALANCE -> balance.handle(reign, request.getBalance());
-      case BALANCE_LIMITS -> limits.handle(reign, request.getBalanceLimits());
+      case PUT_VOLUMES -> volumes.put(leaderTerm, request.getPutVolumes());
+      case SET_TRASH -> setTrash(leaderTerm, request.getSetTrash());
+      case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
+      case SET_BUCKET -> jobs.setBucket(leaderTerm, request.getSetBucket());
+      case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
+      case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());
+      case REMOVE_SERVER -> membership.remove(leaderTerm, request.getRemoveServer());
+      case EMPTY_SERVER -> leaving.handle(leaderTerm, request.getEmptyServer());
+      case BALANCE -> balance.handle(leaderTerm, request.getBalance());
+      case BALANCE_LIMITS -> limits.handle(leaderTerm, request.getBalanceLimits());
       case KIND_NOT_SET ->
-          RefusalReply.refused(Refusal.BAD_REQUEST, "this metaserver does not support the request");
+          RpcErrors.failedWith(
+              ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
     };
   }
 
-  private CoordinateReply routing(CoordinatorTables tables, GetRouting get, Asker asker)
-      throws RefusedException {
+  private CoordinateReply routing(CoordinatorTables tables, GetRouting get, Asker caller)
+      throws StatusException {
     Routing.Builder routing = tables.routing();
     if (!get.getFileSystem().isEmpty()) {
       FileSystem fileSystem = tables.requireFileSystem(get.getFileSystem());
-      routing.setFileSystem(fileSystem).setCacheKey(tokens.cacheKey(fileSystem, asker));
+      routing.setFileSystem(fileSystem).setCacheKey(tokens.cacheKey(fileSystem, caller));
       CacheCluster shared = tables.cacheCluster(fileSystem.getCacheCluster());
       if (shared != null) {
         routing.setCacheCluster(shared);
@@ -149,23 +154,23 @@ public final class CoordinatorService {
   }
 
   /** Returns the named file system or, without a name, all that the caller's token covers. */
-  private static List<FileSystem> named(CoordinatorTables tables, ListFsRequest list, Asker asker)
-      throws RefusedException {
+  private static List<FileSystem> selectFileSystems(
+      CoordinatorTables tables, ListFsRequest list, Asker caller) throws StatusException {
     return list.getName().isEmpty()
         ? tables.fileSystems().stream()
-            .filter(one -> Grants.covers(asker.getGrant(), one.getId()))
+            .filter(one -> GrantChecks.covers(caller.getGrant(), one.getId()))
             .toList()
         : List.of(tables.requireFileSystem(list.getName()));
   }
 
   private static CoordinateReply clients(
-      Coordinator.Reign reign, CoordinatorTables tables, ListFsRequest list, Asker asker)
-      throws RefusedException {
+      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
+      throws StatusException {
     CoordinateReply.Builder reply = lease(tables);
-    for (FileSystem fileSystem : named(tables, list, asker)) {
+    for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       for (Session session : tables.sessionsOf(fileSystem.getId())) {
         reply.addClients(
-            reign
+            leaderTerm
                 .leases()
                 .describe(new SessionId(session.getId()))
                 .setSession(session)
@@ -175,10 +180,10 @@ public final class CoordinatorService {
     return reply.build();
   }
 
-  private static CoordinateReply list(CoordinatorTables tables, ListFsRequest list, Asker asker)
-      throws RefusedException {
+  private static CoordinateReply list(CoordinatorTables tables, ListFsRequest list, Asker caller)
+      throws StatusException {
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();
-    for (FileSystem fileSystem : named(tables, list, asker)) {
+    for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
       reply.addFileSystems(
           FileSystemStatus.newBuilder()
               .setFileSystem(withoutSecrets(fileSystem))
@@ -188,10 +193,10 @@ public final class CoordinatorService {
   }
 
   /** Validates a trash retention period, which may be at most ten years. */
-  static void requireTrash(int seconds) throws RefusedException {
+  static void validateTrashSeconds(int seconds) throws StatusException {
     if (seconds < 0 || seconds > TRASH_SECONDS_MAX) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST,
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST,
           "the trash retention period must be 0 to "
               + TRASH_SECONDS_MAX
               + " seconds, not "
@@ -200,15 +205,15 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> setTrash(
-      Coordinator.Reign reign, SetTrashRequest request) throws RefusedException {
-    requireTrash(request.getSeconds());
+      Coordinator.LeaderTerm leaderTerm, SetTrashRequest request) throws StatusException {
+    validateTrashSeconds(request.getSeconds());
     String name = request.getFileSystem();
     SetTrash.Builder set = SetTrash.newBuilder().setSeconds(request.getSeconds());
     return coordinator.read(
         tables -> {
           set.setFileSystem(tables.requireFileSystem(name).getId());
           return coordinator.change(
-              reign,
+              leaderTerm,
               CoordinatorChange.newBuilder().setSetTrash(set),
               outcome -> coordinator.tables().noSuchFileSystem(name));
         });
@@ -220,26 +225,29 @@ public final class CoordinatorService {
         fileSystem.toBuilder().setObjectStore(store.clearSecretKey().clearAccessKey());
     if (fileSystem.hasVolumeStorage()) {
       for (Volume.Builder volume : without.getVolumeStorageBuilder().getVolumesBuilderList()) {
-        volume.setUri(VolumeUri.shown(volume.getUri()));
+        volume.setUri(VolumeUri.redacted(volume.getUri()));
       }
     }
     return without.build();
   }
 
   private CompletableFuture<CoordinateReply> open(
-      Coordinator.Reign reign, CoordinatorTables tables, OpenSessionRequest request, Asker asker)
-      throws RefusedException {
+      Coordinator.LeaderTerm leaderTerm,
+      CoordinatorTables tables,
+      OpenSessionRequest request,
+      Asker caller)
+      throws StatusException {
     String name = request.getFileSystem();
     FileSystem fileSystem = tables.requireFileSystem(name);
-    String meant = request.getUuid(); // older clients send no UUID
-    if (!meant.isEmpty() && !meant.equals(fileSystem.getUuid())) {
+    String expectedUuid = request.getUuid(); // older clients send no UUID
+    if (!expectedUuid.isEmpty() && !expectedUuid.equals(fileSystem.getUuid())) {
       throw tables.noSuchFileSystem(name);
     }
-    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
     if (parked != null
         // a file system being loaded may have a session: the loader's
-        && parked.reason() == ParkedBucket.Reason.RELEASED) {
-      throw new RefusedException(Refusal.WRONG_STATE, parked.explain(name));
+        && parked.reason() == DetachedBucketName.Reason.RELEASED) {
+      throw new StatusException(ErrorCode.WRONG_STATE, parked.explain(name));
     }
     OpenSession.Builder open =
         OpenSession.newBuilder()
@@ -249,19 +257,19 @@ public final class CoordinatorService {
                     .setSince(coordinator.now()))
             .setIdMin(tables.haveEras() ? coordinator.idSeconds() : 0);
     return coordinator.propose(
-        reign,
+        leaderTerm,
         CoordinatorChange.newBuilder().setOpenSession(open),
         outcome -> {
           switch (outcome.getKind()) {
             case DONE -> {
               SessionId id = new SessionId(outcome.getId());
-              reign.leases().begin(id);
-              reign.leases().said(id, Client.newBuilder().setAsker(asker).build());
+              leaderTerm.leases().begin(id);
+              leaderTerm.leases().recordStatus(id, Client.newBuilder().setAsker(caller).build());
             }
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
             default ->
-                throw new RefusedException(
-                    Refusal.WRONG_STATE,
+                throw new StatusException(
+                    ErrorCode.WRONG_STATE,
                     "file system '" + name + "' is being created or deleted: try again later");
           }
           return lease(tables).setSession(outcome.getId()).build();
@@ -275,65 +283,70 @@ public final class CoordinatorService {
   }
 
   private CoordinateReply renew(
-      Coordinator.Reign reign, CoordinatorTables tables, HeartbeatRequest beat, Asker asker)
-      throws RefusedException, NotLeaderException {
-    boolean live = tables.isLive(beat.getSession());
-    if (!reign.equals(coordinator.reign())) { // another leader may have opened the session
+      Coordinator.LeaderTerm leaderTerm,
+      CoordinatorTables tables,
+      HeartbeatRequest heartbeat,
+      Asker caller)
+      throws StatusException, NotLeaderException {
+    boolean live = tables.isLive(heartbeat.getSession());
+    // another leader may have opened the session
+    if (!leaderTerm.equals(coordinator.leaderTerm())) {
       throw new NotLeaderException(null);
     }
-    if (!live || !reign.leases().renew(new SessionId(beat.getSession()))) {
-      throw new RefusedException(
-          Refusal.SESSION_EXPIRED, "session " + beat.getSession() + " has expired");
+    if (!live || !leaderTerm.leases().renew(new SessionId(heartbeat.getSession()))) {
+      throw new StatusException(
+          ErrorCode.SESSION_EXPIRED, "session " + heartbeat.getSession() + " has expired");
     }
-    reign
+    leaderTerm
         .leases()
-        .said(
-            new SessionId(beat.getSession()),
+        .recordStatus(
+            new SessionId(heartbeat.getSession()),
             Client.newBuilder()
-                .setAsker(asker)
-                .setRoutingEpoch(beat.getRoutingEpoch())
-                .setStagedBytes(beat.getStagedBytes())
+                .setAsker(caller)
+                .setRoutingEpoch(heartbeat.getRoutingEpoch())
+                .setStagedBytes(heartbeat.getStagedBytes())
                 .build());
-    return lease(tables).setClosing(tokens.isDueFor(asker)).build();
+    return lease(tables).setClosing(tokens.needsToken(caller)).build();
   }
 
-  private CompletableFuture<CoordinateReply> close(Coordinator.Reign reign, int session) {
+  private CompletableFuture<CoordinateReply> close(Coordinator.LeaderTerm leaderTerm, int session) {
     return coordinator
         .propose(
-            reign,
+            leaderTerm,
             CoordinatorChange.newBuilder()
                 .setCloseSession(CloseSession.newBuilder().setId(session)))
         .thenApply(
             outcome -> {
-              reign.leases().end(new SessionId(session));
+              leaderTerm.leases().end(new SessionId(session));
               sessions.wake();
               return CoordinateReply.getDefaultInstance();
             });
   }
 
-  private CompletableFuture<CoordinateReply> hear(
-      Coordinator.Reign reign, CoordinatorTables tables, ServerBeatRequest beat)
-      throws RefusedException {
-    String theirs = beat.getClusterUuid();
+  private CompletableFuture<CoordinateReply> handleServerHeartbeat(
+      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ServerBeatRequest heartbeat)
+      throws StatusException {
+    String theirs = heartbeat.getClusterUuid();
     String ours = tables.cluster().getUuid();
     if (!theirs.isEmpty() && !theirs.equals(ours)) {
-      throw new RefusedException(
-          Refusal.OTHER_CLUSTER,
+      throw new StatusException(
+          ErrorCode.OTHER_CLUSTER,
           "its data directory belongs to cluster " + theirs + ", but this is cluster " + ours);
     }
-    Membership.requireMember(tables, beat.getServer());
-    reign.reports().add(beat);
-    CompletableFuture<?> listed = tokens.hear(reign, tables, beat);
-    if (tables.servers().contains(beat.getServer())) {
-      return listed.thenApply(done -> welcome(reign, tables));
+    MembershipRequestHandler.requireMember(tables, heartbeat.getServer());
+    leaderTerm.reports().add(heartbeat);
+    CompletableFuture<?> listed = tokens.registerServerToken(leaderTerm, tables, heartbeat);
+    if (tables.servers().contains(heartbeat.getServer())) {
+      return listed.thenApply(done -> heartbeatResponse(leaderTerm, tables));
     }
     return coordinator.propose(
-        reign,
-        Membership.register(beat.getServer()),
-        outcome -> welcome(reign, coordinator.tables()));
+        leaderTerm,
+        MembershipRequestHandler.register(heartbeat.getServer()),
+        outcome -> heartbeatResponse(leaderTerm, coordinator.tables()));
   }
 
-  private static CoordinateReply welcome(Coordinator.Reign reign, CoordinatorTables tables) {
+  private static CoordinateReply heartbeatResponse(
+      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables) {
     List<Session> live = tables.sessions();
     return CoordinateReply.newBuilder()
         .setRouting(tables.routing())
@@ -341,15 +354,15 @@ public final class CoordinatorService {
         .addAllSessionFileSystems(live.stream().map(Session::getFileSystem).toList())
         .addAllReadOnlySessions(
             live.stream().filter(Session::getReadOnly).map(Session::getId).toList())
-        .addAllRevokedTokens(Tokens.revoked(tables))
+        .addAllRevokedTokens(TokenService.revoked(tables))
         .addAllFileSystemsInUse(live.stream().map(Session::getFileSystem).distinct().toList())
         .addAllFileSystemTable(tables.fileSystems())
-        .addAllLoads(reign.reports().loads())
+        .addAllLoads(leaderTerm.reports().loads())
         .setEras(tables.haveEras())
-        .setLeases(tables.without(ServerFeatures.LEASES).isEmpty())
+        .setLeases(tables.serversWithout(ServerFeatures.LEASES).isEmpty())
         .addAllSessionsWithoutLeases(
             live.stream().filter(session -> !session.getLeases()).map(Session::getId).toList())
-        .setMoveBytesPerSecond(ClusterLimits.of(tables).getMoveBytesPerSecond())
+        .setMoveBytesPerSecond(BalanceLimitsHandler.of(tables).getMoveBytesPerSecond())
         .build();
   }
 }

@@ -2,10 +2,10 @@ package io.curvefs.metaserver.coordinator;
 
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
@@ -26,14 +26,14 @@ import org.jspecify.annotations.Nullable;
 final class CoordinatorTables {
   private static final int ROWS_MAX = 1_000_000;
 
-  private final View view;
+  private final RowView view;
 
-  CoordinatorTables(View view) {
+  CoordinatorTables(RowView view) {
     this.view = view;
   }
 
   boolean isFormed() {
-    return view.get(Keys.cluster()) != null;
+    return view.get(RowKeys.cluster()) != null;
   }
 
   /**
@@ -42,7 +42,7 @@ final class CoordinatorTables {
    * @throws IllegalStateException before the cluster is formed
    */
   Cluster cluster() {
-    Cluster cluster = view.get(Keys.cluster(), Cluster.parser());
+    Cluster cluster = view.get(RowKeys.cluster(), Cluster.parser());
     if (cluster == null) {
       throw new IllegalStateException("the cluster is still starting up");
     }
@@ -50,11 +50,11 @@ final class CoordinatorTables {
   }
 
   List<ServerInfo> servers() {
-    return all(Keys.servers(), ServerInfo.parser());
+    return all(RowKeys.servers(), ServerInfo.parser());
   }
 
   @Nullable ServerInfo server(int id) {
-    return view.get(Keys.server(id), ServerInfo.parser());
+    return view.get(RowKeys.server(id), ServerInfo.parser());
   }
 
   /** Whether the id has ever belonged to a server, even one that never registered. */
@@ -68,7 +68,7 @@ final class CoordinatorTables {
    * Whether all metaservers support {@code Mutation.era}. Always true in a single-server cluster.
    */
   boolean haveEras() {
-    return without(ServerFeatures.ERAS).isEmpty();
+    return serversWithout(ServerFeatures.ERAS).isEmpty();
   }
 
   /**
@@ -77,7 +77,7 @@ final class CoordinatorTables {
    *
    * @param feature see {@link ServerFeatures}
    */
-  Set<Integer> without(int feature) {
+  Set<Integer> serversWithout(int feature) {
     Set<Integer> members =
         groups().stream()
             .flatMap(group -> group.getServersList().stream())
@@ -96,7 +96,7 @@ final class CoordinatorTables {
   }
 
   List<GroupInfo> groups() {
-    return all(Keys.groups(), GroupInfo.parser());
+    return all(RowKeys.groups(), GroupInfo.parser());
   }
 
   /** Returns the servers with a replica of the coordinator group. */
@@ -116,8 +116,8 @@ final class CoordinatorTables {
     if (group == 0) {
       return coordinators();
     }
-    byte[] value = view.get(Keys.group(group));
-    return value == null ? List.of() : View.parse(value, GroupInfo.parser()).getServersList();
+    byte[] value = view.get(RowKeys.group(group));
+    return value == null ? List.of() : RowView.parse(value, GroupInfo.parser()).getServersList();
   }
 
   /** Returns the groups, including the coordinator, that have a replica on a server. */
@@ -129,7 +129,7 @@ final class CoordinatorTables {
 
   /** Returns the latest replica move of each group that has had one. */
   List<ReplicaMove> moves() {
-    return all(Keys.replicaMoves(), ReplicaMove.parser());
+    return all(RowKeys.replicaMoves(), ReplicaMove.parser());
   }
 
   List<ReplicaMove> runningMoves() {
@@ -137,15 +137,15 @@ final class CoordinatorTables {
   }
 
   @Nullable ReplicaMove move(int group) {
-    return view.get(Keys.replicaMove(group), ReplicaMove.parser());
+    return view.get(RowKeys.replicaMove(group), ReplicaMove.parser());
   }
 
   List<FileSystem> fileSystems() {
-    return all(Keys.fileSystems(), FileSystem.parser());
+    return all(RowKeys.fileSystems(), FileSystem.parser());
   }
 
   @Nullable FileSystem fileSystem(int id) {
-    return view.get(Keys.fileSystem(id), FileSystem.parser());
+    return view.get(RowKeys.fileSystem(id), FileSystem.parser());
   }
 
   @Nullable FileSystem fileSystem(String name) {
@@ -155,7 +155,7 @@ final class CoordinatorTables {
         .orElse(null);
   }
 
-  FileSystem requireFileSystem(String name) throws RefusedException {
+  FileSystem requireFileSystem(String name) throws StatusException {
     FileSystem fileSystem = fileSystem(name);
     if (fileSystem == null) {
       throw noSuchFileSystem(name);
@@ -163,18 +163,18 @@ final class CoordinatorTables {
     return fileSystem;
   }
 
-  RefusedException noSuchFileSystem(String name) {
+  StatusException noSuchFileSystem(String name) {
     List<String> names = fileSystems().stream().map(FileSystem::getName).toList();
     String known =
         names.isEmpty()
             ? "none exists yet; create one with 'curvefs fs create'"
             : "existing file systems: " + String.join(", ", names);
-    return new RefusedException(
-        Refusal.NO_SUCH_FILE_SYSTEM, "no file system '" + name + "': " + known);
+    return new StatusException(
+        ErrorCode.NO_SUCH_FILE_SYSTEM, "no file system '" + name + "': " + known);
   }
 
   List<Session> sessions() {
-    return all(Keys.liveSessions(), Session.parser());
+    return all(RowKeys.liveSessions(), Session.parser());
   }
 
   List<Session> sessionsOf(int fileSystem) {
@@ -182,31 +182,31 @@ final class CoordinatorTables {
   }
 
   List<Session> endedSessions() {
-    return all(Keys.endedSessions(), Session.parser());
+    return all(RowKeys.endedSessions(), Session.parser());
   }
 
   @Nullable Session session(int id) {
-    return view.get(Keys.liveSession(id), Session.parser());
+    return view.get(RowKeys.liveSession(id), Session.parser());
   }
 
   List<IssuedToken> tokens() {
-    return all(Keys.tokens(), IssuedToken.parser());
+    return all(RowKeys.tokens(), IssuedToken.parser());
   }
 
   @Nullable IssuedToken token(long id) {
-    return view.get(Keys.token(id), IssuedToken.parser());
+    return view.get(RowKeys.token(id), IssuedToken.parser());
   }
 
   boolean isLive(int session) {
-    return view.get(Keys.liveSession(session)) != null;
+    return view.get(RowKeys.liveSession(session)) != null;
   }
 
   List<CacheCluster> cacheClusters() {
-    return all(Keys.cacheClusters(), CacheCluster.parser());
+    return all(RowKeys.cacheClusters(), CacheCluster.parser());
   }
 
   @Nullable CacheCluster cacheCluster(String name) {
-    return view.get(Keys.cacheCluster(name), CacheCluster.parser());
+    return view.get(RowKeys.cacheCluster(name), CacheCluster.parser());
   }
 
   /** Names of the file systems that use a memcached cluster and are not being deleted. */
@@ -220,7 +220,7 @@ final class CoordinatorTables {
 
   /** See {@link ServerFeatures#SESSION_RECOVERY}. */
   boolean haveSessionRecovery() {
-    return without(ServerFeatures.SESSION_RECOVERY).isEmpty();
+    return serversWithout(ServerFeatures.SESSION_RECOVERY).isEmpty();
   }
 
   /** Returns the routing information that clients and servers need to locate each other. */
@@ -234,13 +234,13 @@ final class CoordinatorTables {
         .addAllCoordinators(cluster.getCoordinatorsList())
         .addAllMoves(runningMoves())
         .setSessionRecovery(haveSessionRecovery())
-        .setOneHost(without(ServerFeatures.ONE_HOST).isEmpty())
-        .setAttributesWithCommits(without(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());
+        .setOneHost(serversWithout(ServerFeatures.LOCKS_ACLS_QUOTAS).isEmpty())
+        .setAttributesWithCommits(serversWithout(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());
   }
 
   private <T extends MessageLite> List<T> all(byte[] prefix, Parser<T> parser) {
     return view.scan(prefix, null, ROWS_MAX).stream()
-        .map(row -> View.parse(row.value(), parser))
+        .map(row -> RowView.parse(row.value(), parser))
         .toList();
   }
 }

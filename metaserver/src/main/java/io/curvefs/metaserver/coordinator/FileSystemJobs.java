@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
-import io.curvefs.metaserver.transaction.GroupPort;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.ActivateFileSystem;
 import io.curvefs.proto.BeginDeleteFileSystem;
 import io.curvefs.proto.CoordinateReply;
@@ -43,9 +43,9 @@ import org.slf4j.LoggerFactory;
  * spreading them over a growing cluster. Every step is idempotent and records its result in the
  * tables, so a new leader resumes where the old one stopped. All work runs on one thread.
  */
-public final class FileSystemJobs extends Jobs {
+public final class FileSystemJobs extends PeriodicCoordinatorJob {
   private static final Logger log = LoggerFactory.getLogger(FileSystemJobs.class);
-  private static final Duration STEP_MAX = Duration.ofSeconds(20);
+  private static final Duration STEP_TIMEOUT = Duration.ofSeconds(20);
 
   /** Maximum row-deletion batches in a group before yielding to the next file system. */
   private static final int DROPS_PER_TURN = 100;
@@ -54,7 +54,7 @@ public final class FileSystemJobs extends Jobs {
    * After a failure, a file system is skipped for this multiple of the time that the attempt took,
    * so that a hanging bucket uses only a small part of the thread's time.
    */
-  private static final int REST_FACTOR = 10;
+  private static final int BACKOFF_FACTOR = 10;
 
   /** More partitions than groups, so that they can be redistributed later. */
   private static final int PARTITIONS_MIN = 12;
@@ -63,19 +63,19 @@ public final class FileSystemJobs extends Jobs {
   static final Pattern NAME = Pattern.compile("[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?");
 
   private final Coordinator coordinator;
-  private final Steps steps;
-  private final Growth growth;
+  private final JobStepRunner steps;
+  private final ClusterExpander growth;
   private final BucketAccess buckets;
   private final List<GroupInfo> firstGroups;
 
   /** The {@link System#nanoTime} until which each file system whose work failed is skipped. */
-  private final Map<Integer, Long> restsUntil = new HashMap<>();
+  private final Map<Integer, Long> backoffUntil = new HashMap<>();
 
   /**
    * In-flight creations by UUID, and bucket changes by request. Deduplicates the retries of clients
    * that wait for a long time.
    */
-  private final Map<Object, CompletableFuture<CoordinateReply>> underWay =
+  private final Map<Object, CompletableFuture<CoordinateReply>> inFlight =
       new ConcurrentHashMap<>();
 
   /**
@@ -85,83 +85,85 @@ public final class FileSystemJobs extends Jobs {
    */
   public FileSystemJobs(
       Coordinator coordinator,
-      GroupPort groups,
+      GroupLeaderClient groups,
       BucketAccess buckets,
       List<GroupInfo> firstGroups,
       WallClock clock,
       ScheduledExecutorService thread) {
     super(thread);
     this.coordinator = coordinator;
-    this.steps = new Steps(coordinator, groups, clock);
-    this.growth = new Growth(coordinator, steps);
+    this.steps = new JobStepRunner(coordinator, groups, clock);
+    this.growth = new ClusterExpander(coordinator, steps);
     this.buckets = buckets;
     this.firstGroups = firstGroups;
   }
 
   @Override
   void work() {
-    Coordinator.Reign reign = coordinator.reign();
-    if (reign == null) {
+    Coordinator.LeaderTerm leaderTerm = coordinator.leaderTerm();
+    if (leaderTerm == null) {
       return;
     }
-    Steps.attempt("file systems", () -> resumeAll(reign));
+    JobStepRunner.attempt("file systems", () -> resumeAll(leaderTerm));
   }
 
-  private void resumeAll(Coordinator.Reign reign) throws IOException {
+  private void resumeAll(Coordinator.LeaderTerm leaderTerm) throws IOException {
     CoordinatorTables tables = coordinator.tables();
     if (!tables.isFormed()) {
-      form(reign);
+      form(leaderTerm);
       return;
     }
-    Steps.attempt("adding Raft groups", () -> growth.formGroups(reign));
+    JobStepRunner.attempt("adding Raft groups", () -> growth.formGroups(leaderTerm));
     for (FileSystem fileSystem : tables.fileSystems()) {
       long begun = System.nanoTime();
-      Long rest = restsUntil.get(fileSystem.getId());
-      if (rest != null && begun - rest < 0) {
+      Long backoffEnd = backoffUntil.get(fileSystem.getId());
+      if (backoffEnd != null && begun - backoffEnd < 0) {
         continue;
       }
-      restsUntil.remove(fileSystem.getId());
-      if (!Steps.attempt(
-          "file system '" + fileSystem.getName() + "'", () -> resume(reign, fileSystem))) {
+      backoffUntil.remove(fileSystem.getId());
+      if (!JobStepRunner.attempt(
+          "file system '" + fileSystem.getName() + "'", () -> resume(leaderTerm, fileSystem))) {
         long now = System.nanoTime();
-        restsUntil.put(fileSystem.getId(), now + REST_FACTOR * (now - begun));
+        backoffUntil.put(fileSystem.getId(), now + BACKOFF_FACTOR * (now - begun));
       }
     }
   }
 
-  private void form(Coordinator.Reign reign) throws IOException {
+  private void form(Coordinator.LeaderTerm leaderTerm) throws IOException {
     String uuid = UUID.randomUUID().toString();
     steps.propose(
-        reign,
+        leaderTerm,
         CoordinatorChange.newBuilder()
             .setFormCluster(FormCluster.newBuilder().setUuid(uuid).addAllGroups(firstGroups)));
     log.info("formed cluster {} with {} data groups", uuid, firstGroups.size());
   }
 
-  private void resume(Coordinator.Reign reign, FileSystem fileSystem) throws IOException {
+  private void resume(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
     switch (fileSystem.getState()) {
-      case CREATING -> makePartitions(reign, fileSystem);
-      case DELETING -> removeSome(reign, fileSystem);
-      case ACTIVE -> growth.spread(reign, fileSystem);
+      case CREATING -> makePartitions(leaderTerm, fileSystem);
+      case DELETING -> continueDeletion(leaderTerm, fileSystem);
+      case ACTIVE -> growth.spread(leaderTerm, fileSystem);
       case STATE_UNKNOWN, UNRECOGNIZED -> {
         // nothing to do
       }
     }
   }
 
-  private void makePartitions(Coordinator.Reign reign, FileSystem fileSystem) throws IOException {
+  private void makePartitions(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem)
+      throws IOException {
     for (int i = 0; i < fileSystem.getPartitionGroupsCount(); i++) {
-      steps.createPartition(fileSystem.getPartitionGroups(i), fileSystem.getId(), i, STEP_MAX);
+      steps.createPartition(fileSystem.getPartitionGroups(i), fileSystem.getId(), i, STEP_TIMEOUT);
     }
     steps.propose(
-        reign,
+        leaderTerm,
         CoordinatorChange.newBuilder()
             .setActivateFileSystem(ActivateFileSystem.newBuilder().setId(fileSystem.getId())));
     log.info("file system '{}' created", fileSystem.getName());
   }
 
-  private void removeSome(Coordinator.Reign reign, FileSystem fileSystem) throws IOException {
-    if (!isWithoutObjects(fileSystem)) {
+  private void continueDeletion(Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem)
+      throws IOException {
+    if (!deleteObjectBatch(fileSystem)) {
       wake();
       return;
     }
@@ -170,7 +172,7 @@ public final class FileSystemJobs extends Jobs {
       for (int drops = 0; ; drops++) {
         ParticipateRequest.Builder request =
             ParticipateRequest.newBuilder().setDropFileSystem(drop);
-        Outcome dropped = steps.ask(group.getId(), request, STEP_MAX).getOutcome();
+        Outcome dropped = steps.send(group.getId(), request, STEP_TIMEOUT).getOutcome();
         if (dropped.getKind() != Outcome.Kind.MORE) {
           break;
         }
@@ -182,7 +184,7 @@ public final class FileSystemJobs extends Jobs {
       }
     }
     // A running compaction may have written more objects until its group dropped the rows.
-    if (!isWithoutObjects(fileSystem)) {
+    if (!deleteObjectBatch(fileSystem)) {
       wake();
       return;
     }
@@ -190,7 +192,7 @@ public final class FileSystemJobs extends Jobs {
         CoordinatorChange.newBuilder()
             .setForgetFileSystem(ForgetFileSystem.newBuilder().setId(fileSystem.getId()));
     for (int drops = 0;
-        steps.propose(reign, forget).getKind() == CoordinatorOutcome.Kind.MORE;
+        steps.propose(leaderTerm, forget).getKind() == CoordinatorOutcome.Kind.MORE;
         drops++) {
       if (drops == DROPS_PER_TURN) {
         wake();
@@ -203,31 +205,32 @@ public final class FileSystemJobs extends Jobs {
   /**
    * Deletes a batch of the file system's objects, if it owns any, and returns whether none remain.
    */
-  private boolean isWithoutObjects(FileSystem fileSystem) throws IOException {
+  private boolean deleteObjectBatch(FileSystem fileSystem) throws IOException {
     return fileSystem.hasVolumeStorage()
-        || ParkedBucket.of(fileSystem) != null
-        || buckets.deleteSome(fileSystem);
+        || DetachedBucketName.of(fileSystem) != null
+        || buckets.deleteBatch(fileSystem);
   }
 
   /** Creates a file system. Completes when it can be mounted. */
-  CompletableFuture<CoordinateReply> create(Coordinator.Reign reign, CreateFsRequest request) {
-    return once(request.getUuid(), () -> make(reign, request));
+  CompletableFuture<CoordinateReply> create(
+      Coordinator.LeaderTerm leaderTerm, CreateFsRequest request) {
+    return runDeduplicated(request.getUuid(), () -> make(leaderTerm, request));
   }
 
-  private void make(Coordinator.Reign reign, CreateFsRequest request) throws IOException {
+  private void make(Coordinator.LeaderTerm leaderTerm, CreateFsRequest request) throws IOException {
     if (!NAME.matcher(request.getName()).matches()) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST,
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST,
           "'"
               + request.getName()
               + "' is not a valid file system name: use 1 to 63 lower-case letters, digits and"
               + " inner hyphens");
     }
-    CoordinatorService.requireTrash(request.getTrashSeconds());
-    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+    CoordinatorService.validateTrashSeconds(request.getTrashSeconds());
+    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
     if (request.hasVolumeStorage() && request.hasObjectStore()) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST,
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST,
           "a file system uses either a bucket or volumes, not both: specify one");
     }
     FileSystem existing = tables.fileSystem(request.getName());
@@ -235,49 +238,48 @@ public final class FileSystemJobs extends Jobs {
       if (!existing.getUuid().equals(request.getUuid())) {
         throw nameTaken(request.getName());
       }
-      resume(reign, existing); // a retry of the same request
+      resume(leaderTerm, existing); // a retry of the same request
       return;
     }
     requireNewUuid(request.getUuid(), tables);
     if (!request.getCacheCluster().isEmpty()
         && tables.cacheCluster(request.getCacheCluster()) == null) {
-      throw CacheClusters.noSuch(request.getCacheCluster(), tables);
+      throw CacheClusterRequestHandler.noSuch(request.getCacheCluster(), tables);
     }
-    FileSystem wanted = wanted(request, tables.groups());
+    FileSystem wanted = newFileSystem(request, tables.groups());
     if (wanted.hasVolumeStorage()) {
-      FileSystemVolumes.require(
+      VolumeRequestHandler.require(
           VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems()));
-    } else if (ParkedBucket.of(wanted) == null) {
+    } else if (DetachedBucketName.of(wanted) == null) {
       // if detached, the loader has already checked the bucket
       wanted = wanted.toBuilder().setObjectStore(checked(buckets::claim, wanted)).build();
     }
     CoordinatorOutcome outcome =
         steps.propose(
-            reign,
+            leaderTerm,
             CoordinatorChange.newBuilder()
                 .setCreateFileSystem(CreateFileSystem.newBuilder().setFileSystem(wanted)));
     if (outcome.getKind() == CoordinatorOutcome.Kind.NAME_TAKEN) {
       throw nameTaken(request.getName());
     }
     if (outcome.getKind() == CoordinatorOutcome.Kind.NO_CACHE_CLUSTER) {
-      throw CacheClusters.noSuch(request.getCacheCluster(), coordinator.tables());
+      throw CacheClusterRequestHandler.noSuch(request.getCacheCluster(), coordinator.tables());
     }
     if (outcome.getKind() == CoordinatorOutcome.Kind.BAD_VOLUMES) {
-      throw new RefusedException(Refusal.BAD_VOLUME, outcome.getDetail());
+      throw new StatusException(ErrorCode.BAD_VOLUME, outcome.getDetail());
     }
-    makePartitions(reign, wanted.toBuilder().setId(outcome.getId()).build());
+    makePartitions(leaderTerm, wanted.toBuilder().setId(outcome.getId()).build());
   }
 
   /**
    * Rejects a duplicate UUID: two file systems with the same object prefix would delete each
    * other's objects.
    */
-  private static void requireNewUuid(String uuid, CoordinatorTables tables)
-      throws RefusedException {
+  private static void requireNewUuid(String uuid, CoordinatorTables tables) throws StatusException {
     for (FileSystem other : tables.fileSystems()) {
       if (other.getUuid().equals(uuid)) {
-        throw new RefusedException(
-            Refusal.IN_USE,
+        throw new StatusException(
+            ErrorCode.IN_USE,
             "file system '%s' already has the UUID %s: use that one"
                 .formatted(other.getName(), uuid));
       }
@@ -286,8 +288,8 @@ public final class FileSystemJobs extends Jobs {
 
   /** Changes a file system's bucket credentials after verifying that they work. */
   CompletableFuture<CoordinateReply> setKeys(
-      Coordinator.Reign reign, SetBucketKeysRequest request) {
-    NextObjectStore next =
+      Coordinator.LeaderTerm leaderTerm, SetBucketKeysRequest request) {
+    ObjectStoreUpdate next =
         fileSystem -> {
           FileSystem.Builder changed = fileSystem.toBuilder();
           changed
@@ -296,61 +298,64 @@ public final class FileSystemJobs extends Jobs {
               .setSecretKey(request.getSecretKey());
           return buckets.claim(changed.build());
         };
-    return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
+    return runDeduplicated(
+        request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next));
   }
 
   /**
    * Changes a file system's bucket configuration after verifying that its objects are there. If the
-   * bucket name is the text of a {@link ParkedBucket}, the file system releases its objects. If the
-   * file system is identified by the address of one, it takes ownership of them again.
+   * bucket name is the text of a {@link DetachedBucketName}, the file system releases its objects.
+   * If the file system is identified by the address of one, it takes ownership of them again.
    */
-  CompletableFuture<CoordinateReply> setBucket(Coordinator.Reign reign, SetBucketRequest request) {
-    ParkedBucket parked = ParkedBucket.parse(request.getBucket());
+  CompletableFuture<CoordinateReply> setBucket(
+      Coordinator.LeaderTerm leaderTerm, SetBucketRequest request) {
+    DetachedBucketName parked = DetachedBucketName.parse(request.getBucket());
     if (parked != null) {
-      return once(request, () -> release(reign, request.getFileSystem(), parked));
+      return runDeduplicated(request, () -> release(leaderTerm, request.getFileSystem(), parked));
     }
-    NextObjectStore next =
+    ObjectStoreUpdate next =
         fileSystem -> {
           ObjectStoreConfig changed = changed(fileSystem.getObjectStore(), request);
-          return ParkedBucket.of(fileSystem) == null
-              ? buckets.recognise(fileSystem, changed)
+          return DetachedBucketName.of(fileSystem) == null
+              ? buckets.verifyNewLocation(fileSystem, changed)
               : changed;
         };
-    return once(request, () -> setObjectStore(reign, request.getFileSystem(), next));
+    return runDeduplicated(
+        request, () -> setObjectStore(leaderTerm, request.getFileSystem(), next));
   }
 
   /** Releases a file system's objects without contacting the bucket, which may be unavailable. */
-  private void release(Coordinator.Reign reign, String name, ParkedBucket parked)
+  private void release(Coordinator.LeaderTerm leaderTerm, String name, DetachedBucketName parked)
       throws IOException {
-    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
     FileSystem fileSystem = tables.requireFileSystem(name);
     ObjectStoreConfig store = fileSystem.getObjectStore();
-    if (parked.equals(ParkedBucket.of(fileSystem))) {
+    if (parked.equals(DetachedBucketName.of(fileSystem))) {
       return; // retried request
     }
     requireActive(fileSystem);
     if (!store.getBucket().equals(parked.bucket())) {
-      throw new RefusedException(
-          Refusal.WRONG_STATE,
+      throw new StatusException(
+          ErrorCode.WRONG_STATE,
           "file system '" + name + "' does not own objects in bucket " + parked.bucket());
     }
     List<Session> sessions = tables.sessionsOf(fileSystem.getId());
     if (sessions.isEmpty()) {
-      propose(reign, fileSystem, store.toBuilder().setBucket(parked.text()).build());
+      propose(leaderTerm, fileSystem, store.toBuilder().setBucket(parked.text()).build());
       sessions = coordinator.tables().sessionsOf(fileSystem.getId());
       if (sessions.isEmpty()) {
         log.info("file system '{}' has released its objects", name);
         return;
       }
-      propose(reign, fileSystem, store); // roll back: a mount opened a session in the meantime
+      propose(leaderTerm, fileSystem, store); // roll back: a mount opened a session in the meantime
     }
     throw mounted(name, sessions);
   }
 
-  private static void requireActive(FileSystem fileSystem) throws RefusedException {
+  private static void requireActive(FileSystem fileSystem) throws StatusException {
     if (fileSystem.getState() != FileSystem.State.ACTIVE) {
-      throw new RefusedException(
-          Refusal.WRONG_STATE,
+      throw new StatusException(
+          ErrorCode.WRONG_STATE,
           "file system '" + fileSystem.getName() + "' is being created or deleted");
     }
   }
@@ -358,16 +363,16 @@ public final class FileSystemJobs extends Jobs {
   /**
    * Resolves a file system by name or address.
    *
-   * @param address a name, or a {@link ParkedBucket#address}
+   * @param address a name, or a {@link DetachedBucketName#address}
    */
   private static FileSystem addressed(CoordinatorTables tables, String address)
-      throws RefusedException {
-    String name = ParkedBucket.nameIn(address);
+      throws StatusException {
+    String name = DetachedBucketName.nameIn(address);
     FileSystem fileSystem = tables.requireFileSystem(name);
-    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
     if (!address.equals(name) && (parked == null || !address.equals(parked.address(name)))) {
-      throw new RefusedException(
-          Refusal.WRONG_STATE,
+      throw new StatusException(
+          ErrorCode.WRONG_STATE,
           "file system '" + name + "' was changed concurrently: see 'curvefs fs list'");
     }
     return fileSystem;
@@ -389,34 +394,36 @@ public final class FileSystemJobs extends Jobs {
 
   /** Computes and verifies a new bucket configuration; fails if it is unusable. */
   @FunctionalInterface
-  private interface NextObjectStore {
+  private interface ObjectStoreUpdate {
     ObjectStoreConfig of(FileSystem fileSystem) throws IOException;
   }
 
-  private void setObjectStore(Coordinator.Reign reign, String address, NextObjectStore next)
+  private void setObjectStore(
+      Coordinator.LeaderTerm leaderTerm, String address, ObjectStoreUpdate next)
       throws IOException {
-    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
     FileSystem fileSystem = addressed(tables, address);
     if (fileSystem.hasVolumeStorage()) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST,
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST,
           "file system '" + fileSystem.getName() + "' is on volumes and has no bucket");
     }
-    ParkedBucket parked = ParkedBucket.of(fileSystem);
+    DetachedBucketName parked = DetachedBucketName.of(fileSystem);
     if (parked != null) {
       requireActive(fileSystem); // otherwise its ongoing deletion would delete the objects
       if (address.equals(fileSystem.getName())) {
-        throw new RefusedException(Refusal.WRONG_STATE, parked.explain(address));
+        throw new StatusException(ErrorCode.WRONG_STATE, parked.explain(address));
       }
     }
-    propose(reign, fileSystem, checked(next, fileSystem));
+    propose(leaderTerm, fileSystem, checked(next, fileSystem));
   }
 
-  private void propose(Coordinator.Reign reign, FileSystem fileSystem, ObjectStoreConfig store)
+  private void propose(
+      Coordinator.LeaderTerm leaderTerm, FileSystem fileSystem, ObjectStoreConfig store)
       throws IOException {
     CoordinatorOutcome outcome =
         steps.propose(
-            reign,
+            leaderTerm,
             CoordinatorChange.newBuilder()
                 .setSetObjectStore(
                     SetObjectStore.newBuilder()
@@ -427,21 +434,21 @@ public final class FileSystemJobs extends Jobs {
     }
   }
 
-  private static ObjectStoreConfig checked(NextObjectStore next, FileSystem fileSystem)
-      throws RefusedException {
+  private static ObjectStoreConfig checked(ObjectStoreUpdate next, FileSystem fileSystem)
+      throws StatusException {
     try {
       return next.of(fileSystem);
     } catch (IOException e) {
-      throw new RefusedException(Refusal.BAD_OBJECT_STORE, String.valueOf(e.getMessage()));
+      throw new StatusException(ErrorCode.BAD_OBJECT_STORE, String.valueOf(e.getMessage()));
     }
   }
 
-  private static RefusedException nameTaken(String name) {
-    return new RefusedException(
-        Refusal.NAME_TAKEN, "file system '" + name + "' already exists: choose another name");
+  private static StatusException nameTaken(String name) {
+    return new StatusException(
+        ErrorCode.NAME_TAKEN, "file system '" + name + "' already exists: choose another name");
   }
 
-  private static FileSystem wanted(CreateFsRequest request, List<GroupInfo> groups) {
+  private static FileSystem newFileSystem(CreateFsRequest request, List<GroupInfo> groups) {
     FileSystem.Builder fileSystem =
         FileSystem.newBuilder()
             .setName(request.getName())
@@ -467,19 +474,20 @@ public final class FileSystemJobs extends Jobs {
    * Starts deleting a file system. Its contents are deleted in the background, except objects that
    * it does not own.
    *
-   * @param name a name, or a {@link ParkedBucket#address}
+   * @param name a name, or a {@link DetachedBucketName#address}
    */
-  CompletableFuture<CoordinateReply> delete(Coordinator.Reign reign, String name) {
-    return onThread(() -> beginDelete(reign, name));
+  CompletableFuture<CoordinateReply> delete(Coordinator.LeaderTerm leaderTerm, String name) {
+    return onThread(() -> beginDelete(leaderTerm, name));
   }
 
-  private CoordinateReply beginDelete(Coordinator.Reign reign, String address) throws IOException {
-    CoordinatorTables tables = Steps.await(coordinator.read(), Deadline.in(STEP_MAX));
+  private CoordinateReply beginDelete(Coordinator.LeaderTerm leaderTerm, String address)
+      throws IOException {
+    CoordinatorTables tables = JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
     FileSystem fileSystem = addressed(tables, address);
     String name = fileSystem.getName();
     CoordinatorOutcome outcome =
         steps.propose(
-            reign,
+            leaderTerm,
             CoordinatorChange.newBuilder()
                 .setBeginDeleteFileSystem(
                     BeginDeleteFileSystem.newBuilder().setId(fileSystem.getId())));
@@ -487,46 +495,47 @@ public final class FileSystemJobs extends Jobs {
       case DONE -> wake();
       case MOUNTED -> throw mounted(name, tables.sessionsOf(fileSystem.getId()));
       default ->
-          throw new RefusedException(
-              Refusal.WRONG_STATE, "file system '" + name + "' is being created");
+          throw new StatusException(
+              ErrorCode.WRONG_STATE, "file system '" + name + "' is being created");
     }
     Duration quarantine = Duration.ofSeconds(fileSystem.getVolumeStorage().getQuarantineSeconds());
     return CoordinateReply.newBuilder()
         .setWritesMillis(
             fileSystem.hasVolumeStorage()
-                ? reign.lost().mayWriteFor(fileSystem.getId(), quarantine).toMillis()
+                ? leaderTerm.lost().mayWriteFor(fileSystem.getId(), quarantine).toMillis()
                 : 0)
         .build();
   }
 
-  private static RefusedException mounted(String name, List<Session> sessions) {
+  private static StatusException mounted(String name, List<Session> sessions) {
     List<String> where = sessions.stream().map(s -> s.getHost() + ":" + s.getMountPoint()).toList();
-    return new RefusedException(
-        Refusal.MOUNTED,
+    return new StatusException(
+        ErrorCode.MOUNTED,
         ("file system '%s' is mounted (%s): unmount it first; the session of a dead"
                 + " client expires after %s s")
             .formatted(name, String.join(", ", where), Coordinator.LEASE.toSeconds()));
   }
 
   /** Runs a job, or joins the one already in flight under the same key. */
-  private CompletableFuture<CoordinateReply> once(Object key, Steps.Work job) {
-    Answer done =
+  private CompletableFuture<CoordinateReply> runDeduplicated(
+      Object key, JobStepRunner.RetryableTask job) {
+    ReplySupplier done =
         () -> {
           job.run();
           return CoordinateReply.getDefaultInstance();
         };
     CompletableFuture<CoordinateReply> reply =
-        underWay.computeIfAbsent(key, asked -> onThread(done));
-    reply.whenComplete((answer, failure) -> underWay.remove(key, reply));
+        inFlight.computeIfAbsent(key, asked -> onThread(done));
+    reply.whenComplete((answer, failure) -> inFlight.remove(key, reply));
     return reply;
   }
 
   @FunctionalInterface
-  private interface Answer {
+  private interface ReplySupplier {
     CoordinateReply get() throws IOException;
   }
 
-  private CompletableFuture<CoordinateReply> onThread(Answer job) {
+  private CompletableFuture<CoordinateReply> onThread(ReplySupplier job) {
     return CompletableFuture.supplyAsync(
         () -> {
           try {

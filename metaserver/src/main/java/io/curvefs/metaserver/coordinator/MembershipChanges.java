@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.JoinServer;
@@ -21,16 +21,16 @@ final class MembershipChanges {
     ServerInfo server = join.getServer();
     int id = server.getId();
     ServerInfo known = tables.server(id);
-    if (known == null ? tables.wasMember(id) : !isSame(known, server)) {
+    if (known == null ? tables.wasMember(id) : !hasSameDataDirectory(known, server)) {
       return CoordinatorReplica.outcome(CoordinatorOutcome.Kind.NAME_TAKEN);
     }
-    rows.put(Keys.server(id), server.toByteArray());
+    rows.put(RowKeys.server(id), server.toByteArray());
     CoordinatorReplica.nextEpoch(tables, rows);
     return CoordinatorReplica.done(id);
   }
 
   /** Whether both records refer to the same data directory. */
-  static boolean isSame(ServerInfo known, ServerInfo server) {
+  static boolean hasSameDataDirectory(ServerInfo known, ServerInfo server) {
     return known.getDirectory().equals(server.getDirectory());
   }
 
@@ -53,9 +53,9 @@ final class MembershipChanges {
           ? CoordinatorReplica.done(id)
           : CoordinatorReplica.outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    rows.delete(Keys.server(id));
+    rows.delete(RowKeys.server(id));
     putLeaving(id, false, tables, rows);
-    rows.put(Keys.cluster(), tables.cluster().toBuilder().addRemovedServers(id));
+    rows.put(RowKeys.cluster(), tables.cluster().toBuilder().addRemovedServers(id));
     CoordinatorReplica.nextEpoch(tables, rows);
     return CoordinatorReplica.done(id);
   }
@@ -73,7 +73,7 @@ final class MembershipChanges {
     Set<Integer> servers = new TreeSet<>(tables.cluster().getLeavingServersList());
     if (leaving ? servers.add(server) : servers.remove(server)) {
       rows.put(
-          Keys.cluster(),
+          RowKeys.cluster(),
           tables.cluster().toBuilder().clearLeavingServers().addAllLeavingServers(servers));
     }
   }

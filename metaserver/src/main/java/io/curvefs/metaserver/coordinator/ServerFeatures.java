@@ -9,7 +9,7 @@ public final class ServerFeatures {
   public static final int ERAS = 1;
 
   /** Raft identifies servers by name, so servers can join, be removed and change address. */
-  public static final int NAMES = 1;
+  public static final int RAFT_PEER_NAMES = 1;
 
   /**
    * Group leaders accept commands from the coordinator, and the coordinator's log may pause
@@ -21,7 +21,7 @@ public final class ServerFeatures {
   public static final int MOVES = 2;
 
   /** The cluster maintains its replicas automatically and drains servers that are being removed. */
-  public static final int CARE = 3;
+  public static final int REPLICA_MAINTENANCE = 3;
 
   /** Leaders of groups understand {@code MutateRequest.attributes}. */
   public static final int ATTRIBUTES_WITH_COMMITS = 4;
@@ -30,7 +30,7 @@ public final class ServerFeatures {
   public static final int LEASES = 5;
 
   /** Replicas store locks, ACLs, quotas, preallocated space and shared objects. */
-  public static final int ONE_HOST = 6;
+  public static final int LOCKS_ACLS_QUOTAS = 6;
 
   /** Servers accept a cluster key and then require tokens. */
   public static final int TOKENS = 7;
@@ -42,7 +42,7 @@ public final class ServerFeatures {
   public static final int CACHE_CLUSTER_VERSIONS = 9;
 
   /** The feature level of this version. */
-  public static final int OURS = CACHE_CLUSTER_VERSIONS;
+  public static final int CURRENT = CACHE_CLUSTER_VERSIONS;
 
   private ServerFeatures() {}
 }

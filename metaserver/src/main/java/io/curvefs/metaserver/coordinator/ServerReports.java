@@ -3,8 +3,8 @@ package io.curvefs.metaserver.coordinator;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.balance.ClusterPicture;
-import io.curvefs.metaserver.balance.Step;
+import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ServerBeatRequest;
@@ -29,13 +29,13 @@ final class ServerReports {
   private static final int COORDINATOR = 0;
 
   /** A leadership claim older than this is ignored, because the server may be down. */
-  private static final Duration LEAD_MAX = Duration.ofSeconds(5);
+  private static final Duration REPORT_MAX_AGE = Duration.ofSeconds(5);
 
   /**
    * Maximum number of log entries by which a member may lag the index in its leader's previous
    * heartbeat.
    */
-  private static final long BEHIND_MAX = 10_000;
+  private static final long MAX_LAG_ENTRIES = 10_000;
 
   private final LongSupplier nanoTime;
   private final long begun;
@@ -47,7 +47,7 @@ final class ServerReports {
   private final Map<Integer, GroupLoad> loads = new HashMap<>();
 
   @GuardedBy("this")
-  private final Map<Integer, RecentAverage> operations = new HashMap<>();
+  private final Map<Integer, MovingAverageRate> operations = new HashMap<>();
 
   /**
    * One received heartbeat.
@@ -57,7 +57,7 @@ final class ServerReports {
    */
   private record Report(
       long at,
-      ServerBeatRequest beat,
+      ServerBeatRequest heartbeat,
       Map<Integer, GroupLoad> groups,
       Map<Integer, GroupLoad> before) {}
 
@@ -71,12 +71,12 @@ final class ServerReports {
     this.begun = nanoTime.getAsLong();
   }
 
-  synchronized void add(ServerBeatRequest beat) {
+  synchronized void add(ServerBeatRequest heartbeat) {
     long now = nanoTime.getAsLong();
-    int server = beat.getServer().getId();
+    int server = heartbeat.getServer().getId();
     Report last = reports.get(server);
     Map<Integer, GroupLoad> groups = new HashMap<>();
-    for (GroupLoad load : beat.getGroupsList()) {
+    for (GroupLoad load : heartbeat.getGroupsList()) {
       int group = load.getGroup();
       groups.put(group, load);
       if (load.getLeader()) {
@@ -86,23 +86,23 @@ final class ServerReports {
       if (last != null && before != null) {
         long more = load.getRequests() - before.getRequests();
         operations
-            .computeIfAbsent(group, absent -> new RecentAverage())
+            .computeIfAbsent(group, absent -> new MovingAverageRate())
             .add(
                 more >= 0 ? more : load.getRequests(), // a restart has reset the counter
                 load.getLeader() ? now - last.at : 0,
                 now);
       }
     }
-    reports.put(server, new Report(now, beat, groups, last == null ? Map.of() : last.groups));
+    reports.put(server, new Report(now, heartbeat, groups, last == null ? Map.of() : last.groups));
   }
 
   /** Returns whether every given server has reported. */
-  synchronized boolean areOfAll(List<ServerInfo> servers) {
+  synchronized boolean haveAllReported(List<ServerInfo> servers) {
     return reports.keySet().containsAll(servers.stream().map(ServerInfo::getId).toList());
   }
 
   /** Returns whether the server has reported. */
-  synchronized boolean areOf(ServerId server) {
+  synchronized boolean hasReported(ServerId server) {
     return reports.containsKey(server.value());
   }
 
@@ -116,15 +116,15 @@ final class ServerReports {
    * Returns whether all servers that reported recently have the routing of the given epoch or a
    * later one.
    */
-  synchronized boolean haveHeard(long epoch) {
+  synchronized boolean allHaveRoutingEpoch(long epoch) {
     long now = nanoTime.getAsLong();
     return reports.values().stream()
-        .filter(report -> now - report.at < LEAD_MAX.toNanos())
-        .allMatch(report -> report.beat.getRoutingEpoch() >= epoch);
+        .filter(report -> now - report.at < REPORT_MAX_AGE.toNanos())
+        .allMatch(report -> report.heartbeat.getRoutingEpoch() >= epoch);
   }
 
   /** Returns how long this server has been collecting reports. */
-  Duration since() {
+  Duration collectionTime() {
     return Duration.ofNanos(nanoTime.getAsLong() - begun);
   }
 
@@ -136,32 +136,35 @@ final class ServerReports {
   /**
    * Builds the balancing policy's view of the cluster.
    *
-   * @param underWay see {@link ClusterPicture#underWay}
+   * @param inFlight see {@link ClusterPlacementState#inFlight}
    */
-  synchronized ClusterPicture picture(CoordinatorTables tables, List<Step> underWay) {
+  synchronized ClusterPlacementState picture(
+      CoordinatorTables tables, List<RebalanceStep> inFlight) {
     long now = nanoTime.getAsLong();
     Map<Integer, List<Integer>> members = new TreeMap<>();
-    Set<Integer> everybody = new TreeSet<>();
+    Set<Integer> eligibleServers = new TreeSet<>();
     for (GroupInfo group : tables.groups()) {
       members.put(group.getId(), group.getServersList());
-      everybody.addAll(group.getServersList());
+      eligibleServers.addAll(group.getServersList());
     }
     members.put(COORDINATOR, tables.coordinators());
-    everybody.addAll(tables.coordinators());
+    eligibleServers.addAll(tables.coordinators());
     // servers without replicas can be move destinations too
-    if (tables.without(ServerFeatures.MOVES).isEmpty()) {
-      tables.servers().forEach(server -> everybody.add(server.getId()));
+    if (tables.serversWithout(ServerFeatures.MOVES).isEmpty()) {
+      tables.servers().forEach(server -> eligibleServers.add(server.getId()));
     }
-    return new ClusterPicture(
-        servers(tables).stream().filter(server -> everybody.contains(server.id().value())).toList(),
+    return new ClusterPlacementState(
+        servers(tables).stream()
+            .filter(server -> eligibleServers.contains(server.id().value()))
+            .toList(),
         members.entrySet().stream()
             .map(group -> group(group.getKey(), group.getValue(), now))
             .toList(),
-        underWay);
+        inFlight);
   }
 
   /** All servers of the cluster. */
-  synchronized List<ClusterPicture.Server> servers(CoordinatorTables tables) {
+  synchronized List<ClusterPlacementState.ServerView> servers(CoordinatorTables tables) {
     long now = nanoTime.getAsLong();
     List<Integer> leaving = tables.cluster().getLeavingServersList();
     return tables.servers().stream()
@@ -169,21 +172,24 @@ final class ServerReports {
         .toList();
   }
 
-  private synchronized ClusterPicture.Server server(ServerInfo server, boolean leaving, long now) {
+  private synchronized ClusterPlacementState.ServerView server(
+      ServerInfo server, boolean leaving, long now) {
     Report last = reports.get(server.getId());
-    ServerBeatRequest beat = last == null ? ServerBeatRequest.getDefaultInstance() : last.beat;
-    return new ClusterPicture.Server(
+    ServerBeatRequest heartbeat =
+        last == null ? ServerBeatRequest.getDefaultInstance() : last.heartbeat;
+    return new ClusterPlacementState.ServerView(
         new ServerId(server.getId()),
         server.getHost(),
         server.getZone(),
         leaving,
-        Duration.ofMillis(beat.getUpMillis()),
+        Duration.ofMillis(heartbeat.getUpMillis()),
         Duration.ofNanos(now - (last == null ? begun : last.at)),
-        beat.getDiskBytes(),
-        beat.getDiskFreeBytes());
+        heartbeat.getDiskBytes(),
+        heartbeat.getDiskFreeBytes());
   }
 
-  private synchronized ClusterPicture.Group group(int group, List<Integer> members, long now) {
+  private synchronized ClusterPlacementState.GroupView group(
+      int group, List<Integer> members, long now) {
     Integer leader = leader(group, members, now);
     Set<ServerId> behind = new HashSet<>();
     for (int member : members) {
@@ -192,13 +198,13 @@ final class ServerReports {
       }
     }
     GroupLoad load = loads.getOrDefault(group, GroupLoad.getDefaultInstance());
-    RecentAverage average = operations.get(group);
-    return new ClusterPicture.Group(
+    MovingAverageRate average = operations.get(group);
+    return new ClusterPlacementState.GroupView(
         new GroupId(group),
         members.stream().map(ServerId::new).toList(),
         leader == null ? null : new ServerId(leader),
         behind,
-        new ClusterPicture.Load(
+        new ClusterPlacementState.ReplicaCost(
             average == null ? 0 : average.perSecond(), load.getInodes(), load.getDiskBytes()));
   }
 
@@ -212,7 +218,7 @@ final class ServerReports {
       if (report != null
           && replica.getLeader()
           && replica.getTerm() >= newest
-          && now - report.at < LEAD_MAX.toNanos()) {
+          && now - report.at < REPORT_MAX_AGE.toNanos()) {
         leader = member;
         newest = replica.getTerm();
       }
@@ -224,7 +230,7 @@ final class ServerReports {
     long has = replica(member, group).getLastIndex();
     Report report = reports.get(leader);
     GroupLoad led = report == null ? null : report.before.get(group);
-    return has == 0 || (led != null && has < led.getLastIndex() - BEHIND_MAX);
+    return has == 0 || (led != null && has < led.getLastIndex() - MAX_LAG_ENTRIES);
   }
 
   private synchronized GroupLoad replica(int server, int group) {

@@ -21,18 +21,18 @@ final class SessionLeases {
   private final LongSupplier nanoTime;
 
   @GuardedBy("this")
-  private final Map<SessionId, Long> heard = new HashMap<>();
+  private final Map<SessionId, Long> lastHeartbeat = new HashMap<>();
 
   /** The latest status reported by each session in this term. */
   @GuardedBy("this")
-  private final Map<SessionId, Client> said = new HashMap<>();
+  private final Map<SessionId, Client> reportedStatus = new HashMap<>();
 
   /** Sessions that are being closed. A heartbeat no longer renews them. */
   @GuardedBy("this")
-  private final Set<SessionId> over = new HashSet<>();
+  private final Set<SessionId> closing = new HashSet<>();
 
   @GuardedBy("this")
-  private long lookedAt;
+  private long lastCheckedAt;
 
   /**
    * Starts a full lease for each live session.
@@ -42,12 +42,12 @@ final class SessionLeases {
   SessionLeases(Duration lease, LongSupplier nanoTime, Collection<SessionId> live) {
     this.lease = lease;
     this.nanoTime = nanoTime;
-    this.lookedAt = nanoTime.getAsLong();
+    this.lastCheckedAt = nanoTime.getAsLong();
     live.forEach(this::begin);
   }
 
   synchronized void begin(SessionId session) {
-    heard.put(session, nanoTime.getAsLong());
+    lastHeartbeat.put(session, nanoTime.getAsLong());
   }
 
   /**
@@ -56,7 +56,8 @@ final class SessionLeases {
    * @return false if the session has ended or is being closed
    */
   synchronized boolean renew(SessionId session) {
-    return !over.contains(session) && heard.replace(session, nanoTime.getAsLong()) != null;
+    return !closing.contains(session)
+        && lastHeartbeat.replace(session, nanoTime.getAsLong()) != null;
   }
 
   /**
@@ -66,35 +67,37 @@ final class SessionLeases {
    * @return whether the session is closing; if so, {@link #renew} returns false from now on
    */
   synchronized boolean expire(SessionId session) {
-    Long at = heard.get(session);
-    if (at != null && hasRunOut(at, nanoTime.getAsLong())) {
-      over.add(session);
+    Long at = lastHeartbeat.get(session);
+    if (at != null && hasExpired(at, nanoTime.getAsLong())) {
+      closing.add(session);
     }
-    return over.contains(session);
+    return closing.contains(session);
   }
 
   /**
    * Records the status that a session has reported.
    *
-   * @param news the session's routing epoch, journal and caller identity
+   * @param status the session's routing epoch, journal and caller identity
    */
-  synchronized void said(SessionId session, Client news) {
-    if (heard.containsKey(session)) {
-      said.put(session, news);
+  synchronized void recordStatus(SessionId session, Client status) {
+    if (lastHeartbeat.containsKey(session)) {
+      reportedStatus.put(session, status);
     }
   }
 
   /** Returns the session's status as reported in this term. */
   synchronized Client.Builder describe(SessionId session) {
     long now = nanoTime.getAsLong();
-    return said.getOrDefault(session, Client.getDefaultInstance()).toBuilder()
-        .setSilentMillis(Duration.ofNanos(now - heard.getOrDefault(session, now)).toMillis());
+    return reportedStatus.getOrDefault(session, Client.getDefaultInstance()).toBuilder()
+        .setSilentMillis(
+            Duration.ofNanos(now - lastHeartbeat.getOrDefault(session, now)).toMillis());
   }
 
   /** Returns whether all given sessions have the routing of the given epoch or a later one. */
-  synchronized boolean haveHeard(Collection<SessionId> sessions, long epoch) {
+  synchronized boolean allHaveRoutingEpoch(Collection<SessionId> sessions, long epoch) {
     for (SessionId session : sessions) {
-      if (said.getOrDefault(session, Client.getDefaultInstance()).getRoutingEpoch() < epoch) {
+      if (reportedStatus.getOrDefault(session, Client.getDefaultInstance()).getRoutingEpoch()
+          < epoch) {
         return false;
       }
     }
@@ -103,16 +106,16 @@ final class SessionLeases {
 
   /** Removes a closed session. */
   synchronized void end(SessionId session) {
-    heard.remove(session);
-    said.remove(session);
-    over.remove(session);
+    lastHeartbeat.remove(session);
+    reportedStatus.remove(session);
+    closing.remove(session);
   }
 
   synchronized int count() {
-    return heard.size();
+    return lastHeartbeat.size();
   }
 
-  private boolean hasRunOut(long at, long now) {
+  private boolean hasExpired(long at, long now) {
     return now - at > lease.toNanos();
   }
 
@@ -123,13 +126,13 @@ final class SessionLeases {
    */
   synchronized List<SessionId> expired() {
     long now = nanoTime.getAsLong();
-    long unheard = now - lookedAt;
-    lookedAt = now;
-    if (unheard > lease.toNanos() / 2) {
-      heard.replaceAll((session, at) -> Math.min(now, at + unheard));
+    long sinceLastCheck = now - lastCheckedAt;
+    lastCheckedAt = now;
+    if (sinceLastCheck > lease.toNanos() / 2) {
+      lastHeartbeat.replaceAll((session, at) -> Math.min(now, at + sinceLastCheck));
     }
-    return heard.entrySet().stream()
-        .filter(entry -> hasRunOut(entry.getValue(), now))
+    return lastHeartbeat.entrySet().stream()
+        .filter(entry -> hasExpired(entry.getValue(), now))
         .map(Map.Entry::getKey)
         .toList();
   }

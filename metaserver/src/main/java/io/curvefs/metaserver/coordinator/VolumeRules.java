@@ -82,7 +82,7 @@ final class VolumeRules {
           + wanted.getPoolSet()
           + "': use the pool set of one of the volumes";
     }
-    return new Check(Map.of(), others).problem(wanted.getVolumesList());
+    return new VolumeValidator(Map.of(), others).problem(wanted.getVolumesList());
   }
 
   private static @Nullable String quarantineProblem(int seconds) {
@@ -120,7 +120,7 @@ final class VolumeRules {
         .getVolumeStorage()
         .getVolumesList()
         .forEach(volume -> own.put(volume.getNumber(), volume));
-    return new Check(
+    return new VolumeValidator(
             own, others.stream().filter(other -> other.getId() != fileSystem.getId()).toList())
         .problem(wanted);
   }
@@ -133,12 +133,12 @@ final class VolumeRules {
     return List.copyOf(byNumber.values());
   }
 
-  private static final class Check {
+  private static final class VolumeValidator {
     private final Map<Integer, Volume> own;
     private final List<FileSystem> others;
     private final int highest;
 
-    Check(Map<Integer, Volume> own, List<FileSystem> others) {
+    VolumeValidator(Map<Integer, Volume> own, List<FileSystem> others) {
       this.own = own;
       this.others = others;
       this.highest = own.keySet().stream().mapToInt(number -> number).max().orElse(0);
@@ -161,11 +161,11 @@ final class VolumeRules {
             + VOLUMES_MAX
             + " volumes: enlarge the existing ones with 'curvefs volume expand'";
       }
-      return twice(all);
+      return findDuplicate(all);
     }
 
     private @Nullable String problem(Volume volume) {
-      String uri = VolumeUri.shown(volume.getUri());
+      String uri = VolumeUri.redacted(volume.getUri());
       if (!URI.matcher(volume.getUri()).matches()) {
         return "'"
             + uri
@@ -186,16 +186,16 @@ final class VolumeRules {
             .formatted(uri, Long.toUnsignedString(volume.getBlocks()), BLOCKS_MAX);
       }
       Volume before = own.get(volume.getNumber());
-      return before == null ? unfit(volume) : unlike(before, volume);
+      return before == null ? validateAdded(volume) : validateChanged(before, volume);
     }
 
-    private @Nullable String unfit(Volume added) {
+    private @Nullable String validateAdded(Volume added) {
       int number = added.getNumber();
       if (number > highest && number <= NUMBER_MAX) {
         return usedElsewhere(added);
       }
       return "volume "
-          + VolumeUri.shown(added.getUri())
+          + VolumeUri.redacted(added.getUri())
           + " cannot have the number "
           + Integer.toUnsignedString(number)
           + (highest >= NUMBER_MAX
@@ -211,18 +211,19 @@ final class VolumeRules {
           if (used.getUuid().equals(added.getUuid())) {
             return "volume %s is already volume %s of file system '%s' (%s): use another device"
                 .formatted(
-                    VolumeUri.shown(added.getUri()),
+                    VolumeUri.redacted(added.getUri()),
                     used.getNumber(),
                     other.getName(),
-                    VolumeUri.shown(used.getUri()));
+                    VolumeUri.redacted(used.getUri()));
           }
         }
       }
       return null;
     }
 
-    private static @Nullable String unlike(Volume before, Volume after) {
-      String which = "volume " + before.getNumber() + " (" + VolumeUri.shown(before.getUri()) + ")";
+    private static @Nullable String validateChanged(Volume before, Volume after) {
+      String which =
+          "volume " + before.getNumber() + " (" + VolumeUri.redacted(before.getUri()) + ")";
       if (!before.getUuid().equals(after.getUuid())) {
         return ("%s has the UUID %s, but the device there now has %s: point its URI at the right"
                 + " device; if that device was reformatted, its data is lost")
@@ -240,7 +241,7 @@ final class VolumeRules {
       return null;
     }
 
-    private static @Nullable String twice(List<Volume> all) {
+    private static @Nullable String findDuplicate(List<Volume> all) {
       Map<String, Volume> byUri = new HashMap<>();
       Map<String, Volume> byUuid = new HashMap<>();
       for (Volume volume : all) {
@@ -248,14 +249,15 @@ final class VolumeRules {
         if (sameUri != null) {
           return ("%s would be both volume %s and volume %s: list each device once; for an"
                   + " enlarged device, use 'curvefs volume expand'")
-              .formatted(VolumeUri.shown(volume.getUri()), sameUri.getNumber(), volume.getNumber());
+              .formatted(
+                  VolumeUri.redacted(volume.getUri()), sameUri.getNumber(), volume.getNumber());
         }
         Volume sameUuid = byUuid.put(volume.getUuid(), volume);
         if (sameUuid != null) {
           return "%s is the same volume as %s (number %s) under another URI: list each device once"
               .formatted(
-                  VolumeUri.shown(volume.getUri()),
-                  VolumeUri.shown(sameUuid.getUri()),
+                  VolumeUri.redacted(volume.getUri()),
+                  VolumeUri.redacted(sameUuid.getUri()),
                   sameUuid.getNumber());
         }
       }

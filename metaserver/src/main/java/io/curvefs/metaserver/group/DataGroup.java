@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.group;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
@@ -9,8 +9,8 @@ import io.curvefs.metaserver.partition.ChangedInodes;
 import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.session.LeaseTable;
-import io.curvefs.metaserver.session.OpenTable;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
@@ -21,7 +21,7 @@ import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.rpc.Deadline;
 import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcErrors;
 import io.curvefs.time.WallClock;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -40,14 +40,14 @@ public final class DataGroup {
    * Maximum wait for lease recalls in a transaction: its locks block other requests, and a lease
    * holder may not respond.
    */
-  private static final int FREE_MILLIS_MAX = 300;
+  private static final int RECALL_TIMEOUT_MILLIS = 300;
 
   private static final Outcome CONFLICT =
       Outcome.newBuilder().setKind(Outcome.Kind.CONFLICT).build();
 
   private final RaftGroup<Outcome> raft;
   private final LongAdder requests = new LongAdder();
-  private volatile @Nullable Leadership leadership;
+  private volatile @Nullable LeaderState leadership;
 
   /**
    * Wraps a Raft group.
@@ -60,12 +60,12 @@ public final class DataGroup {
         new LeadershipListener() {
           @Override
           public void started(long term) {
-            leadership = new Leadership(raft.id(), term, raft.rows(), mayHaveLeases);
+            leadership = new LeaderState(raft.id(), term, raft.rows(), mayHaveLeases);
           }
 
           @Override
           public void stopped() {
-            Leadership ended = leadership;
+            LeaderState ended = leadership;
             leadership = null;
             if (ended != null) {
               // the free-space map is large, and background tasks keep references to old terms
@@ -77,7 +77,7 @@ public final class DataGroup {
   }
 
   /** Counts a request that this server serves as the leader. */
-  public void count() {
+  public void countRequest() {
     requests.increment();
   }
 
@@ -94,12 +94,12 @@ public final class DataGroup {
     return raft;
   }
 
-  public View rows() {
+  public RowView rows() {
     return raft.rows();
   }
 
   /** Returns the leader state, or null if this server is not the leader. */
-  public @Nullable Leadership leadership() {
+  public @Nullable LeaderState leadership() {
     return leadership;
   }
 
@@ -107,7 +107,7 @@ public final class DataGroup {
    * Like {@link RaftGroup#readBarrier}, but fails unless this server has led continuously since
    * {@code since}. On success, the leader's in-memory state is as current as the rows.
    */
-  public CompletableFuture<@Nullable Void> barrier(Leadership since) {
+  public CompletableFuture<@Nullable Void> barrier(LeaderState since) {
     return raft.readBarrier()
         .thenCompose(
             passed ->
@@ -119,20 +119,20 @@ public final class DataGroup {
   /**
    * Proposes a transaction's effects on this group together with its commit decision. Returns
    * CONFLICT if leases cannot be recalled quickly, or if an effect requires a closed file that has
-   * been opened since planning. Fails with a {@link RefusedException} if the entry was not appended
+   * been opened since planning. Fails with a {@link StatusException} if the entry was not appended
    * to the log.
    */
   public CompletableFuture<Outcome> decide(
-      Leadership leader, Timestamp time, Mutation.Builder mutation) {
-    LeaseTable.Change change =
+      LeaderState leader, Timestamp time, Mutation.Builder mutation) {
+    LeaseTable.InodeChange change =
         begin(leader, mutation.getFileSystem(), ChangedInodes.of(mutation.getEffectsList()), null);
-    return soon(
+    return proposeWithRecallTimeout(
             change,
             () ->
                 leadership == leader
-                    ? proposeFree(leader, time, mutation)
-                    : RefusalReply.failed(
-                        new RefusedException(Refusal.BUSY, "the group's leader has changed")))
+                    ? proposeUnleased(leader, time, mutation)
+                    : RpcErrors.failed(
+                        new StatusException(ErrorCode.BUSY, "the group's leader has changed")))
         .whenComplete(
             (outcome, failure) ->
                 change.endTransaction(
@@ -144,19 +144,19 @@ public final class DataGroup {
    * long, returns CONFLICT so that the transaction releases its locks and retries; the recalls
    * continue meanwhile.
    */
-  private static CompletableFuture<Outcome> soon(
-      LeaseTable.Change change, Supplier<CompletableFuture<Outcome>> propose) {
+  private static CompletableFuture<Outcome> proposeWithRecallTimeout(
+      LeaseTable.InodeChange change, Supplier<CompletableFuture<Outcome>> propose) {
     return change
-        .free()
+        .recalled()
         .thenApply(free -> true)
-        .completeOnTimeout(false, FREE_MILLIS_MAX, TimeUnit.MILLISECONDS)
+        .completeOnTimeout(false, RECALL_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)
         .thenCompose(free -> free ? propose.get() : CompletableFuture.completedFuture(CONFLICT));
   }
 
   /**
    * The outcome of a change, and the lease information about its inodes to return to the session.
    */
-  public record Changed(Outcome outcome, LeaseTable.Told told) {}
+  public record ChangeResult(Outcome outcome, LeaseTable.ChangeLeaseInfo leaseInfo) {}
 
   /**
    * Proposes effects that are all local to this group, for a session that receives the outcome
@@ -167,14 +167,14 @@ public final class DataGroup {
    * @param deadline the latest time to propose the change; after it, the session may have received
    *     a different result
    */
-  public CompletableFuture<Changed> propose(
-      Leadership leader,
+  public CompletableFuture<ChangeResult> propose(
+      LeaderState leader,
       Timestamp time,
       Mutation.Builder mutation,
       SessionId session,
       long lease,
       Deadline deadline) {
-    return changing(
+    return proposeAfterRecall(
         begin(
             leader,
             mutation.getFileSystem(),
@@ -184,22 +184,22 @@ public final class DataGroup {
         () ->
             deadline.hasPassed()
                 ? CompletableFuture.completedFuture(CONFLICT)
-                : proposeFree(leader, time, mutation));
+                : proposeUnleased(leader, time, mutation));
   }
 
-  private CompletableFuture<Outcome> proposeFree(
-      Leadership leader, Timestamp time, Mutation.Builder mutation) {
-    List<OpenTable.File> shut = new ArrayList<>();
+  private CompletableFuture<Outcome> proposeUnleased(
+      LeaderState leader, Timestamp time, Mutation.Builder mutation) {
+    List<OpenFileTable.FileKey> blockedFiles = new ArrayList<>();
     for (Effect.Builder effect : mutation.getEffectsBuilderList()) {
-      if (!shutMoved(leader, mutation.getFileSystem(), effect, shut)) {
-        shut.forEach(leader.opens()::unshut);
+      if (!blockOpensIfMoved(leader, mutation.getFileSystem(), effect, blockedFiles)) {
+        blockedFiles.forEach(leader.opens()::unblockOpens);
         return CompletableFuture.completedFuture(CONFLICT);
       }
-      markOpen(leader, mutation.getFileSystem(), effect, shut);
+      markOpen(leader, mutation.getFileSystem(), effect, blockedFiles);
     }
-    return unshutAfter(
+    return unblockOpensAfter(
         leader,
-        shut,
+        blockedFiles,
         put(leader, LogEntry.newBuilder().setTime(time).setMutation(mutation).build()));
   }
 
@@ -207,10 +207,10 @@ public final class DataGroup {
    * Proposes a change to inodes once all leases on them are recalled. The open-file table is
    * reliable for these inodes only from then on.
    */
-  private static CompletableFuture<Changed> changing(
-      LeaseTable.Change change, long lease, Supplier<CompletableFuture<Outcome>> propose) {
+  private static CompletableFuture<ChangeResult> proposeAfterRecall(
+      LeaseTable.InodeChange change, long lease, Supplier<CompletableFuture<Outcome>> propose) {
     return change
-        .free()
+        .recalled()
         .thenCompose(free -> propose.get())
         .whenComplete(
             (outcome, failure) -> {
@@ -220,15 +220,15 @@ public final class DataGroup {
             })
         .thenApply(
             outcome ->
-                new Changed(
+                new ChangeResult(
                     outcome, change.end(outcome.getKind() == Outcome.Kind.APPLIED ? lease : 0)));
   }
 
-  private static LeaseTable.Change begin(
-      Leadership leader, int fileSystem, Collection<InodeId> inodes, @Nullable SessionId session) {
-    LeaseTable.Change change = leader.leases().begin(fileSystem, inodes, session);
-    if (!change.free().isDone()) {
-      CompletableFuture.delayedExecutor(change.nanosMax(), TimeUnit.NANOSECONDS)
+  private static LeaseTable.InodeChange begin(
+      LeaderState leader, int fileSystem, Collection<InodeId> inodes, @Nullable SessionId session) {
+    LeaseTable.InodeChange change = leader.leases().begin(fileSystem, inodes, session);
+    if (!change.recalled().isDone()) {
+      CompletableFuture.delayedExecutor(change.maxWaitNanos(), TimeUnit.NANOSECONDS)
           .execute(leader.leases()::expire);
     }
     return change;
@@ -239,16 +239,16 @@ public final class DataGroup {
    * ID chosen by this call or by an earlier delivery of the same request.
    */
   public CompletableFuture<Outcome> propose(
-      Leadership leader, Timestamp time, PrepareTransaction.Builder prepare) {
-    LeaseTable.Change change =
+      LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
+    LeaseTable.InodeChange change =
         begin(leader, prepare.getFileSystem(), ChangedInodes.of(prepare.getEffectsList()), null);
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
-    return soon(
+    return proposeWithRecallTimeout(
             change,
             () ->
                 leader.isPrepared(prepare.getId())
-                    ? proposeFree(leader, time, prepare)
+                    ? proposeUnleased(leader, time, prepare)
                     : CompletableFuture.completedFuture(CONFLICT))
         .whenComplete(
             (outcome, failure) -> {
@@ -267,32 +267,33 @@ public final class DataGroup {
             });
   }
 
-  private CompletableFuture<Outcome> proposeFree(
-      Leadership leader, Timestamp time, PrepareTransaction.Builder prepare) {
-    List<OpenTable.File> shut = new ArrayList<>();
+  private CompletableFuture<Outcome> proposeUnleased(
+      LeaderState leader, Timestamp time, PrepareTransaction.Builder prepare) {
+    List<OpenFileTable.FileKey> blockedFiles = new ArrayList<>();
     for (Effect.Builder effect : prepare.getEffectsBuilderList()) {
-      markOpen(leader, prepare.getFileSystem(), effect, shut);
+      markOpen(leader, prepare.getFileSystem(), effect, blockedFiles);
       if (effect.hasInsertInode()) {
         chooseId(leader, prepare.getFileSystem(), effect);
       }
     }
-    return unshutAfter(
+    return unblockOpensAfter(
         leader,
-        shut,
+        blockedFiles,
         raft.propose(
             LogEntry.newBuilder().setTime(time).setPrepare(prepare).build(), leader.term()));
   }
 
   /** Proposes an entry that does not depend on the leader's in-memory state. */
-  public CompletableFuture<Outcome> propose(Leadership leader, LogEntry entry) {
+  public CompletableFuture<Outcome> propose(LeaderState leader, LogEntry entry) {
     Collection<InodeId> changed = ChangedInodes.of(entry);
     if (!changed.isEmpty()) {
       int fileSystem =
           entry.hasFreeCut()
               ? entry.getFreeCut().getFileSystem()
               : entry.getMutation().getFileSystem();
-      return changing(begin(leader, fileSystem, changed, null), 0, () -> put(leader, entry))
-          .thenApply(Changed::outcome);
+      return proposeAfterRecall(
+              begin(leader, fileSystem, changed, null), 0, () -> put(leader, entry))
+          .thenApply(ChangeResult::outcome);
     }
     return entry.hasFinish()
         ? put(leader, entry)
@@ -304,13 +305,13 @@ public final class DataGroup {
         : put(leader, entry);
   }
 
-  /** Like {@link #propose(Leadership, LogEntry)}, but stamps the entry with this server's time. */
-  public CompletableFuture<Outcome> proposeNow(Leadership leader, LogEntry.Builder entry) {
+  /** Like {@link #propose(LeaderState, LogEntry)}, but stamps the entry with this server's time. */
+  public CompletableFuture<Outcome> proposeNow(LeaderState leader, LogEntry.Builder entry) {
     return propose(leader, entry.setTime(WallClock.SYSTEM.now()).build());
   }
 
-  private CompletableFuture<Outcome> put(Leadership leader, LogEntry entry) {
-    SpaceFaults faults = SpaceFaults.of(entry);
+  private CompletableFuture<Outcome> put(LeaderState leader, LogEntry entry) {
+    SpaceFaultPoints faults = SpaceFaultPoints.of(entry);
     if (faults != null) {
       faults.planned.reached();
     }
@@ -318,21 +319,25 @@ public final class DataGroup {
     if (faults != null) {
       outcome = outcome.whenComplete((done, failure) -> faults.applied.reached());
     }
-    return new SpaceChanges(leader.space(), rows()).follow(entry, outcome);
+    return new FreeSpaceUpdater(leader.space(), rows()).follow(entry, outcome);
   }
 
   /** Records in an effect that removes a link whether any session may have the inode open. */
   private static void markOpen(
-      Leadership leader, int fileSystem, Effect.Builder effect, List<OpenTable.File> shut) {
+      LeaderState leader,
+      int fileSystem,
+      Effect.Builder effect,
+      List<OpenFileTable.FileKey> blockedFiles) {
     if (!effect.hasChangeLinks() || effect.getChangeLinks().getDelta() >= 0) {
       return;
     }
     ChangeLinks.Builder change = effect.getChangeLinksBuilder();
-    OpenTable.File file = new OpenTable.File(fileSystem, new InodeId(change.getInode()));
-    boolean isShut = leader.opens().shut(file);
-    change.setMayBeOpen(!isShut);
-    if (isShut) {
-      shut.add(file);
+    OpenFileTable.FileKey file =
+        new OpenFileTable.FileKey(fileSystem, new InodeId(change.getInode()));
+    boolean isBlocked = leader.opens().tryBlockOpens(file);
+    change.setMayBeOpen(!isBlocked);
+    if (isBlocked) {
+      blockedFiles.add(file);
     }
   }
 
@@ -341,27 +346,33 @@ public final class DataGroup {
    *
    * @return false if the file may already be open
    */
-  private static boolean shutMoved(
-      Leadership leader, int fileSystem, Effect.Builder effect, List<OpenTable.File> shut) {
+  private static boolean blockOpensIfMoved(
+      LeaderState leader,
+      int fileSystem,
+      Effect.Builder effect,
+      List<OpenFileTable.FileKey> blockedFiles) {
     if (!effect.getCommitBlocks().getMoved()) {
       return true;
     }
-    OpenTable.File file =
-        new OpenTable.File(fileSystem, new InodeId(effect.getCommitBlocks().getInode()));
-    return leader.opens().shut(file) && shut.add(file);
+    OpenFileTable.FileKey file =
+        new OpenFileTable.FileKey(fileSystem, new InodeId(effect.getCommitBlocks().getInode()));
+    return leader.opens().tryBlockOpens(file) && blockedFiles.add(file);
   }
 
-  private static void chooseId(Leadership leader, int fileSystem, Effect.Builder effect) {
+  private static void chooseId(LeaderState leader, int fileSystem, Effect.Builder effect) {
     Inode.Builder inode = effect.getInsertInodeBuilder().getInodeBuilder();
     int partition = (int) (inode.getId() >>> InodeId.PARTITION_SHIFT);
     inode.setId(leader.inodes().allocate(fileSystem, partition).value());
   }
 
-  private static CompletableFuture<Outcome> unshutAfter(
-      Leadership leader, List<OpenTable.File> shut, CompletableFuture<Outcome> outcome) {
-    if (shut.isEmpty()) {
+  private static CompletableFuture<Outcome> unblockOpensAfter(
+      LeaderState leader,
+      List<OpenFileTable.FileKey> blockedFiles,
+      CompletableFuture<Outcome> outcome) {
+    if (blockedFiles.isEmpty()) {
       return outcome;
     }
-    return outcome.whenComplete((done, failure) -> shut.forEach(leader.opens()::unshut));
+    return outcome.whenComplete(
+        (done, failure) -> blockedFiles.forEach(leader.opens()::unblockOpens));
   }
 }

@@ -34,13 +34,13 @@ public final class DiscardOffers {
   /**
    * Mounts poll at least every ten seconds, so no poll within this time means that none will come.
    */
-  private static final Duration ASKER_MAX = Duration.ofSeconds(15);
+  private static final Duration POLL_TIMEOUT = Duration.ofSeconds(15);
 
   /**
    * Maximum time to hold an offer for mounts that poll but are busy, because an allocation may be
    * waiting for the blocks.
    */
-  private static final Duration TURN_MAX = Duration.ofMinutes(3);
+  private static final Duration OFFER_TIMEOUT = Duration.ofMinutes(3);
 
   private static final int OFFERS_MAX = 10_000;
 
@@ -48,27 +48,27 @@ public final class DiscardOffers {
 
   /** Offers by row key, oldest first. */
   @GuardedBy("this")
-  private final Map<ByteString, Offer> offers = new LinkedHashMap<>();
+  private final Map<ByteString, DiscardOffer> offers = new LinkedHashMap<>();
 
   /**
    * Time of the last poll, by file system. Before the first poll, the time at which a row first
    * became available.
    */
   @GuardedBy("this")
-  private final Map<Integer, Long> asked = new HashMap<>();
+  private final Map<Integer, Long> lastPolledAt = new HashMap<>();
 
   /** Rows approved by {@link #mayRelease} whose release has no known outcome yet. */
   @GuardedBy("this")
   private final Set<ByteString> releasing = new HashSet<>();
 
-  private static final class Offer {
+  private static final class DiscardOffer {
     final int fileSystem;
     final BlockRange range;
     long since;
     @Nullable SessionId handedTo;
     boolean done;
 
-    Offer(int fileSystem, BlockRange range, long since) {
+    DiscardOffer(int fileSystem, BlockRange range, long since) {
       this.fileSystem = fileSystem;
       this.range = range;
       this.since = since;
@@ -97,20 +97,22 @@ public final class DiscardOffers {
       return true;
     }
     long now = nanoTime.getAsLong();
-    Offer offer = offers.get(key);
+    DiscardOffer offer = offers.get(key);
     if (offer == null) {
-      long since = now - asked.computeIfAbsent(fileSystem, id -> now);
-      boolean wanted = since <= ASKER_MAX.toNanos() && offers.size() < OFFERS_MAX;
+      long since = now - lastPolledAt.computeIfAbsent(fileSystem, id -> now);
+      boolean wanted = since <= POLL_TIMEOUT.toNanos() && offers.size() < OFFERS_MAX;
       if (wanted) {
-        offers.put(key, new Offer(fileSystem, range, now));
+        offers.put(key, new DiscardOffer(fileSystem, range, now));
       } else {
         releasing.add(key);
       }
       return !wanted;
     }
-    boolean someoneComes = now - asked.getOrDefault(fileSystem, offer.since) <= ASKER_MAX.toNanos();
-    Duration patience = offer.handedTo != null ? quarantine : someoneComes ? TURN_MAX : ASKER_MAX;
-    boolean may = offer.done || now - offer.since > patience.toNanos();
+    boolean hasPollingMount =
+        now - lastPolledAt.getOrDefault(fileSystem, offer.since) <= POLL_TIMEOUT.toNanos();
+    Duration timeout =
+        offer.handedTo != null ? quarantine : hasPollingMount ? OFFER_TIMEOUT : POLL_TIMEOUT;
+    boolean may = offer.done || now - offer.since > timeout.toNanos();
     if (may) {
       offers.remove(key);
       releasing.add(key);
@@ -130,9 +132,9 @@ public final class DiscardOffers {
    * Resets a file system that has no mounts, so that the next mount is offered all of its rows.
    * Rows that a session may still be discarding stay assigned to it.
    */
-  public synchronized void unused(int fileSystem, Duration quarantine) {
+  public synchronized void onUnmounted(int fileSystem, Duration quarantine) {
     long now = nanoTime.getAsLong();
-    asked.remove(fileSystem);
+    lastPolledAt.remove(fileSystem);
     offers
         .values()
         .removeIf(
@@ -142,12 +144,12 @@ public final class DiscardOffers {
   }
 
   /** Hands out rows to a session, which discards their blocks and then calls {@link #done}. */
-  public synchronized List<Discard> hand(int fileSystem, SessionId session, int rangesMax) {
+  public synchronized List<Discard> handOut(int fileSystem, SessionId session, int rangesMax) {
     long now = nanoTime.getAsLong();
-    asked.put(fileSystem, now);
+    lastPolledAt.put(fileSystem, now);
     List<Discard> handed = new ArrayList<>();
-    for (Map.Entry<ByteString, Offer> entry : offers.entrySet()) {
-      Offer offer = entry.getValue();
+    for (Map.Entry<ByteString, DiscardOffer> entry : offers.entrySet()) {
+      DiscardOffer offer = entry.getValue();
       if (handed.size() >= rangesMax) {
         break;
       }
@@ -170,7 +172,7 @@ public final class DiscardOffers {
   /** Records that a session has finished with the rows and has no discards of them in flight. */
   public synchronized void done(SessionId session, List<ByteString> keys) {
     for (ByteString key : keys) {
-      Offer offer = offers.get(key);
+      DiscardOffer offer = offers.get(key);
       if (offer != null && session.equals(offer.handedTo)) {
         offer.done = true;
       }

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.group;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Namespace;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Partition;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
@@ -13,12 +13,12 @@ import java.util.concurrent.atomic.AtomicLong;
  * Thread-safe.
  */
 public final class InodeAllocator {
-  private record Range(int fileSystem, int partition) {}
+  private record PartitionKey(int fileSystem, int partition) {}
 
-  private final View rows;
-  private final ConcurrentHashMap<Range, AtomicLong> next = new ConcurrentHashMap<>();
+  private final RowView rows;
+  private final ConcurrentHashMap<PartitionKey, AtomicLong> next = new ConcurrentHashMap<>();
 
-  InodeAllocator(View rows) {
+  InodeAllocator(RowView rows) {
     this.rows = rows;
   }
 
@@ -28,7 +28,8 @@ public final class InodeAllocator {
    * @throws IllegalStateException if the group does not hold the partition
    */
   public InodeId allocate(int fileSystem, int partition) {
-    AtomicLong counter = next.computeIfAbsent(new Range(fileSystem, partition), this::firstFree);
+    AtomicLong counter =
+        next.computeIfAbsent(new PartitionKey(fileSystem, partition), this::firstFree);
     long id = counter.getAndIncrement();
     if (new InodeId(id).partition() != partition) {
       throw new IllegalStateException(
@@ -37,8 +38,8 @@ public final class InodeAllocator {
     return new InodeId(id);
   }
 
-  private AtomicLong firstFree(Range range) {
-    Partition partition = new Namespace(rows, range.fileSystem).partition(range.partition);
+  private AtomicLong firstFree(PartitionKey range) {
+    Partition partition = new NamespaceRows(rows, range.fileSystem).partition(range.partition);
     if (partition == null) {
       throw new IllegalStateException(
           "partition %s of file system %s is not in this group"

@@ -7,7 +7,7 @@ import java.io.Serial;
  * and has no stack trace.
  */
 public abstract sealed class CannotPlanYetException extends Exception
-    permits LooksElsewhereException, RowLockedException, ShortOfSpaceException {
+    permits CrossGroupReadException, RowLockedException, ShortOfSpaceException {
   @Serial private static final long serialVersionUID = 1;
 
   CannotPlanYetException(String message) {

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.partition.BlockRanges;
 import io.curvefs.proto.BlockExtent;
@@ -9,7 +9,7 @@ import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
@@ -26,57 +26,57 @@ import java.util.List;
  */
 final class CommitBlocksOperation {
   private static final int EXTENTS_MAX = 65_536;
-  private static final int CHUNK_BLOCKS = Layout.CHUNK_BYTES / VolumeLayout.BLOCK_BYTES;
-  private static final int CHUNKS_MAX = Layout.chunkCount(Layout.FILE_BYTES_MAX);
+  private static final int CHUNK_BLOCKS = ChunkLayout.CHUNK_BYTES / VolumeLayout.BLOCK_BYTES;
+  private static final int CHUNKS_MAX = ChunkLayout.chunkCount(ChunkLayout.FILE_BYTES_MAX);
 
   private CommitBlocksOperation() {}
 
-  static Plan plan(CommitBlocks commit, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(commit.getInode());
-    Inode inode = Checks.fileOnVolumes(surroundings, id);
+  static MutationPlan plan(CommitBlocks commit, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(commit.getInode());
+    Inode inode = OperationChecks.requireFileOnVolumes(context, id);
     if (commit.hasBasedOn() && commit.getBasedOn() != inode.getDataVersion()) {
-      throw new RefusedException(Refusal.CHANGED);
+      throw new StatusException(ErrorCode.CHANGED);
     }
-    if (commit.getLength() < 0 || commit.getLength() > Layout.FILE_BYTES_MAX) {
-      throw new RefusedException(Refusal.EFBIG);
+    if (commit.getLength() < 0 || commit.getLength() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new StatusException(ErrorCode.EFBIG);
     }
     List<BlockRange> ranges = ranges(commit);
     if (ranges.size() > EXTENTS_MAX || BlockRanges.overlap(ranges)) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST, "a block twice, or more than " + EXTENTS_MAX + " extents");
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST, "a block twice, or more than " + EXTENTS_MAX + " extents");
     }
     for (BlockRange range : ranges) {
-      if (!surroundings.isReserved(range)) {
-        throw new RefusedException(
-            Refusal.NOT_RESERVED, "blocks " + range + " are not reserved by this session");
+      if (!context.isReserved(range)) {
+        throw new StatusException(
+            ErrorCode.NOT_RESERVED, "blocks " + range + " are not reserved by this session");
       }
     }
     if (commit.getMoved()) {
-      requireMovable(commit, id, surroundings);
+      requireMovable(commit, id, context);
     }
-    return Plan.of(id, Effect.newBuilder().setCommitBlocks(commit));
+    return MutationPlan.of(id, Effect.newBuilder().setCommitBlocks(commit));
   }
 
-  private static void requireMovable(CommitBlocks commit, InodeId id, Surroundings surroundings)
-      throws RefusedException {
+  private static void requireMovable(CommitBlocks commit, InodeId id, PlanningContext context)
+      throws StatusException {
     if (!commit.hasBasedOn() || commit.getLength() > 0 || commit.hasMtime()) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST, "a move is of one version, and changes neither length nor time");
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST, "a move is of one version, and changes neither length nor time");
     }
     for (ChunkBlocks chunk : commit.getChunksList()) {
-      if (!surroundings.hasBlocks(id, chunk)) {
-        throw new RefusedException(Refusal.BAD_REQUEST, "a move fills no holes");
+      if (!context.hasBlocks(id, chunk)) {
+        throw new StatusException(ErrorCode.BAD_REQUEST, "a move fills no holes");
       }
     }
-    Checks.closed(surroundings, id);
+    OperationChecks.requireClosed(context, id);
   }
 
   /**
    * Returns the blocks of all extents, after checking that the extents are sorted and within their
    * chunks.
    */
-  private static List<BlockRange> ranges(CommitBlocks commit) throws RefusedException {
+  private static List<BlockRange> ranges(CommitBlocks commit) throws StatusException {
     List<BlockRange> ranges = new ArrayList<>();
     int lastIndex = -1;
     int end = 0;
@@ -85,15 +85,15 @@ final class CommitBlocksOperation {
       end = chunk.getIndex() == lastIndex ? end : 0;
       lastIndex = chunk.getIndex();
       for (BlockExtent extent : chunk.getBlocksList()) {
-        ranges.add(Checks.blocks(extent.getAddress(), extent.getCount()));
+        ranges.add(OperationChecks.blocks(extent.getAddress(), extent.getCount()));
         ordered &=
             extent.getChunkBlock() >= end
                 && extent.getCount() <= CHUNK_BLOCKS - extent.getChunkBlock();
         end = extent.getChunkBlock() + extent.getCount();
       }
       if (!ordered) {
-        throw new RefusedException(
-            Refusal.BAD_REQUEST, "extents beyond their chunk or the one before");
+        throw new StatusException(
+            ErrorCode.BAD_REQUEST, "extents beyond their chunk or the one before");
       }
     }
     return ranges;

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.partition.JournalMarks;
 import io.curvefs.proto.ChunkExtents;
@@ -10,7 +10,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 
 /**
  * Commits data uploaded to the object store, making it part of its file. This completes write(2) at
@@ -21,47 +21,47 @@ import io.curvefs.slice.Layout;
 final class CommitOperation {
   private CommitOperation() {}
 
-  static Plan plan(CommitExtents commit, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(commit.getInode());
-    Inode inode = Checks.inode(surroundings, id);
+  static MutationPlan plan(CommitExtents commit, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(commit.getInode());
+    Inode inode = OperationChecks.inode(context, id);
     if (commit.hasBorn()) {
-      Checks.same(inode, commit.getBorn());
+      OperationChecks.requireSameFile(inode, commit.getBorn());
     }
     if (inode.getType() != FileType.REGULAR) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
-    if (surroundings.volumes() != null) {
-      throw new RefusedException(Refusal.BAD_REQUEST, "files of this file system are on volumes");
+    if (context.volumes() != null) {
+      throw new StatusException(ErrorCode.BAD_REQUEST, "files of this file system are on volumes");
     }
-    if (commit.getLength() < 0 || commit.getLength() > Layout.FILE_BYTES_MAX) {
-      throw new RefusedException(Refusal.EFBIG);
+    if (commit.getLength() < 0 || commit.getLength() > ChunkLayout.FILE_BYTES_MAX) {
+      throw new StatusException(ErrorCode.EFBIG);
     }
-    Checks.staged(commit.getStagedList());
-    if (JournalMarks.areDone(inode.getJournalMarksList(), commit.getStagedList())
-        || (commit.getRepeated() && !surroundings.mayRepeat(inode, commit))) {
-      throw new RefusedException(Refusal.CHANGED);
+    OperationChecks.requireValidJournalBlocks(commit.getStagedList());
+    if (JournalMarks.areAlreadyApplied(inode.getJournalMarksList(), commit.getStagedList())
+        || (commit.getRepeated() && !context.isSafeToRetry(inode, commit))) {
+      throw new StatusException(ErrorCode.CHANGED);
     }
     for (ChunkExtents chunk : commit.getChunksList()) {
       for (Extent extent : chunk.getExtentsList()) {
         check(extent);
       }
     }
-    return Plan.of(id, Effect.newBuilder().setCommitExtents(commit));
+    return MutationPlan.of(id, Effect.newBuilder().setCommitExtents(commit));
   }
 
-  static void check(Extent extent) throws RefusedException {
+  static void check(Extent extent) throws StatusException {
     boolean inChunk =
         extent.getChunkOffset() >= 0
             && extent.getLength() > 0
-            && extent.getLength() <= Layout.CHUNK_BYTES - extent.getChunkOffset();
+            && extent.getLength() <= ChunkLayout.CHUNK_BYTES - extent.getChunkOffset();
     boolean inSlice =
         extent.getSlice() == 0
             || (extent.getSliceOffset() >= 0
                 && extent.getLength() <= extent.getSliceLength() - extent.getSliceOffset());
     if (!inChunk || !inSlice) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST, "an extent reaches beyond its chunk or slice");
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST, "an extent reaches beyond its chunk or slice");
     }
   }
 }

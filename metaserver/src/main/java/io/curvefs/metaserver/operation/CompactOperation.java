@@ -1,15 +1,15 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.partition.NamespaceRows;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
-import io.curvefs.slice.Overlay;
+import io.curvefs.slice.ExtentOverlay;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -25,42 +25,42 @@ public final class CompactOperation {
    * Checks the effect's precondition up front. Otherwise a request that fails it would be replanned
    * indefinitely.
    */
-  public static void requireUnchanged(ReplaceExtents replace, Namespace namespace)
-      throws RefusedException {
-    Inode inode = namespace.inode(Checks.id(replace.getInode()));
+  public static void requireUnchanged(ReplaceExtents replace, NamespaceRows namespace)
+      throws StatusException {
+    Inode inode = namespace.inode(OperationChecks.id(replace.getInode()));
     if (inode == null) {
-      throw new RefusedException(Refusal.ENOENT);
+      throw new StatusException(ErrorCode.ENOENT);
     }
     Chunk chunk = namespace.chunk(inode, replace.getIndex());
     int read = replace.getBeforeCount();
     if (chunk == null
         || chunk.getExtentsCount() < read
         || !chunk.getExtentsList().subList(0, read).equals(replace.getBeforeList())) {
-      throw new RefusedException(Refusal.CHANGED);
+      throw new StatusException(ErrorCode.CHANGED);
     }
   }
 
-  static Plan plan(ReplaceExtents replace, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(replace.getInode());
-    Checks.fileInBucket(surroundings, id);
+  static MutationPlan plan(ReplaceExtents replace, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(replace.getInode());
+    OperationChecks.requireFileInBucket(context, id);
     if (replace.hasAnnounced() || replace.getReservation() != 0) {
-      throw new RefusedException(Refusal.EINVAL, "only a group's leader announces slices");
+      throw new StatusException(ErrorCode.EINVAL, "only a group's leader announces slices");
     }
     for (Extent extent : replace.getAfterList()) {
       CommitOperation.check(extent);
     }
     if (!ranges(replace.getBeforeList()).equals(ranges(replace.getAfterList()))) {
-      throw new RefusedException(
-          Refusal.EINVAL, "a compaction must leave data and holes where they are");
+      throw new StatusException(
+          ErrorCode.EINVAL, "a compaction must leave data and holes where they are");
     }
-    return Plan.of(id, Effect.newBuilder().setReplaceExtents(replace));
+    return MutationPlan.of(id, Effect.newBuilder().setReplaceExtents(replace));
   }
 
   /** Returns the alternating start and end offsets of the ranges that hold data. */
   private static List<Integer> ranges(List<Extent> extents) {
     List<Integer> bounds = new ArrayList<>();
-    for (Extent piece : Overlay.of(extents).flattened()) {
+    for (Extent piece : ExtentOverlay.of(extents).flattened()) {
       int last = bounds.size() - 1;
       if (last >= 0 && bounds.get(last) == piece.getChunkOffset()) {
         bounds.remove(last);

@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Versions;
+import io.curvefs.metaserver.partition.InodeVersions;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.Effect;
@@ -29,20 +29,20 @@ final class CreateOperation {
 
   private CreateOperation() {}
 
-  static Plan plan(Create create, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    Checks.name(create.getName());
+  static MutationPlan plan(Create create, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    OperationChecks.requireValidName(create.getName());
     checkType(create);
-    InodeId parentId = Checks.id(create.getParent());
-    Inode parent = Checks.directory(surroundings, parentId);
-    if (surroundings.dentry(parentId, create.getName()) != null) {
-      throw new RefusedException(Refusal.EEXIST);
+    InodeId parentId = OperationChecks.id(create.getParent());
+    Inode parent = OperationChecks.directory(context, parentId);
+    if (context.dentry(parentId, create.getName()) != null) {
+      throw new StatusException(ErrorCode.EEXIST);
     }
     boolean directory = create.getType() == FileType.DIRECTORY;
-    int partition = directory ? surroundings.choosePartition() : parentId.partition();
-    long id = surroundings.newInode(partition);
-    Inode inode = inode(create, parent, id, surroundings);
-    return Plan.builder()
+    int partition = directory ? context.choosePartition() : parentId.partition();
+    long id = context.newInode(partition);
+    Inode inode = inode(create, parent, id, context);
+    return MutationPlan.builder()
         .step(
             partition, Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(inode)))
         .step(
@@ -60,24 +60,24 @@ final class CreateOperation {
         .build();
   }
 
-  private static void checkType(Create create) throws RefusedException {
+  private static void checkType(Create create) throws StatusException {
     switch (create.getType()) {
       case REGULAR, DIRECTORY, FIFO, SOCKET, CHARACTER_DEVICE, BLOCK_DEVICE -> {
         // no further checks
       }
       case SYMLINK -> {
         if (create.getSymlinkTarget().isEmpty()) {
-          throw new RefusedException(Refusal.ENOENT);
+          throw new StatusException(ErrorCode.ENOENT);
         }
         if (create.getSymlinkTarget().size() > TARGET_BYTES_MAX) {
-          throw new RefusedException(Refusal.ENAMETOOLONG);
+          throw new StatusException(ErrorCode.ENAMETOOLONG);
         }
       }
-      case FILE_TYPE_UNKNOWN, UNRECOGNIZED -> throw new RefusedException(Refusal.EINVAL);
+      case FILE_TYPE_UNKNOWN, UNRECOGNIZED -> throw new StatusException(ErrorCode.EINVAL);
     }
   }
 
-  private static Inode inode(Create create, Inode parent, long id, Surroundings surroundings) {
+  private static Inode inode(Create create, Inode parent, long id, PlanningContext context) {
     boolean directory = create.getType() == FileType.DIRECTORY;
     boolean inheritsGroup = (parent.getMode() & SET_GROUP_ID) != 0;
     int mode = create.getMode() & PERMISSION_BITS;
@@ -90,13 +90,13 @@ final class CreateOperation {
             .setGid(inheritsGroup ? parent.getGid() : create.getGid())
             .setNlink(directory ? 2 : 1)
             .setLength(create.getSymlinkTarget().size())
-            .setAtime(surroundings.time())
-            .setMtime(surroundings.time())
-            .setCtime(surroundings.time())
+            .setAtime(context.time())
+            .setMtime(context.time())
+            .setCtime(context.time())
             .setRdev(create.getRdev())
             .setSymlinkTarget(create.getSymlinkTarget())
-            .setVersion(Versions.next(0, surroundings.era()))
-            .setBorn(surroundings.era());
+            .setVersion(InodeVersions.next(0, context.era()))
+            .setBorn(context.era());
     if (directory) {
       inode.setParent(create.getParent());
     }
@@ -104,7 +104,7 @@ final class CreateOperation {
       inode.setPoolSet(parent.getPoolSet());
     }
     if (create.getType() == FileType.REGULAR) {
-      inode.setDataVersion(Versions.before(surroundings.era()));
+      inode.setDataVersion(InodeVersions.baseOfEra(context.era()));
     }
     inherit(inode, parent.getExtras(), create.getMasked());
     return inode.build();
@@ -124,7 +124,7 @@ final class CreateOperation {
     }
     Acl acl = new Acl(parent.getDefaultAcl());
     inode.setMode((inode.getMode() | (masked & ACCESS_BITS)) & (acl.permissions() | ~ACCESS_BITS));
-    if (!acl.isPlain()) {
+    if (!acl.isMinimal()) {
       inode.getExtrasBuilder().setAcl(acl.bytes());
     }
     if (inode.getType() == FileType.DIRECTORY) {

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;
 
@@ -11,13 +11,15 @@ final class EmptyTrashOperation {
 
   private EmptyTrashOperation() {}
 
-  static Plan plan(EmptyTrash empty) throws RefusedException {
+  static MutationPlan plan(EmptyTrash empty) throws StatusException {
     if (empty.getInodesCount() > INODES_MAX) {
-      throw new RefusedException(Refusal.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
+      throw new StatusException(ErrorCode.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
     }
     for (long inode : empty.getInodesList()) {
-      Checks.id(inode);
+      OperationChecks.id(inode);
     }
-    return Plan.builder().step(Plan.HERE, Effect.newBuilder().setEmptyTrash(empty)).build();
+    return MutationPlan.builder()
+        .step(MutationPlan.LOCAL_GROUP, Effect.newBuilder().setEmptyTrash(empty))
+        .build();
   }
 }

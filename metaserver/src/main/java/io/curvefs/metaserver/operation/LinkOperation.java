@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
@@ -21,26 +21,26 @@ final class LinkOperation {
 
   private LinkOperation() {}
 
-  static Plan plan(Link link, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    Checks.name(link.getName());
-    InodeId parent = Checks.id(link.getParent());
-    InodeId id = Checks.id(link.getInode());
-    Inode directory = Checks.directory(surroundings, parent);
-    Inode inode = Checks.inode(surroundings, id);
+  static MutationPlan plan(Link link, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    OperationChecks.requireValidName(link.getName());
+    InodeId parent = OperationChecks.id(link.getParent());
+    InodeId id = OperationChecks.id(link.getInode());
+    Inode directory = OperationChecks.directory(context, parent);
+    Inode inode = OperationChecks.inode(context, id);
     if (inode.getType() == FileType.DIRECTORY) {
-      throw new RefusedException(Refusal.EPERM);
+      throw new StatusException(ErrorCode.EPERM);
     }
-    if (surroundings.dentry(parent, link.getName()) != null) {
-      throw new RefusedException(Refusal.EEXIST);
+    if (context.dentry(parent, link.getName()) != null) {
+      throw new StatusException(ErrorCode.EEXIST);
     }
     if (inode.getNlink() == 0) {
-      throw new RefusedException(Refusal.ENOENT);
+      throw new StatusException(ErrorCode.ENOENT);
     }
     if (inode.getNlink() >= LINKS_MAX) {
-      throw new RefusedException(Refusal.EMLINK);
+      throw new StatusException(ErrorCode.EMLINK);
     }
-    return Plan.builder()
+    return MutationPlan.builder()
         .step(
             id,
             Effect.newBuilder()
@@ -59,7 +59,7 @@ final class LinkOperation {
             id,
             inode.toBuilder()
                 .setNlink(inode.getNlink() + 1)
-                .setCtime(surroundings.time())
+                .setCtime(context.time())
                 .setVersion(inode.getVersion() + 1)
                 .build())
         .parent(parent)

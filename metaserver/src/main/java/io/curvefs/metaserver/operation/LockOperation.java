@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.Effect;
@@ -21,51 +21,51 @@ final class LockOperation {
 
   private LockOperation() {}
 
-  static Plan plan(SetLock set, int session, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(set.getInode());
+  static MutationPlan plan(SetLock set, int session, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(set.getInode());
     FileLock wanted = set.getLock().toBuilder().setSession(session).build();
     if (wanted.getFirst() < 0
         || wanted.getLast() < wanted.getFirst()
         || wanted.getType() == FileLock.Type.UNRECOGNIZED) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
     if (wanted.getType() != FileLock.Type.NONE) {
-      Checks.inode(surroundings, id);
+      OperationChecks.inode(context, id);
     }
-    List<FileLock> held = surroundings.locks(id).getLocksList();
+    List<FileLock> held = context.locks(id).getLocksList();
     if (LockList.conflict(held, wanted) != null) {
-      throw new RefusedException(Refusal.EAGAIN);
+      throw new StatusException(ErrorCode.EAGAIN);
     }
     if (held.size() >= LOCKS_MAX && LockList.with(held, wanted).size() > held.size()) {
-      throw new RefusedException(Refusal.ENOLCK);
+      throw new StatusException(ErrorCode.ENOLCK);
     }
-    return Plan.of(id, Effect.newBuilder().setSetLock(set.toBuilder().clearReclaimed()));
+    return MutationPlan.of(id, Effect.newBuilder().setSetLock(set.toBuilder().clearReclaimed()));
   }
 
   /**
    * Reacquires the locks of an expired session in a single entry. Each lock is an ordinary effect,
    * so a replica of an earlier version that replays the entry holds the same locks.
    */
-  static Plan plan(ReclaimLocks reclaim, int session, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(reclaim.getInode());
-    Checks.inode(surroundings, id);
-    HeldLocks row = surroundings.locks(id);
+  static MutationPlan plan(ReclaimLocks reclaim, int session, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(reclaim.getInode());
+    OperationChecks.inode(context, id);
+    HeldLocks row = context.locks(id);
     List<Integer> earlier = reclaim.getSessionsList();
-    Plan.Builder plan = Plan.builder().reply(id, null);
+    MutationPlan.Builder plan = MutationPlan.builder().reply(id, null);
     if (row.getLocksList().stream().anyMatch(lock -> lock.getSession() == session)) {
       return plan.build();
     }
     if (row.getLocksList().stream().anyMatch(lock -> earlier.contains(lock.getSession()))) {
-      throw new RefusedException(Refusal.BUSY, "the earlier session has not expired here yet");
+      throw new StatusException(ErrorCode.BUSY, "the earlier session has not expired here yet");
     }
     int last =
         row.getExpiredList().stream()
             .map(FileLock::getSession)
             .filter(earlier::contains)
             .findFirst()
-            .orElseThrow(() -> new RefusedException(Refusal.ENOLCK));
+            .orElseThrow(() -> new StatusException(ErrorCode.ENOLCK));
     SetLock.Builder set = SetLock.newBuilder().setInode(id.value()).setReclaimed(last);
     for (FileLock lock : row.getExpiredList()) {
       if (lock.getSession() == last) {

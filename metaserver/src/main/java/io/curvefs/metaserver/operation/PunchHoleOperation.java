@@ -1,36 +1,37 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Cuts;
+import io.curvefs.metaserver.partition.PendingTruncations;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.PunchHole;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.VolumeLayout;
 
 /** fallocate(2) with FALLOC_FL_PUNCH_HOLE, for whole blocks. The client handles partial blocks. */
 final class PunchHoleOperation {
-  private static final long BLOCKS_MAX = Layout.FILE_BYTES_MAX / VolumeLayout.BLOCK_BYTES;
+  private static final long BLOCKS_MAX = ChunkLayout.FILE_BYTES_MAX / VolumeLayout.BLOCK_BYTES;
 
   private PunchHoleOperation() {}
 
-  static Plan plan(PunchHole punch, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(punch.getInode());
-    Inode inode = Checks.fileOnVolumes(surroundings, id);
+  static MutationPlan plan(PunchHole punch, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(punch.getInode());
+    Inode inode = OperationChecks.requireFileOnVolumes(context, id);
     if (punch.hasBasedOn() && punch.getBasedOn() != inode.getDataVersion()) {
-      throw new RefusedException(Refusal.CHANGED);
+      throw new StatusException(ErrorCode.CHANGED);
     }
-    Checks.mayCut(inode);
+    OperationChecks.requireTruncationSlot(inode);
     if (punch.getFirstBlock() < 0
         || punch.getCount() <= 0
         || punch.getFirstBlock() >= BLOCKS_MAX
         || punch.getCount() > BLOCKS_MAX - punch.getFirstBlock()) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
-    PunchHole.Builder bounded = punch.toBuilder().setExtentsMax(Cuts.EXTENTS_PER_STEP);
-    return Plan.of(id, Effect.newBuilder().setPunchHole(bounded));
+    PunchHole.Builder bounded =
+        punch.toBuilder().setExtentsMax(PendingTruncations.EXTENTS_PER_STEP);
+    return MutationPlan.of(id, Effect.newBuilder().setPunchHole(bounded));
   }
 }

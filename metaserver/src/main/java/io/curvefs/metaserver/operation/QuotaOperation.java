@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
@@ -17,25 +17,25 @@ import java.util.List;
 final class QuotaOperation {
   private QuotaOperation() {}
 
-  static Plan plan(SetQuota set, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(set.getDirectory());
-    Checks.directory(surroundings, id);
+  static MutationPlan plan(SetQuota set, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(set.getDirectory());
+    OperationChecks.directory(context, id);
     if (set.getQuota().getBytesMax() < 0 || set.getQuota().getInodesMax() < 0) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
-    return Plan.of(id, Effect.newBuilder().setSetQuota(set));
+    return MutationPlan.of(id, Effect.newBuilder().setSetQuota(set));
   }
 
-  static Plan plan(Recount recount, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(recount.getDirectory());
-    Checks.directory(surroundings, id);
-    return Plan.of(id, Effect.newBuilder().setRecount(recount.toBuilder().clearNumber()));
+  static MutationPlan plan(Recount recount, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(recount.getDirectory());
+    OperationChecks.directory(context, id);
+    return MutationPlan.of(id, Effect.newBuilder().setRecount(recount.toBuilder().clearNumber()));
   }
 
   /** Adds the step that charges an inode to the quotas of its destination directory. */
-  static void enter(Plan.Builder plan, InodeId inode, Inode from, Inode directory) {
+  static void inheritQuotas(MutationPlan.Builder plan, InodeId inode, Inode from, Inode directory) {
     List<Long> trees = directory.getExtras().getTreesList();
     if (!trees.isEmpty() || from.getExtras().getTreesCount() > 0) {
       plan.step(

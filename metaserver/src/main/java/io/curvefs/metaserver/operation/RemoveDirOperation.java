@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
@@ -13,20 +13,20 @@ import io.curvefs.proto.RemoveDir;
 final class RemoveDirOperation {
   private RemoveDirOperation() {}
 
-  static Plan plan(RemoveDir remove, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId parent = Checks.id(remove.getParent());
-    Checks.directory(surroundings, parent);
-    Dentry dentry = Checks.dentry(surroundings, parent, remove.getName());
+  static MutationPlan plan(RemoveDir remove, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId parent = OperationChecks.id(remove.getParent());
+    OperationChecks.directory(context, parent);
+    Dentry dentry = OperationChecks.dentry(context, parent, remove.getName());
     if (dentry.getType() != FileType.DIRECTORY) {
-      throw new RefusedException(Refusal.ENOTDIR);
+      throw new StatusException(ErrorCode.ENOTDIR);
     }
-    InodeId child = Checks.id(dentry.getChild());
-    if (Checks.inode(surroundings, child).getEntries() != 0) {
-      throw new RefusedException(Refusal.ENOTEMPTY);
+    InodeId child = OperationChecks.id(dentry.getChild());
+    if (OperationChecks.inode(context, child).getEntries() != 0) {
+      throw new StatusException(ErrorCode.ENOTEMPTY);
     }
-    return Plan.builder()
-        .step(child, new Removal(child, parent, remove.getName()).ofDirectory(surroundings))
+    return MutationPlan.builder()
+        .step(child, new InodeRemovalEffects(child, parent, remove.getName()).ofDirectory(context))
         .step(
             parent,
             Effect.newBuilder()

@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Dentry;
@@ -31,29 +31,29 @@ final class RenameOperation {
    * @param mayReplace whether the new name may already exist; false behaves like renameat2(2) with
    *     RENAME_NOREPLACE
    */
-  static Plan plan(Rename rename, boolean mayReplace, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    Checks.name(rename.getNewName());
-    InodeId from = Checks.id(rename.getParent());
-    InodeId to = Checks.id(rename.getNewParent());
-    Inode left = Checks.directory(surroundings, from);
-    Dentry moved = Checks.dentry(surroundings, from, rename.getName());
-    InodeId child = Checks.id(moved.getChild());
-    Inode entered = Checks.directory(surroundings, to);
-    Dentry target = surroundings.dentry(to, rename.getNewName());
+  static MutationPlan plan(Rename rename, boolean mayReplace, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    OperationChecks.requireValidName(rename.getNewName());
+    InodeId from = OperationChecks.id(rename.getParent());
+    InodeId to = OperationChecks.id(rename.getNewParent());
+    Inode sourceDirectory = OperationChecks.directory(context, from);
+    Dentry moved = OperationChecks.dentry(context, from, rename.getName());
+    InodeId child = OperationChecks.id(moved.getChild());
+    Inode targetDirectory = OperationChecks.directory(context, to);
+    Dentry target = context.dentry(to, rename.getNewName());
     if (target != null && !mayReplace) {
-      throw new RefusedException(Refusal.EEXIST);
+      throw new StatusException(ErrorCode.EEXIST);
     }
     if (target != null && target.getChild() == moved.getChild()) {
-      return Plan.nothing(child, from); // two hard links to the same file: both remain
+      return MutationPlan.noOp(child, from); // two hard links to the same file: both remain
     }
-    if (!mayMove(surroundings, moved, from, to)) {
-      return Plan.onceLocked();
+    if (!mayMove(context, moved, from, to)) {
+      return MutationPlan.retryWithRenameLock();
     }
     if (target != null) {
-      checkReplaceable(surroundings, moved.getType() == FileType.DIRECTORY, target);
+      checkReplaceable(context, moved.getType() == FileType.DIRECTORY, target);
     }
-    Plan.Builder plan = Plan.builder().reply(child, null).parent(from);
+    MutationPlan.Builder plan = MutationPlan.builder().reply(child, null).parent(from);
     plan.step(
         from,
         Effect.newBuilder()
@@ -63,17 +63,17 @@ final class RenameOperation {
                     .setName(rename.getName())
                     .setChild(child.value())
                     .setType(moved.getType())));
-    put(plan, entered, rename.getNewName(), moved, target);
+    put(plan, targetDirectory, rename.getNewName(), moved, target);
     if (target != null) {
-      InodeId replaced = Checks.id(target.getChild());
-      Removal removal = new Removal(replaced, to, rename.getNewName());
+      InodeId replaced = OperationChecks.id(target.getChild());
+      InodeRemovalEffects removal = new InodeRemovalEffects(replaced, to, rename.getNewName());
       plan.step(
           replaced,
           target.getType() == FileType.DIRECTORY
-              ? removal.ofDirectory(surroundings)
-              : removal.ofFile(surroundings));
+              ? removal.ofDirectory(context)
+              : removal.ofFile(context));
     }
-    move(plan, moved, left, entered);
+    move(plan, moved, sourceDirectory, targetDirectory);
     return plan.build();
   }
 
@@ -81,21 +81,21 @@ final class RenameOperation {
    * renameat2(2) with RENAME_EXCHANGE. Atomic: neither name is ever missing, and the two never
    * refer to the same inode.
    */
-  static Plan exchange(Rename rename, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId from = Checks.id(rename.getParent());
-    InodeId to = Checks.id(rename.getNewParent());
-    Inode here = Checks.directory(surroundings, from);
-    Dentry one = Checks.dentry(surroundings, from, rename.getName());
-    Inode there = Checks.directory(surroundings, to);
-    Dentry other = Checks.dentry(surroundings, to, rename.getNewName());
+  static MutationPlan exchange(Rename rename, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId from = OperationChecks.id(rename.getParent());
+    InodeId to = OperationChecks.id(rename.getNewParent());
+    Inode here = OperationChecks.directory(context, from);
+    Dentry one = OperationChecks.dentry(context, from, rename.getName());
+    Inode there = OperationChecks.directory(context, to);
+    Dentry other = OperationChecks.dentry(context, to, rename.getNewName());
     if (one.getChild() == other.getChild()) {
-      return Plan.nothing(Checks.id(one.getChild()), from);
+      return MutationPlan.noOp(OperationChecks.id(one.getChild()), from);
     }
-    if (!mayMove(surroundings, one, from, to) || !mayMove(surroundings, other, to, from)) {
-      return Plan.onceLocked();
+    if (!mayMove(context, one, from, to) || !mayMove(context, other, to, from)) {
+      return MutationPlan.retryWithRenameLock();
     }
-    Plan.Builder plan = Plan.builder().parent(from);
+    MutationPlan.Builder plan = MutationPlan.builder().parent(from);
     put(plan, there, rename.getNewName(), one, other);
     put(plan, here, rename.getName(), other, one);
     move(plan, one, here, there);
@@ -107,15 +107,15 @@ final class RenameOperation {
    * Checks that the move creates no cycle. Returns false if the check requires the rename lock and
    * it is not held.
    */
-  private static boolean mayMove(Surroundings surroundings, Dentry moved, InodeId from, InodeId to)
-      throws RefusedException, CannotPlanYetException {
+  private static boolean mayMove(PlanningContext context, Dentry moved, InodeId from, InodeId to)
+      throws StatusException, CannotPlanYetException {
     if (moved.getType() != FileType.DIRECTORY || from.equals(to)) {
       return true;
     }
-    if (!surroundings.holdsRenameLock()) {
+    if (!context.holdsRenameLock()) {
       return false;
     }
-    checkNotBelow(surroundings, Checks.id(moved.getChild()), to);
+    checkNotBelow(context, OperationChecks.id(moved.getChild()), to);
     return true;
   }
 
@@ -125,7 +125,11 @@ final class RenameOperation {
    * @param target the existing entry with that name, or null if none
    */
   private static void put(
-      Plan.Builder plan, Inode directory, ByteString name, Dentry moved, @Nullable Dentry target) {
+      MutationPlan.Builder plan,
+      Inode directory,
+      ByteString name,
+      Dentry moved,
+      @Nullable Dentry target) {
     Effect.Builder effect = Effect.newBuilder();
     List<Long> trees = directory.getExtras().getTreesList();
     if (target == null) {
@@ -156,7 +160,7 @@ final class RenameOperation {
    * in a form that older metaservers understand. That effect is skipped for a directory that moves
    * under a quota, because it would trigger a recount.
    */
-  private static void move(Plan.Builder plan, Dentry moved, Inode from, Inode to) {
+  private static void move(MutationPlan.Builder plan, Dentry moved, Inode from, Inode to) {
     InodeId child = new InodeId(moved.getChild());
     boolean isDirectory = moved.getType() == FileType.DIRECTORY;
     boolean getsTrees = to.getExtras().getTreesCount() > 0;
@@ -174,35 +178,36 @@ final class RenameOperation {
           child,
           Effect.newBuilder().setChangeLinks(ChangeLinks.newBuilder().setInode(child.value())));
     }
-    QuotaOperation.enter(plan, child, from, to);
+    QuotaOperation.inheritQuotas(plan, child, from, to);
   }
 
-  private static void checkReplaceable(Surroundings surroundings, boolean directory, Dentry target)
-      throws RefusedException, CannotPlanYetException {
+  private static void checkReplaceable(PlanningContext context, boolean directory, Dentry target)
+      throws StatusException, CannotPlanYetException {
     boolean targetDirectory = target.getType() == FileType.DIRECTORY;
     if (directory && !targetDirectory) {
-      throw new RefusedException(Refusal.ENOTDIR);
+      throw new StatusException(ErrorCode.ENOTDIR);
     }
     if (!directory && targetDirectory) {
-      throw new RefusedException(Refusal.EISDIR);
+      throw new StatusException(ErrorCode.EISDIR);
     }
     if (targetDirectory
-        && Checks.inode(surroundings, Checks.id(target.getChild())).getEntries() != 0) {
-      throw new RefusedException(Refusal.ENOTEMPTY);
+        && OperationChecks.inode(context, OperationChecks.id(target.getChild())).getEntries()
+            != 0) {
+      throw new StatusException(ErrorCode.ENOTEMPTY);
     }
   }
 
-  private static void checkNotBelow(Surroundings surroundings, InodeId moved, InodeId newParent)
-      throws RefusedException, CannotPlanYetException {
+  private static void checkNotBelow(PlanningContext context, InodeId moved, InodeId newParent)
+      throws StatusException, CannotPlanYetException {
     InodeId at = newParent;
     for (int depth = 0; !at.equals(InodeId.ROOT); depth++) {
       if (at.equals(moved)) {
-        throw new RefusedException(Refusal.EINVAL);
+        throw new StatusException(ErrorCode.EINVAL);
       }
       if (depth == DEPTH_MAX) {
         throw new IllegalStateException("no path from directory " + newParent + " to the root");
       }
-      at = Checks.id(Checks.inode(surroundings, at).getParent());
+      at = OperationChecks.id(OperationChecks.inode(context, at).getParent());
     }
   }
 }

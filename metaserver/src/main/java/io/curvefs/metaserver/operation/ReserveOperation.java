@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.partition.BlockRanges;
-import io.curvefs.metaserver.space.Want;
+import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Reserve;
@@ -28,13 +28,13 @@ final class ReserveOperation {
 
   private ReserveOperation() {}
 
-  static Plan plan(Reserve reserve, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    VolumeStorage volumes = Checks.volumes(surroundings);
-    InodeId id = Checks.id(reserve.getInode());
-    Inode file = Checks.fileOnVolumes(surroundings, id);
+  static MutationPlan plan(Reserve reserve, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    VolumeStorage volumes = OperationChecks.volumes(context);
+    InodeId id = OperationChecks.id(reserve.getInode());
+    Inode file = OperationChecks.requireFileOnVolumes(context, id);
     if (reserve.getMoving()) {
-      Checks.closed(surroundings, id);
+      OperationChecks.requireClosed(context, id);
     }
     String poolSet =
         Stream.of(reserve.getPoolSet(), file.getPoolSet(), volumes.getPoolSet())
@@ -43,28 +43,31 @@ final class ReserveOperation {
             .orElse("");
     if (volumes.getVolumesList().stream()
         .noneMatch(volume -> volume.getPoolSet().equals(poolSet))) {
-      throw new RefusedException(Refusal.ENOSPC, "no volume is in pool set '" + poolSet + "'");
+      throw new StatusException(ErrorCode.ENOSPC, "no volume is in pool set '" + poolSet + "'");
     }
     List<BlockRange> taken =
-        surroundings.takeBlocks(poolSet, VolumeSet.of(reserve.getVolumesList()), want(reserve));
+        context.takeBlocks(
+            poolSet, VolumeSet.of(reserve.getVolumesList()), allocationRequest(reserve));
     ReserveBlocks.Builder effect = ReserveBlocks.newBuilder();
     taken.forEach(range -> effect.addRanges(BlockRanges.message(range)));
-    return Plan.builder().step(Plan.HERE, Effect.newBuilder().setReserveBlocks(effect)).build();
+    return MutationPlan.builder()
+        .step(MutationPlan.LOCAL_GROUP, Effect.newBuilder().setReserveBlocks(effect))
+        .build();
   }
 
-  private static Want want(Reserve reserve) throws RefusedException {
+  private static AllocationRequest allocationRequest(Reserve reserve) throws StatusException {
     if (reserve.getBlocksMin() <= 0
         || reserve.getBlocks() < reserve.getBlocksMin()
         || reserve.getBlocks() > BLOCKS_MAX
         || reserve.getRangesMax() < 0) {
-      throw new RefusedException(
-          Refusal.BAD_REQUEST, "1 to " + BLOCKS_MAX + " blocks at once, no less than needed");
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST, "1 to " + BLOCKS_MAX + " blocks at once, no less than needed");
     }
     if (reserve.getBehind() != 0) {
-      Checks.blocks(reserve.getBehind(), 1);
+      OperationChecks.blocks(reserve.getBehind(), 1);
     }
     int ranges = reserve.getRangesMax() == 0 ? RANGES_MAX : reserve.getRangesMax();
-    return new Want(
+    return new AllocationRequest(
         reserve.getBlocks(),
         reserve.getBlocksMin(),
         reserve.getBehind(),

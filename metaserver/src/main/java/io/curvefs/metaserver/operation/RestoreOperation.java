@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
@@ -22,23 +22,23 @@ final class RestoreOperation {
 
   private RestoreOperation() {}
 
-  static Plan plan(Restore restore, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
+  static MutationPlan plan(Restore restore, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
     if (restore.getInodesCount() > INODES_MAX) {
-      throw new RefusedException(Refusal.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
+      throw new StatusException(ErrorCode.BAD_REQUEST, "more than " + INODES_MAX + " inodes");
     }
-    InodeId parent = Checks.id(restore.getParent());
-    Inode directory = Checks.directory(surroundings, parent);
-    Plan.Builder plan = Plan.builder().parent(parent);
+    InodeId parent = OperationChecks.id(restore.getParent());
+    Inode directory = OperationChecks.directory(context, parent);
+    MutationPlan.Builder plan = MutationPlan.builder().parent(parent);
     Set<ByteString> names = new HashSet<>();
     for (long id : restore.getInodesList()) {
-      Inode inode = Checks.inode(surroundings, Checks.id(id));
+      Inode inode = OperationChecks.inode(context, OperationChecks.id(id));
       if (!inode.hasTrashed()) {
-        throw new RefusedException(Refusal.ENOENT, "inode " + id + " is not in the trash");
+        throw new StatusException(ErrorCode.ENOENT, "inode " + id + " is not in the trash");
       }
       ByteString name = inode.getTrashed().getName();
-      if (!names.add(name) || surroundings.dentry(parent, name) != null) {
-        throw new RefusedException(Refusal.EEXIST);
+      if (!names.add(name) || context.dentry(parent, name) != null) {
+        throw new StatusException(ErrorCode.EEXIST);
       }
       RestoreInode.Builder again = RestoreInode.newBuilder().setInode(id);
       if (inode.getType() == FileType.DIRECTORY) {
@@ -55,7 +55,7 @@ final class RestoreOperation {
                           .setChild(id)
                           .setType(inode.getType())
                           .addAllTrees(directory.getExtras().getTreesList())));
-      QuotaOperation.enter(plan, new InodeId(id), inode, directory);
+      QuotaOperation.inheritQuotas(plan, new InodeId(id), inode, directory);
     }
     return plan.build();
   }

@@ -1,16 +1,16 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Cuts;
+import io.curvefs.metaserver.partition.PendingTruncations;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.VolumeStorage;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 
 /**
  * chmod(2), chown(2), truncate(2), utimensat(2), and setting the pool set of a file or directory.
@@ -19,62 +19,64 @@ import io.curvefs.slice.Layout;
 final class SetAttributesOperation {
   private SetAttributesOperation() {}
 
-  static Plan plan(SetAttributes set, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId id = Checks.id(set.getInode());
-    Inode inode = Checks.inode(surroundings, id);
-    if (inode.hasTrashed() && !surroundings.mayBeOpen(id)) { // reached through a stale cached name
-      throw new RefusedException(Refusal.ENOENT);
+  static MutationPlan plan(SetAttributes set, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(set.getInode());
+    Inode inode = OperationChecks.inode(context, id);
+    if (inode.hasTrashed() && !context.mayBeOpen(id)) { // reached through a stale cached name
+      throw new StatusException(ErrorCode.ENOENT);
     }
     if (set.hasBorn()) {
-      Checks.same(inode, set.getBorn());
+      OperationChecks.requireSameFile(inode, set.getBorn());
     }
     if (set.hasBasedOn() && set.getBasedOn() != inode.getDataVersion()) {
-      throw new RefusedException(Refusal.CHANGED);
+      throw new StatusException(ErrorCode.CHANGED);
     }
     SetAttributes.Builder bounded = set.toBuilder().clearExtentsMax();
     if (set.hasLength()) {
       if (inode.getType() == FileType.DIRECTORY) {
-        throw new RefusedException(Refusal.EISDIR);
+        throw new StatusException(ErrorCode.EISDIR);
       }
       if (inode.getType() != FileType.REGULAR || set.getLength() < 0) {
-        throw new RefusedException(Refusal.EINVAL);
+        throw new StatusException(ErrorCode.EINVAL);
       }
-      if (set.getLength() > Layout.FILE_BYTES_MAX) {
-        throw new RefusedException(Refusal.EFBIG);
+      if (set.getLength() > ChunkLayout.FILE_BYTES_MAX) {
+        throw new StatusException(ErrorCode.EFBIG);
       }
-      Checks.mayCut(inode);
-      bounded.setExtentsMax(Cuts.EXTENTS_PER_STEP);
+      OperationChecks.requireTruncationSlot(inode);
+      bounded.setExtentsMax(PendingTruncations.EXTENTS_PER_STEP);
     }
-    Checks.staged(set.getStagedList());
+    OperationChecks.requireValidJournalBlocks(set.getStagedList());
     if (set.hasPoolSet()) {
-      checkPoolSet(set.getPoolSet(), inode, surroundings);
+      checkPoolSet(set.getPoolSet(), inode, context);
     }
-    return Plan.of(id, Effect.newBuilder().setSetAttributes(bounded));
+    return MutationPlan.of(id, Effect.newBuilder().setSetAttributes(bounded));
   }
 
   /**
    * Prepends the request's attribute changes, if any, to a commit's plan. The commit's own
    * timestamps take precedence.
    */
-  static Plan with(MutateRequest request, Plan commit) throws RefusedException {
+  static MutationPlan withAttributes(MutateRequest request, MutationPlan commit)
+      throws StatusException {
     if (!request.hasAttributes()) {
       return commit;
     }
     SetAttributes set = request.getAttributes();
-    InodeId id = Checks.id(set.getInode());
+    InodeId id = OperationChecks.id(set.getInode());
     if (!id.equals(commit.replyInode()) || set.hasLength() || set.hasPoolSet()) {
-      throw new RefusedException(Refusal.BAD_REQUEST, "these attributes do not go with a commit");
+      throw new StatusException(ErrorCode.BAD_REQUEST, "these attributes do not go with a commit");
     }
-    return commit.behind(
-        new Plan.Step(id.partition(), Effect.newBuilder().setSetAttributes(set).build()));
+    return commit.withFirstStep(
+        new MutationPlan.PartitionEffect(
+            id.partition(), Effect.newBuilder().setSetAttributes(set).build()));
   }
 
-  private static void checkPoolSet(String poolSet, Inode inode, Surroundings surroundings)
-      throws RefusedException {
-    VolumeStorage volumes = surroundings.volumes();
+  private static void checkPoolSet(String poolSet, Inode inode, PlanningContext context)
+      throws StatusException {
+    VolumeStorage volumes = context.volumes();
     if (volumes == null) {
-      throw new RefusedException(Refusal.EOPNOTSUPP);
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
     }
     boolean known =
         poolSet.isEmpty()
@@ -84,7 +86,7 @@ final class SetAttributesOperation {
         inode.getType() == FileType.DIRECTORY
             || (inode.getType() == FileType.REGULAR && inode.getAllocated() == 0);
     if (!known || !mayChange) {
-      throw new RefusedException(Refusal.EINVAL);
+      throw new StatusException(ErrorCode.EINVAL);
     }
   }
 }

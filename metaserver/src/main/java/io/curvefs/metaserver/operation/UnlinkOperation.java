@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.operation;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
@@ -13,16 +13,16 @@ import io.curvefs.proto.Unlink;
 final class UnlinkOperation {
   private UnlinkOperation() {}
 
-  static Plan plan(Unlink unlink, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
-    InodeId parent = Checks.id(unlink.getParent());
-    Checks.directory(surroundings, parent);
-    Dentry dentry = Checks.dentry(surroundings, parent, unlink.getName());
+  static MutationPlan plan(Unlink unlink, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId parent = OperationChecks.id(unlink.getParent());
+    OperationChecks.directory(context, parent);
+    Dentry dentry = OperationChecks.dentry(context, parent, unlink.getName());
     if (dentry.getType() == FileType.DIRECTORY) {
-      throw new RefusedException(Refusal.EISDIR);
+      throw new StatusException(ErrorCode.EISDIR);
     }
-    InodeId child = Checks.id(dentry.getChild());
-    return Plan.builder()
+    InodeId child = OperationChecks.id(dentry.getChild());
+    return MutationPlan.builder()
         .step(
             parent,
             Effect.newBuilder()
@@ -32,7 +32,7 @@ final class UnlinkOperation {
                         .setName(unlink.getName())
                         .setChild(child.value())
                         .setType(dentry.getType())))
-        .step(child, new Removal(child, parent, unlink.getName()).ofFile(surroundings))
+        .step(child, new InodeRemovalEffects(child, parent, unlink.getName()).ofFile(context))
         .reply(child, null)
         .parent(parent)
         .build();

@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.operation;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.partition.NamespaceRows;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.RemoveXattr;
 import io.curvefs.proto.SetXattr;
@@ -22,36 +22,36 @@ final class XattrOperation {
 
   private XattrOperation() {}
 
-  static Plan plan(SetXattr set, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
+  static MutationPlan plan(SetXattr set, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
     checkName(set.getName());
     if (set.getValue().size() > VALUE_BYTES_MAX) {
-      throw new RefusedException(Refusal.E2BIG);
+      throw new StatusException(ErrorCode.E2BIG);
     }
-    InodeId id = Checks.id(set.getInode());
-    Checks.inode(surroundings, id);
-    boolean exists = surroundings.hasXattr(id, set.getName());
+    InodeId id = OperationChecks.id(set.getInode());
+    OperationChecks.inode(context, id);
+    boolean exists = context.hasXattr(id, set.getName());
     if (exists && set.getMustBeNew()) {
-      throw new RefusedException(Refusal.EEXIST);
+      throw new StatusException(ErrorCode.EEXIST);
     }
     if (!exists && set.getMustExist()) {
-      throw new RefusedException(Refusal.ENODATA);
+      throw new StatusException(ErrorCode.ENODATA);
     }
-    if (!exists && !fits(set.getName(), surroundings.xattrNames(id))) {
-      throw new RefusedException(Refusal.ENOSPC); // listxattr could not return them all
+    if (!exists && !fits(set.getName(), context.xattrNames(id))) {
+      throw new StatusException(ErrorCode.ENOSPC); // listxattr could not return them all
     }
-    return Plan.of(id, Effect.newBuilder().setSetXattr(set));
+    return MutationPlan.of(id, Effect.newBuilder().setSetXattr(set));
   }
 
-  static Plan plan(RemoveXattr remove, Surroundings surroundings)
-      throws RefusedException, CannotPlanYetException {
+  static MutationPlan plan(RemoveXattr remove, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
     checkName(remove.getName());
-    InodeId id = Checks.id(remove.getInode());
-    Checks.inode(surroundings, id);
-    if (!surroundings.hasXattr(id, remove.getName())) {
-      throw new RefusedException(Refusal.ENODATA);
+    InodeId id = OperationChecks.id(remove.getInode());
+    OperationChecks.inode(context, id);
+    if (!context.hasXattr(id, remove.getName())) {
+      throw new StatusException(ErrorCode.ENODATA);
     }
-    return Plan.of(id, Effect.newBuilder().setRemoveXattr(remove));
+    return MutationPlan.of(id, Effect.newBuilder().setRemoveXattr(remove));
   }
 
   /**
@@ -60,12 +60,12 @@ final class XattrOperation {
    */
   private static boolean fits(ByteString name, List<ByteString> others) {
     int bytes = others.stream().mapToInt(other -> other.size() + 1).sum();
-    return others.size() < Namespace.XATTRS_MAX && bytes + name.size() < NAMES_BYTES_MAX;
+    return others.size() < NamespaceRows.XATTRS_MAX && bytes + name.size() < NAMES_BYTES_MAX;
   }
 
-  private static void checkName(ByteString name) throws RefusedException {
+  private static void checkName(ByteString name) throws StatusException {
     if (name.isEmpty() || name.size() > NAME_BYTES_MAX) {
-      throw new RefusedException(Refusal.ERANGE);
+      throw new StatusException(ErrorCode.ERANGE);
     }
   }
 }

@@ -46,11 +46,11 @@ final class BlockEffects {
     }
   }
 
-  void giveBack(ReturnBlocks giveBack) throws ConditionFailedException {
+  void returnBlocks(ReturnBlocks giveBack) throws ConditionFailedException {
     space.requireFileSystem();
     long numberMax = giveBack.getNumberMax() == 0 ? Long.MAX_VALUE : giveBack.getNumberMax();
     for (BlockRange range : BlockRanges.of(giveBack.getRangesList())) {
-      space.giveBack(session, range, numberMax);
+      space.returnReserved(session, range, numberMax);
     }
   }
 
@@ -62,7 +62,7 @@ final class BlockEffects {
     }
     for (ChunkBlocks added : commit.getChunksList()) {
       for (BlockExtent extent : added.getBlocksList()) {
-        space.use(session, BlockRanges.of(extent));
+        space.consumeReserved(session, BlockRanges.of(extent));
       }
       Chunk before = chunks.chunk(inode, added.getIndex());
       List<BlockRange> dropped = new ArrayList<>();
@@ -72,17 +72,17 @@ final class BlockEffects {
     }
     chunks.collect(inode.getId());
     long lengthBefore = inode.getLength();
-    inodes.changedBytes(inode);
+    inodes.advanceDataVersion(inode);
     if (commit.getMoved()) {
-      inodes.changedLength(inode, lengthBefore, inode.getCtime());
+      inodes.writeResized(inode, lengthBefore, inode.getCtime());
       return;
     }
     inode.setLength(Math.max(lengthBefore, commit.getLength()));
-    InodeTable.endCapability(inode);
+    InodeTable.clearCapability(inode);
     inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
     Timestamp ctime =
         commit.hasChanged() ? InodeTable.later(inode.getCtime(), commit.getChanged()) : time;
-    inodes.changedLength(inode, lengthBefore, ctime);
+    inodes.writeResized(inode, lengthBefore, ctime);
   }
 
   void punchHole(PunchHole punch) throws ConditionFailedException {
@@ -96,10 +96,10 @@ final class BlockEffects {
     }
     drop(inode, punch);
     chunks.collect(inode.getId());
-    InodeTable.endCapability(inode);
+    InodeTable.clearCapability(inode);
     inode.setMtime(time);
-    inodes.changedBytes(inode);
-    inodes.changedLength(inode, inode.getLength());
+    inodes.advanceDataVersion(inode);
+    inodes.writeResized(inode, inode.getLength());
   }
 
   private void drop(Inode.Builder inode, PunchHole punch) throws ConditionFailedException {
@@ -120,7 +120,7 @@ final class BlockEffects {
       drop(inode, end, 0, toInChunk);
     }
     if (first < end) {
-      chunks.cut(inode, first, end, punch.getExtentsMax());
+      chunks.truncateChunks(inode, first, end, punch.getExtentsMax());
     }
   }
 

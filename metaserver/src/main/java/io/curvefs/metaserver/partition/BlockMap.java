@@ -22,11 +22,11 @@ final class BlockMap {
   /**
    * Returns whether the extents cover all of the given ranges.
    *
-   * @param places non-overlapping ranges of the chunk
+   * @param ranges non-overlapping ranges of the chunk
    */
-  static boolean covers(List<BlockExtent> extents, List<BlockExtent> places) {
+  static boolean covers(List<BlockExtent> extents, List<BlockExtent> ranges) {
     List<BlockRange> there = new ArrayList<>();
-    List<BlockExtent> after = replaced(extents, places, there);
+    List<BlockExtent> after = replaced(extents, ranges, there);
     return blocks(after) == blocks(extents);
   }
 
@@ -67,23 +67,23 @@ final class BlockMap {
    * non-overlapping.
    */
   private static List<BlockExtent> outside(
-      List<BlockExtent> before, List<BlockExtent> places, List<BlockRange> dropped) {
+      List<BlockExtent> before, List<BlockExtent> ranges, List<BlockRange> dropped) {
     List<BlockExtent> kept = new ArrayList<>(before.size());
     int next = 0;
     for (BlockExtent extent : before) {
       int at = extent.getChunkBlock();
       int end = end(extent);
       while (at < end) {
-        while (next < places.size() && end(places.get(next)) <= at) {
+        while (next < ranges.size() && end(ranges.get(next)) <= at) {
           next++;
         }
-        int from = next == places.size() ? end : places.get(next).getChunkBlock();
+        int from = next == ranges.size() ? end : ranges.get(next).getChunkBlock();
         if (from > at) {
           int to = Math.min(from, end);
           kept.add(part(extent, at, to));
           at = to;
         } else {
-          int to = Math.min(end(places.get(next)), end);
+          int to = Math.min(end(ranges.get(next)), end);
           dropped.add(BlockRanges.of(part(extent, at, to)));
           at = to;
         }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.partition;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
@@ -11,8 +11,8 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
 import io.curvefs.slice.BlockSet;
-import io.curvefs.slice.Layout;
-import io.curvefs.slice.Overlay;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
@@ -25,17 +25,17 @@ import java.util.List;
  */
 final class ChunkTable {
   /** One past the highest possible chunk index. */
-  static final int END = Layout.chunkCount(Layout.FILE_BYTES_MAX);
+  static final int END = ChunkLayout.chunkCount(ChunkLayout.FILE_BYTES_MAX);
 
   private static final int ROWS_PER_SCAN = 128;
-  private static final byte[] NOTHING = new byte[0];
+  private static final byte[] EMPTY_VALUE = new byte[0];
 
   private final WriteSet rows;
   private final int fileSystem;
   private final InodeTable inodes;
   private final SpaceTable space;
   private final long logIndex;
-  private final Namespace namespace;
+  private final NamespaceRows namespace;
 
   /** Objects removed from the rows and not yet collected. */
   private BlockSet objects = new BlockSet();
@@ -51,7 +51,7 @@ final class ChunkTable {
     this.inodes = inodes;
     this.space = space;
     this.logIndex = logIndex;
-    this.namespace = new Namespace(rows, fileSystem);
+    this.namespace = new NamespaceRows(rows, fileSystem);
   }
 
   /**
@@ -62,7 +62,7 @@ final class ChunkTable {
     if (chunk == null) {
       return Chunk.getDefaultInstance();
     }
-    if (Cuts.isCutOff(inode.getCutsList(), index, chunk)) {
+    if (PendingTruncations.isTruncated(inode.getCutsList(), index, chunk)) {
       remove(inode, index, chunk);
       return Chunk.getDefaultInstance();
     }
@@ -82,7 +82,7 @@ final class ChunkTable {
   /** Replaces the extents of a chunk with extents of which some are shared with another file. */
   void putShared(Inode.Builder inode, int index, Chunk before, List<Extent> extents)
       throws ConditionFailedException {
-    SharedSlices.taken(rows, fileSystem, logIndex);
+    SharedSliceIndex.recordSharing(rows, fileSystem, logIndex);
     putExtents(inode, index, before, Chunk.newBuilder().addAllExtents(extents).setShared(true));
   }
 
@@ -118,7 +118,7 @@ final class ChunkTable {
 
   private void put(Inode.Builder inode, int index, Chunk before, Chunk.Builder after)
       throws ConditionFailedException {
-    byte[] key = Keys.chunk(fileSystem, inode.getId(), index);
+    byte[] key = RowKeys.chunk(fileSystem, inode.getId(), index);
     if (after.getExtentsCount() + after.getBlocksCount() == 0) {
       rows.delete(key);
     } else {
@@ -128,48 +128,48 @@ final class ChunkTable {
     }
     if (before.getShared() || after.getShared()) {
       areShared = true;
-      SharedSlices.follow(rows, fileSystem, inode.getId(), before, after);
+      SharedSliceIndex.update(rows, fileSystem, inode.getId(), before, after);
     }
     List<FileSpan> promised = inode.getExtras().getPromisedList();
     if (!promised.isEmpty()) {
       long written =
-          Promises.backed(promised, index, after.build())
-              - Promises.backed(promised, index, before);
+          PreallocatedRanges.backed(promised, index, after.build())
+              - PreallocatedRanges.backed(promised, index, before);
       inode.getExtrasBuilder().setUnwritten(inode.getExtras().getUnwritten() - written);
     }
     inodes.setAllocated(inode, inode.getAllocated() - allocated(before) + allocated(after.build()));
   }
 
   private static long allocated(Chunk chunk) {
-    return Overlay.of(chunk.getExtentsList()).allocated()
+    return ExtentOverlay.of(chunk.getExtentsList()).allocated()
         + BlockMap.blocks(chunk.getBlocksList()) * VolumeLayout.BLOCK_BYTES;
   }
 
   /**
    * Removes whole chunks from a file. Chunks beyond the limit of one entry are hidden, and freed
-   * later by {@link #freeCut}.
+   * later by {@link #freeTruncated}.
    *
    * @param extentsMax the entry stops after the chunk that reaches this many extents; 0 for no
    *     limit
    */
-  void cut(Inode.Builder inode, int first, int end, int extentsMax)
+  void truncateChunks(Inode.Builder inode, int first, int end, int extentsMax)
       throws ConditionFailedException {
     boolean hadCuts = inode.getCutsCount() > 0;
     Cut cut = Cut.newBuilder().setFirst(first).setEnd(end).setNumber(logIndex).build();
-    List<Cut> all = Cuts.with(inode.getCutsList(), cut);
+    List<Cut> all = PendingTruncations.with(inode.getCutsList(), cut);
     inode.clearCuts().addAllCuts(all);
     free(inode, all.size() - 1, extentsMax == 0 ? Long.MAX_VALUE : extentsMax);
-    if (inode.getCutsCount() > Cuts.MAX) {
+    if (inode.getCutsCount() > PendingTruncations.MAX) {
       throw ConditionFailedException.conflict("too much of the file is still to be freed");
     }
-    noteCuts(inode, hadCuts);
+    updateTruncationIndex(inode, hadCuts);
   }
 
   /** Frees a batch of a file's truncated chunks. */
-  void freeCut(Inode.Builder inode, int extentsMax) throws ConditionFailedException {
+  void freeTruncated(Inode.Builder inode, int extentsMax) throws ConditionFailedException {
     if (inode.getCutsCount() > 0) {
       free(inode, 0, extentsMax);
-      noteCuts(inode, true);
+      updateTruncationIndex(inode, true);
     }
   }
 
@@ -179,14 +179,14 @@ final class ChunkTable {
     Cut cut = inode.getCuts(which);
     int next = cut.getFirst();
     long extents = 0;
-    List<Namespace.IndexedChunk> some = rowsOf(inode, next, cut.getEnd());
+    List<NamespaceRows.IndexedChunk> some = rowsOf(inode, next, cut.getEnd());
     while (!some.isEmpty()) {
-      for (Namespace.IndexedChunk row : some) {
+      for (NamespaceRows.IndexedChunk row : some) {
         if (extents >= extentsMax) {
           inode.setCuts(which, cut.toBuilder().setFirst(next));
           return;
         }
-        if (Cuts.isCutOff(List.of(cut), row.index(), row.chunk())) {
+        if (PendingTruncations.isTruncated(List.of(cut), row.index(), row.chunk())) {
           remove(inode, row.index(), row.chunk());
         }
         extents += row.chunk().getExtentsCount() + row.chunk().getBlocksCount();
@@ -197,19 +197,19 @@ final class ChunkTable {
     inode.removeCuts(which);
   }
 
-  private List<Namespace.IndexedChunk> rowsOf(Inode.Builder inode, int first, int end) {
+  private List<NamespaceRows.IndexedChunk> rowsOf(Inode.Builder inode, int first, int end) {
     return namespace.chunkRows(new InodeId(inode.getId()), first, ROWS_PER_SCAN).stream()
         .filter(row -> row.index() < end)
         .toList();
   }
 
   /** Updates the index of files with pending truncations, which a background task finishes. */
-  private void noteCuts(Inode.Builder inode, boolean hadCuts) {
+  private void updateTruncationIndex(Inode.Builder inode, boolean hadCuts) {
     boolean hasCuts = inode.getCutsCount() > 0;
     if (hasCuts && !hadCuts) {
-      rows.put(Keys.cutFile(fileSystem, inode.getId()), NOTHING);
+      rows.put(RowKeys.pendingTruncation(fileSystem, inode.getId()), EMPTY_VALUE);
     } else if (hadCuts && !hasCuts) {
-      rows.delete(Keys.cutFile(fileSystem, inode.getId()));
+      rows.delete(RowKeys.pendingTruncation(fileSystem, inode.getId()));
     }
   }
 
@@ -221,7 +221,7 @@ final class ChunkTable {
     if (!objects.isEmpty()) {
       Garbage garbage =
           Garbage.newBuilder().addAllSlices(objects.toSlices()).setShared(areShared).build();
-      rows.put(Keys.garbage(fileSystem, inode, logIndex), garbage.toByteArray());
+      rows.put(RowKeys.garbage(fileSystem, inode, logIndex), garbage.toByteArray());
       objects = new BlockSet();
     }
     if (!blocks.isEmpty()) {

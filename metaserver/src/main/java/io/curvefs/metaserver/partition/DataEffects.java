@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.partition;
 
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkExtents;
@@ -15,7 +15,7 @@ import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.space.VolumeLayout;
 import java.util.ArrayList;
 import java.util.List;
@@ -62,7 +62,7 @@ final class DataEffects {
     }
     if (set.hasLength()
         || ((set.hasUid() || set.hasGid()) && inode.getType() != FileType.DIRECTORY)) {
-      InodeTable.endCapability(inode);
+      InodeTable.clearCapability(inode);
     }
     if (set.hasPoolSet()) {
       inode.setPoolSet(set.getPoolSet());
@@ -78,7 +78,7 @@ final class DataEffects {
       inode.setMtime(set.getMtime());
     }
     JournalMarks.raise(inode, set.getStagedList());
-    inodes.changedLength(inode, lengthBefore);
+    inodes.writeResized(inode, lengthBefore);
   }
 
   private void truncate(Inode.Builder inode, long length, int extentsMax)
@@ -89,51 +89,52 @@ final class DataEffects {
     inode.setMtime(time);
     // Even if the length is unchanged: the client assumes that the version advanced for its own
     // change only.
-    inodes.changedBytes(inode);
+    inodes.advanceDataVersion(inode);
     if (length < inode.getLength()) {
-      cut(inode, length, extentsMax);
+      dropDataAfter(inode, length, extentsMax);
     }
     if (length <= inode.getLength() && inode.getExtras().getPromisedCount() > 0) {
-      Promises.set(new Namespace(rows, fileSystem), inode, length, Long.MAX_VALUE, false);
+      PreallocatedRanges.set(
+          new NamespaceRows(rows, fileSystem), inode, length, Long.MAX_VALUE, false);
     }
     inode.setLength(length);
   }
 
-  void promise(Promise promise) throws ConditionFailedException {
+  void fallocate(Promise promise) throws ConditionFailedException {
     Inode.Builder inode = inodes.existing(promise.getInode());
     FileSpan span = promise.getSpan();
     long lengthBefore = inode.getLength();
-    Promises.set(
-        new Namespace(rows, fileSystem),
+    PreallocatedRanges.set(
+        new NamespaceRows(rows, fileSystem),
         inode,
         span.getBegin(),
         span.getEnd(),
         promise.getKind() != Promise.Kind.TAKE_BACK);
     if (promise.getKind() == Promise.Kind.LENGTHEN && span.getEnd() > lengthBefore) {
-      inodes.changedBytes(inode.setLength(span.getEnd()));
+      inodes.advanceDataVersion(inode.setLength(span.getEnd()));
     }
-    InodeTable.endCapability(inode);
-    inodes.changedLength(inode.setMtime(time), lengthBefore);
+    InodeTable.clearCapability(inode);
+    inodes.writeResized(inode.setMtime(time), lengthBefore);
   }
 
   /** Marks chunks as shared. Changes nothing that a mount may have cached. */
   void share(ShareChunks share) throws ConditionFailedException {
     Inode inode = inodes.existing(share.getInode()).build();
     for (int index : share.getIndexesList()) {
-      Chunk chunk = new Namespace(rows, fileSystem).chunk(inode, index);
+      Chunk chunk = new NamespaceRows(rows, fileSystem).chunk(inode, index);
       if (chunk != null) {
         Chunk.Builder shared = chunk.toBuilder().setShared(true);
-        rows.put(Keys.chunk(fileSystem, inode.getId(), index), shared);
-        SharedSlices.follow(rows, fileSystem, inode.getId(), chunk, shared);
+        rows.put(RowKeys.chunk(fileSystem, inode.getId(), index), shared);
+        SharedSliceIndex.update(rows, fileSystem, inode.getId(), chunk, shared);
       }
     }
   }
 
   /** Drops the data past the new end, so that the range reads as zeros if the file grows again. */
-  private void cut(Inode.Builder inode, long length, int extentsMax)
+  private void dropDataAfter(Inode.Builder inode, long length, int extentsMax)
       throws ConditionFailedException {
-    int index = Layout.chunkIndex(length);
-    int kept = Layout.chunkOffset(length);
+    int index = ChunkLayout.chunkIndex(length);
+    int kept = ChunkLayout.chunkOffset(length);
     if (kept > 0) {
       Chunk last = chunks.chunk(inode, index);
       if (last.getBlocksCount() > 0) { // a file never has both volume blocks and objects
@@ -144,7 +145,7 @@ final class DataEffects {
       }
       index++;
     }
-    chunks.cut(inode, index, ChunkTable.END, extentsMax);
+    chunks.truncateChunks(inode, index, ChunkTable.END, extentsMax);
     chunks.collect(inode.getId());
   }
 
@@ -161,10 +162,11 @@ final class DataEffects {
 
   void commit(CommitExtents commit) throws ConditionFailedException {
     Inode.Builder inode = inodes.existing(commit.getInode());
-    if (JournalMarks.areDone(inode.getJournalMarksList(), commit.getStagedList())) {
+    if (JournalMarks.areAlreadyApplied(inode.getJournalMarksList(), commit.getStagedList())) {
       throw ConditionFailedException.conflict("committed already, or dropped");
     }
-    if (commit.getRepeated() && !new Namespace(rows, fileSystem).mayRepeat(inode.build(), commit)) {
+    if (commit.getRepeated()
+        && !new NamespaceRows(rows, fileSystem).isSafeToRetry(inode.build(), commit)) {
       throw ConditionFailedException.conflict("changed since it was sent first");
     }
     JournalMarks.raise(inode, commit.getStagedList());
@@ -176,7 +178,8 @@ final class DataEffects {
       for (Extent extent : added.getExtentsList()) {
         // An extent that is already present was committed by an earlier request whose response was
         // lost.
-        boolean isNew = !slices.contains(extent.getSlice()) || !Namespace.isThere(before, extent);
+        boolean isNew =
+            !slices.contains(extent.getSlice()) || !NamespaceRows.containsExtent(before, extent);
         append(extents, extent, isNew);
       }
       if (commit.getShared()) {
@@ -188,12 +191,12 @@ final class DataEffects {
     chunks.collect(inode.getId());
     long lengthBefore = inode.getLength();
     inode.setLength(Math.max(lengthBefore, commit.getLength()));
-    InodeTable.endCapability(inode);
+    InodeTable.clearCapability(inode);
     inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
-    inodes.changedBytes(inode);
+    inodes.advanceDataVersion(inode);
     Timestamp ctime =
         commit.hasChanged() ? InodeTable.later(inode.getCtime(), commit.getChanged()) : time;
-    inodes.changedLength(inode, lengthBefore, ctime);
+    inodes.writeResized(inode, lengthBefore, ctime);
   }
 
   private static void append(List<Extent> extents, Extent added, boolean isNew) {
@@ -224,7 +227,7 @@ final class DataEffects {
   void replace(ReplaceExtents replace) throws ConditionFailedException {
     Inode.Builder inode = inodes.existing(replace.getInode());
     if (replace.hasAnnounced()) {
-      announce(replace);
+      preregisterAsGarbage(replace);
       return;
     }
     Chunk chunk = chunks.chunk(inode, replace.getIndex());
@@ -236,21 +239,21 @@ final class DataEffects {
     List<Extent> extents = new ArrayList<>(replace.getAfterList());
     extents.addAll(chunk.getExtentsList().subList(read, chunk.getExtentsCount()));
     if (replace.getReservation() != 0) {
-      useAnnounced(replace);
+      claimPreregistered(replace);
     }
     chunks.putExtents(inode, replace.getIndex(), chunk, extents);
     chunks.collect(inode.getId());
     // Neither the data nor a timestamp changed, so the versions stay the same.
-    rows.put(Keys.inode(fileSystem, inode.getId()), inode);
+    rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);
   }
 
   /**
    * Registers objects as garbage before they are written, so they do not leak if their writer
    * fails.
    */
-  private void announce(ReplaceExtents replace) {
+  private void preregisterAsGarbage(ReplaceExtents replace) {
     rows.put(
-        Keys.garbage(fileSystem, replace.getInode(), replace.getReservation()),
+        RowKeys.garbage(fileSystem, replace.getInode(), replace.getReservation()),
         Garbage.newBuilder().addSlices(replace.getAnnounced()));
   }
 
@@ -258,8 +261,8 @@ final class DataEffects {
    * Removes the announced objects from the garbage because they are now in use. Fails if they were
    * already collected.
    */
-  private void useAnnounced(ReplaceExtents replace) throws ConditionFailedException {
-    byte[] key = Keys.garbage(fileSystem, replace.getInode(), replace.getReservation());
+  private void claimPreregistered(ReplaceExtents replace) throws ConditionFailedException {
+    byte[] key = RowKeys.garbage(fileSystem, replace.getInode(), replace.getReservation());
     if (rows.get(key) == null) {
       throw ConditionFailedException.conflict("the new slice is gone");
     }

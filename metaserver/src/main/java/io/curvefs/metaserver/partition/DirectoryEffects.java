@@ -2,7 +2,7 @@ package io.curvefs.metaserver.partition;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
@@ -23,8 +23,8 @@ final class DirectoryEffects {
   private final InodeTable inodes;
   private final TrashTable trash;
   private final QuotaEffects quotas;
-  private final Locks.Respect locks;
-  private final Namespace namespace;
+  private final TransactionLocks.LockCheck locks;
+  private final NamespaceRows namespace;
 
   DirectoryEffects(
       WriteSet rows,
@@ -32,38 +32,38 @@ final class DirectoryEffects {
       InodeTable inodes,
       TrashTable trash,
       QuotaEffects quotas,
-      Locks.Respect locks) {
+      TransactionLocks.LockCheck locks) {
     this.quotas = quotas;
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.inodes = inodes;
     this.trash = trash;
     this.locks = locks;
-    this.namespace = new Namespace(rows, fileSystem);
+    this.namespace = new NamespaceRows(rows, fileSystem);
   }
 
   void insert(InsertDentry insert) throws ConditionFailedException {
-    Inode.Builder parent = openDirectory(insert.getParent());
+    Inode.Builder parent = unlockedDirectory(insert.getParent());
     if (namespace.dentry(new InodeId(insert.getParent()), insert.getName()) != null) {
       throw ConditionFailedException.conflict("the name is taken");
     }
     put(insert.getParent(), insert.getName(), insert.getChild(), insert.getType());
-    quotas.entered(parent, insert.getTreesList());
+    quotas.onEntryAdded(parent, insert.getTreesList());
     touch(parent, 1, links(insert.getType()));
   }
 
   void remove(RemoveDentry remove) throws ConditionFailedException {
-    Inode.Builder parent = openDirectory(remove.getParent());
+    Inode.Builder parent = unlockedDirectory(remove.getParent());
     require(remove.getParent(), remove.getName(), remove.getChild());
-    rows.delete(Keys.dentry(fileSystem, remove.getParent(), remove.getName().toByteArray()));
+    rows.delete(RowKeys.dentry(fileSystem, remove.getParent(), remove.getName().toByteArray()));
     touch(parent, -1, -links(remove.getType()));
   }
 
   void replace(ReplaceDentry replace) throws ConditionFailedException {
-    Inode.Builder parent = openDirectory(replace.getParent());
+    Inode.Builder parent = unlockedDirectory(replace.getParent());
     require(replace.getParent(), replace.getName(), replace.getOldChild());
     put(replace.getParent(), replace.getName(), replace.getChild(), replace.getType());
-    quotas.entered(parent, replace.getTreesList());
+    quotas.onEntryAdded(parent, replace.getTreesList());
     touch(parent, 0, links(replace.getType()) - links(replace.getOldType()));
   }
 
@@ -72,7 +72,7 @@ final class DirectoryEffects {
     if (directory.getEntries() != 0) {
       throw ConditionFailedException.conflict("not empty");
     }
-    if (locks.forbidsSomeName(rows, fileSystem, remove.getInode())) {
+    if (locks.isAnyEntryBlocked(rows, fileSystem, remove.getInode())) {
       throw ConditionFailedException.locked();
     }
     if (remove.hasTrash()) {
@@ -87,15 +87,15 @@ final class DirectoryEffects {
     if (directory.getParent() != reparent.getOldParent()) {
       throw ConditionFailedException.conflict("moved meanwhile");
     }
-    inodes.changed(directory.setParent(reparent.getParent()));
+    inodes.writeChanged(directory.setParent(reparent.getParent()));
   }
 
   /**
    * Returns a directory whose entries may be changed, which requires that no transaction is
    * removing or moving it.
    */
-  private Inode.Builder openDirectory(long id) throws ConditionFailedException {
-    if (locks.forbids(rows, Keys.inode(fileSystem, id))) {
+  private Inode.Builder unlockedDirectory(long id) throws ConditionFailedException {
+    if (locks.isBlocked(rows, RowKeys.inode(fileSystem, id))) {
       throw ConditionFailedException.locked();
     }
     return inodes.existingDirectory(id);
@@ -110,13 +110,13 @@ final class DirectoryEffects {
 
   private void put(long parent, ByteString name, long child, FileType type) {
     rows.put(
-        Keys.dentry(fileSystem, parent, name.toByteArray()),
+        RowKeys.dentry(fileSystem, parent, name.toByteArray()),
         Dentry.newBuilder().setChild(child).setType(type));
   }
 
   private void touch(Inode.Builder directory, int entries, int links)
       throws ConditionFailedException {
-    inodes.changed(
+    inodes.writeChanged(
         directory
             .setEntries(directory.getEntries() + entries)
             .setNlink(directory.getNlink() + links)

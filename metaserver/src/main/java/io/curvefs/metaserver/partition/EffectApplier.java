@@ -19,7 +19,7 @@ import java.util.List;
 final class EffectApplier {
   private final WriteSet rows;
   private final int fileSystem;
-  private final Locks.Respect locks;
+  private final TransactionLocks.LockCheck locks;
   private final DirectoryEffects directories;
   private final InodeEffects inodes;
   private final TrashTable trash;
@@ -43,7 +43,7 @@ final class EffectApplier {
       Timestamp time,
       long logIndex,
       int era,
-      Locks.Respect locks) {
+      TransactionLocks.LockCheck locks) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.locks = locks;
@@ -65,8 +65,8 @@ final class EffectApplier {
   }
 
   void apply(Effect effect) throws ConditionFailedException {
-    for (byte[] key : Locks.keysOf(fileSystem, effect)) {
-      if (locks.forbids(rows, key)) {
+    for (byte[] key : TransactionLocks.keysOf(fileSystem, effect)) {
+      if (locks.isBlocked(rows, key)) {
         throw ConditionFailedException.locked();
       }
     }
@@ -85,13 +85,13 @@ final class EffectApplier {
       case REPLACE_EXTENTS -> data.replace(effect.getReplaceExtents());
       case RESERVE_BLOCKS -> blocks.reserve(effect.getReserveBlocks());
       case COMMIT_BLOCKS -> blocks.commit(effect.getCommitBlocks());
-      case RETURN_BLOCKS -> blocks.giveBack(effect.getReturnBlocks());
+      case RETURN_BLOCKS -> blocks.returnBlocks(effect.getReturnBlocks());
       case PUNCH_HOLE -> blocks.punchHole(effect.getPunchHole());
       case RESTORE_INODE -> trash.restore(effect.getRestoreInode());
       case EMPTY_TRASH -> trash.empty(effect.getEmptyTrash());
       case SET_LOCK -> FileLockRows.set(rows, fileSystem, session, effect.getSetLock());
       case SET_RIGHTS -> inodes.setRights(effect.getSetRights());
-      case PROMISE -> data.promise(effect.getPromise());
+      case PROMISE -> data.fallocate(effect.getPromise());
       case SHARE_CHUNKS -> data.share(effect.getShareChunks());
       case SET_QUOTA -> quotas.setQuota(effect.getSetQuota());
       case SET_TREES -> quotas.setTrees(effect.getSetTrees());

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.partition;
 
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.ExpireSession;
@@ -22,13 +22,13 @@ public final class FileLockRows {
   private FileLockRows() {}
 
   /** The locks that are held on a file. */
-  public static List<FileLock> of(View rows, int fileSystem, long inode) {
+  public static List<FileLock> of(RowView rows, int fileSystem, long inode) {
     return row(rows, fileSystem, inode).getLocksList();
   }
 
   /** The held and the expired locks of a file. */
-  public static HeldLocks row(View rows, int fileSystem, long inode) {
-    HeldLocks row = rows.get(Keys.fileLocks(fileSystem, inode), HeldLocks.parser());
+  public static HeldLocks row(RowView rows, int fileSystem, long inode) {
+    HeldLocks row = rows.get(RowKeys.fileLocks(fileSystem, inode), HeldLocks.parser());
     return row == null ? HeldLocks.getDefaultInstance() : row;
   }
 
@@ -41,7 +41,7 @@ public final class FileLockRows {
     }
     Set<Integer> revoked = new HashSet<>();
     for (FileLock expired : row.getExpiredList()) {
-      if (expired.getSession() == set.getReclaimed() || LockList.excludes(expired, change)) {
+      if (expired.getSession() == set.getReclaimed() || LockList.conflictsWith(expired, change)) {
         revoked.add(expired.getSession());
       }
     }
@@ -50,7 +50,7 @@ public final class FileLockRows {
     }
     put(
         rows,
-        Keys.fileLocks(fileSystem, set.getInode()),
+        RowKeys.fileLocks(fileSystem, set.getInode()),
         HeldLocks.newBuilder()
             .addAllLocks(LockList.with(row.getLocksList(), change))
             .addAllExpired(without(row.getExpiredList(), revoked))
@@ -58,16 +58,16 @@ public final class FileLockRows {
   }
 
   static void expire(WriteSet rows, ExpireSession expiry) {
-    List<View.Row> some = rows.scan(Keys.fileLocks(), null, ROWS_PER_SCAN);
+    List<RowView.Row> some = rows.scan(RowKeys.fileLocks(), null, ROWS_PER_SCAN);
     while (!some.isEmpty()) {
-      for (View.Row row : some) {
-        HeldLocks before = View.parse(row.value(), HeldLocks.parser());
+      for (RowView.Row row : some) {
+        HeldLocks before = RowView.parse(row.value(), HeldLocks.parser());
         HeldLocks after = expire(before, expiry);
         if (!after.equals(before)) {
           put(rows, row.key(), after);
         }
       }
-      some = rows.scan(Keys.fileLocks(), some.get(some.size() - 1).key(), ROWS_PER_SCAN);
+      some = rows.scan(RowKeys.fileLocks(), some.get(some.size() - 1).key(), ROWS_PER_SCAN);
     }
   }
 

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.partition;
 
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.ChangeLinks;
@@ -16,7 +16,7 @@ import io.curvefs.proto.SetXattr;
 final class InodeEffects {
   private static final int PERMISSIONS = 0777;
   private static final int SETGID = 02000;
-  private static final byte[] NOTHING = new byte[0];
+  private static final byte[] EMPTY_VALUE = new byte[0];
 
   private final WriteSet rows;
   private final int fileSystem;
@@ -42,12 +42,12 @@ final class InodeEffects {
     }
     inode.setNlink(links);
     if (links > 0) {
-      inodes.changed(inode);
+      inodes.writeChanged(inode);
     } else if (change.hasTrash()) {
       trash.add(inode, change.getTrash());
     } else if (change.getMayBeOpen()) {
-      inodes.changed(inode);
-      rows.put(Keys.orphan(fileSystem, inode.getId()), NOTHING);
+      inodes.writeChanged(inode);
+      rows.put(RowKeys.orphan(fileSystem, inode.getId()), EMPTY_VALUE);
     } else {
       inodes.remove(inode.build());
     }
@@ -60,23 +60,23 @@ final class InodeEffects {
 
   void setXattr(SetXattr set) throws ConditionFailedException {
     Inode.Builder inode = inodes.existing(set.getInode());
-    byte[] key = Keys.xattr(fileSystem, set.getInode(), set.getName().toByteArray());
+    byte[] key = RowKeys.xattr(fileSystem, set.getInode(), set.getName().toByteArray());
     boolean exists = rows.get(key) != null;
     if (exists ? set.getMustBeNew() : set.getMustExist()) {
       throw ConditionFailedException.conflict("xattr is there, or is not");
     }
     rows.put(key, set.getValue().toByteArray());
-    inodes.changed(inode);
+    inodes.writeChanged(inode);
   }
 
   void removeXattr(RemoveXattr remove) throws ConditionFailedException {
     Inode.Builder inode = inodes.existing(remove.getInode());
-    byte[] key = Keys.xattr(fileSystem, remove.getInode(), remove.getName().toByteArray());
+    byte[] key = RowKeys.xattr(fileSystem, remove.getInode(), remove.getName().toByteArray());
     if (rows.get(key) == null) {
       throw ConditionFailedException.conflict("no such xattr");
     }
     rows.delete(key);
-    inodes.changed(inode);
+    inodes.writeChanged(inode);
   }
 
   void setRights(SetRights set) throws ConditionFailedException {
@@ -88,7 +88,7 @@ final class InodeEffects {
     if (!set.getAcl().isEmpty()) {
       Acl acl = new Acl(set.getAcl());
       inode.setMode((inode.getMode() & ~PERMISSIONS) | acl.permissions());
-      if (!acl.isPlain()) {
+      if (!acl.isMinimal()) {
         extras.setAcl(acl.bytes());
       }
     }
@@ -101,12 +101,12 @@ final class InodeEffects {
     if (set.hasCapability()) {
       extras.setCapability(set.getCapability());
     }
-    inodes.changed(inode);
+    inodes.writeChanged(inode);
   }
 
   /** Removes an orphan that is no longer open. Does nothing if it is already removed. */
   void reclaim(long id) throws ConditionFailedException {
-    byte[] orphan = Keys.orphan(fileSystem, id);
+    byte[] orphan = RowKeys.orphan(fileSystem, id);
     if (rows.get(orphan) != null) {
       rows.delete(orphan);
       inodes.remove(inodes.existing(id).build());

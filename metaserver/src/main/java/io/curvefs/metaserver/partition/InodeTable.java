@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.partition;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.WriteSet;
-import io.curvefs.posix.Charges;
+import io.curvefs.posix.UsageAccounting;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
@@ -27,7 +27,7 @@ final class InodeTable {
   private final Timestamp time;
   private final long logIndex;
   private final int era;
-  private final Namespace namespace;
+  private final NamespaceRows namespace;
 
   /**
    * Creates the table for one entry.
@@ -40,7 +40,7 @@ final class InodeTable {
     this.time = time;
     this.logIndex = logIndex;
     this.era = era;
-    this.namespace = new Namespace(rows, fileSystem);
+    this.namespace = new NamespaceRows(rows, fileSystem);
   }
 
   /** Returns the inode's row, or fails the precondition if it does not exist. */
@@ -78,26 +78,26 @@ final class InodeTable {
   }
 
   /** Advances the data version. The caller must write the row afterwards. */
-  void changedBytes(Inode.Builder inode) {
-    inode.setDataVersion(Versions.next(inode.getDataVersion(), era));
+  void advanceDataVersion(Inode.Builder inode) {
+    inode.setDataVersion(InodeVersions.next(inode.getDataVersion(), era));
   }
 
   /** Writes a changed row, advancing its ctime and version. */
-  void changed(Inode.Builder inode) throws ConditionFailedException {
-    changed(inode, time);
+  void writeChanged(Inode.Builder inode) throws ConditionFailedException {
+    writeChanged(inode, time);
   }
 
   /** Writes a change that is invisible to applications, advancing the version but not the ctime. */
-  void changedQuietly(Inode.Builder inode) throws ConditionFailedException {
-    changed(inode, inode.getCtime());
+  void writeKeepingCtime(Inode.Builder inode) throws ConditionFailedException {
+    writeChanged(inode, inode.getCtime());
   }
 
-  private void changed(Inode.Builder inode, Timestamp ctime) throws ConditionFailedException {
-    inode.setCtime(ctime).setVersion(Versions.next(inode.getVersion(), era));
+  private void writeChanged(Inode.Builder inode, Timestamp ctime) throws ConditionFailedException {
+    inode.setCtime(ctime).setVersion(InodeVersions.next(inode.getVersion(), era));
     if (inode.hasExtras()) {
       countExtras(inode.getId(), inode);
     }
-    rows.put(Keys.inode(fileSystem, inode.getId()), inode);
+    rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);
   }
 
   /**
@@ -109,7 +109,7 @@ final class InodeTable {
   private void countExtras(long id, @Nullable InodeOrBuilder after)
       throws ConditionFailedException {
     Inode before = namespace.inode(new InodeId(id));
-    long more = behindEnd(after) - behindEnd(before);
+    long more = bytesPastEnd(after) - bytesPastEnd(before);
     if (before != null) {
       QuotaRows.count(rows, fileSystem, before, -1);
     }
@@ -122,29 +122,28 @@ final class InodeTable {
     }
   }
 
-  private static long behindEnd(@Nullable InodeOrBuilder inode) {
+  private static long bytesPastEnd(@Nullable InodeOrBuilder inode) {
     return inode == null ? 0 : bytesOf(inode) - lengthOf(inode);
   }
 
   /** Clears a file's capabilities, as required when its data or owner changes. */
-  static void endCapability(Inode.Builder inode) {
+  static void clearCapability(Inode.Builder inode) {
     if (!inode.getExtras().getCapability().isEmpty()) {
       inode.getExtrasBuilder().clearCapability();
     }
   }
 
   /** Writes a row whose length changed and updates the partition's byte count. */
-  void changedLength(Inode.Builder inode, long lengthBefore) throws ConditionFailedException {
-    changedLength(inode, lengthBefore, time);
+  void writeResized(Inode.Builder inode, long lengthBefore) throws ConditionFailedException {
+    writeResized(inode, lengthBefore, time);
   }
 
   /**
-   * Like {@link #changedLength(Inode.Builder, long)}, for a change that happened at an earlier
-   * time.
+   * Like {@link #writeResized(Inode.Builder, long)}, for a change that happened at an earlier time.
    */
-  void changedLength(Inode.Builder inode, long lengthBefore, Timestamp ctime)
+  void writeResized(Inode.Builder inode, long lengthBefore, Timestamp ctime)
       throws ConditionFailedException {
-    changed(inode, ctime);
+    writeChanged(inode, ctime);
     Partition.Builder partition = partition(inode.getId());
     partition.setBytes(partition.getBytes() + inode.getLength() - lengthBefore);
     put(inode.getId(), partition);
@@ -175,7 +174,7 @@ final class InodeTable {
   }
 
   void insert(Inode inode) throws ConditionFailedException {
-    byte[] key = Keys.inode(fileSystem, inode.getId());
+    byte[] key = RowKeys.inode(fileSystem, inode.getId());
     if (rows.get(key) != null) {
       throw ConditionFailedException.conflict("inode " + inode.getId() + " is there");
     }
@@ -195,13 +194,13 @@ final class InodeTable {
     if (inode.hasExtras()) {
       countExtras(id, null);
     }
-    rows.delete(Keys.inode(fileSystem, id));
+    rows.delete(RowKeys.inode(fileSystem, id));
     removeXattrs(id);
     if (inode.getCutsCount() > 0) {
-      rows.delete(Keys.cutFile(fileSystem, id));
+      rows.delete(RowKeys.pendingTruncation(fileSystem, id));
     }
-    if (inode.getType() == FileType.REGULAR && hasBytes(inode)) {
-      rows.put(Keys.garbage(fileSystem, id, logIndex), Garbage.newBuilder().setWholeInode(true));
+    if (inode.getType() == FileType.REGULAR && hasData(inode)) {
+      rows.put(RowKeys.garbage(fileSystem, id, logIndex), Garbage.newBuilder().setWholeInode(true));
     }
     Partition.Builder partition = partition(id);
     partition.setInodes(partition.getInodes() - 1).setBytes(partition.getBytes() - lengthOf(inode));
@@ -212,11 +211,11 @@ final class InodeTable {
    * Returns whether the file may have data. Even at length 0, it may have blocks past its end or
    * pending truncations.
    */
-  private boolean hasBytes(Inode inode) {
+  private boolean hasData(Inode inode) {
     if (inode.getLength() > 0 || inode.getCutsCount() > 0) {
       return true;
     }
-    List<Namespace.IndexedChunk> first = namespace.chunkRows(new InodeId(inode.getId()), 0, 1);
+    List<NamespaceRows.IndexedChunk> first = namespace.chunkRows(new InodeId(inode.getId()), 0, 1);
     return !first.isEmpty() && first.get(0).chunk().getBlocksCount() > 0;
   }
 
@@ -224,16 +223,16 @@ final class InodeTable {
     List<Row> some;
     byte @Nullable [] last = null;
     do {
-      some = rows.scan(Keys.xattrs(fileSystem, id), last, Namespace.XATTRS_MAX);
+      some = rows.scan(RowKeys.xattrs(fileSystem, id), last, NamespaceRows.XATTRS_MAX);
       for (Row xattr : some) {
         rows.delete(xattr.key());
         last = xattr.key();
       }
-    } while (some.size() == Namespace.XATTRS_MAX);
+    } while (some.size() == NamespaceRows.XATTRS_MAX);
   }
 
   static long bytesOf(InodeOrBuilder inode) {
-    return Charges.bytes(inode.getType(), inode.getLength(), inode.getExtras());
+    return UsageAccounting.bytes(inode.getType(), inode.getLength(), inode.getExtras());
   }
 
   private static long lengthOf(InodeOrBuilder inode) {
@@ -251,7 +250,7 @@ final class InodeTable {
   }
 
   private void put(long inode, Partition.Builder partition) {
-    rows.put(Keys.partition(fileSystem, new InodeId(inode).partition()), partition);
+    rows.put(RowKeys.partition(fileSystem, new InodeId(inode).partition()), partition);
   }
 
   long logIndex() {

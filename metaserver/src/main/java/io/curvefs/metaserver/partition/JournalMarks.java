@@ -21,7 +21,7 @@ public final class JournalMarks {
    * Returns whether a commit is stale: for some journal, its first block was already committed or
    * dropped.
    */
-  public static boolean areDone(List<JournalMark> marks, List<StagedBlocks> staged) {
+  public static boolean areAlreadyApplied(List<JournalMark> marks, List<StagedBlocks> staged) {
     return staged.stream()
         .anyMatch(
             blocks -> blocks.getFirst() != 0 && blocks.getFirst() <= of(marks, blocks.getWriter()));

@@ -2,9 +2,9 @@ package io.curvefs.metaserver.partition;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.Replica;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Decision;
@@ -32,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * The state machine of a data group, which applies each log entry to the rows. Deterministic and
  * stateless: all state is in the rows.
  */
-public final class PartitionReplica implements Replica<Outcome> {
+public final class PartitionReplica implements LogEntryApplier<Outcome> {
   /** Number of rows deleted per step when a file system is dropped. */
   private static final int ROWS_PER_STEP = 2000;
 
@@ -40,7 +40,7 @@ public final class PartitionReplica implements Replica<Outcome> {
   private static final int PARTS_MAX = 8;
 
   private static final int ROOT_MODE = 0755;
-  private static final byte[] NOTHING = new byte[0];
+  private static final byte[] EMPTY_VALUE = new byte[0];
   private static final int NO_SESSION = 0;
 
   /** Makes versions grow by one. Used for entries that do not change file data. */
@@ -56,53 +56,55 @@ public final class PartitionReplica implements Replica<Outcome> {
         case FINISH -> finish(entry.getFinish(), index, rows);
         case FORGET -> {
           for (TransactionId id : entry.getForget().getIdsList()) {
-            rows.delete(Keys.decision(id));
+            rows.delete(RowKeys.decision(id));
           }
           yield applied();
         }
         case ADMIT_SESSION -> {
-          rows.put(Keys.session(entry.getAdmitSession().getSession()), NOTHING);
+          rows.put(RowKeys.session(entry.getAdmitSession().getSession()), EMPTY_VALUE);
           yield applied();
         }
         case EXPIRE_SESSION -> {
-          Slots.expire(rows, entry.getExpireSession());
+          ReplyCache.expire(rows, entry.getExpireSession());
           FileLockRows.expire(rows, entry.getExpireSession());
-          new SpaceEntries(rows, index).expire(entry.getExpireSession().getSession());
+          new SpaceEntryApplier(rows, index).expire(entry.getExpireSession().getSession());
           yield applied();
         }
         case CREATE_PARTITION -> createPartition(entry.getCreatePartition(), entry.getTime(), rows);
         case DROP_FILE_SYSTEM -> drop(entry.getDropFileSystem(), rows);
         case RECLAIM_ORPHANS -> reclaim(entry.getReclaimOrphans(), entry.getTime(), index, rows);
-        case FREE_CUT -> freeCut(entry.getFreeCut(), entry.getTime(), index, rows);
-        case FORGET_GARBAGE -> forget(entry.getForgetGarbage(), rows);
+        case FREE_CUT -> freeTruncated(entry.getFreeCut(), entry.getTime(), index, rows);
+        case FORGET_GARBAGE -> removeGarbageRows(entry.getForgetGarbage(), rows);
         case RESERVE_SLICE -> applied().toBuilder().setNumber(index).build();
-        case HOLD_BLOCK_GROUPS -> new SpaceEntries(rows, index).hold(entry.getHoldBlockGroups());
-        case DROP_BLOCK_GROUPS -> new SpaceEntries(rows, index).drop(entry.getDropBlockGroups());
-        case FREE_CHUNKS -> new SpaceEntries(rows, index).freeChunks(entry.getFreeChunks());
+        case HOLD_BLOCK_GROUPS ->
+            new SpaceEntryApplier(rows, index).hold(entry.getHoldBlockGroups());
+        case DROP_BLOCK_GROUPS ->
+            new SpaceEntryApplier(rows, index).drop(entry.getDropBlockGroups());
+        case FREE_CHUNKS -> new SpaceEntryApplier(rows, index).freeChunks(entry.getFreeChunks());
         case RELEASE_QUARANTINE ->
-            new SpaceEntries(rows, index).release(entry.getReleaseQuarantine());
-        case LEND_BLOCKS -> new SpaceEntries(rows, index).lend(entry.getLendBlocks());
-        case BORROW_BLOCKS -> new SpaceEntries(rows, index).borrow(entry.getBorrowBlocks());
+            new SpaceEntryApplier(rows, index).release(entry.getReleaseQuarantine());
+        case LEND_BLOCKS -> new SpaceEntryApplier(rows, index).lend(entry.getLendBlocks());
+        case BORROW_BLOCKS -> new SpaceEntryApplier(rows, index).borrow(entry.getBorrowBlocks());
         case RETURN_BORROWED ->
-            new SpaceEntries(rows, index).returnBorrowed(entry.getReturnBorrowed());
-        case END_LOANS -> new SpaceEntries(rows, index).endLoans(entry.getEndLoans());
+            new SpaceEntryApplier(rows, index).returnBorrowed(entry.getReturnBorrowed());
+        case END_LOANS -> new SpaceEntryApplier(rows, index).endLoans(entry.getEndLoans());
         case COORDINATOR, BODY_NOT_SET ->
             throw new IllegalStateException("not an entry of a data group: " + entry.getBodyCase());
       };
     } catch (ConditionFailedException e) {
       rows.rollback();
-      return Slots.outcome(e.kind());
+      return ReplyCache.outcome(e.kind());
     }
   }
 
   private static Outcome applied() {
-    return Slots.outcome(Outcome.Kind.APPLIED);
+    return ReplyCache.outcome(Outcome.Kind.APPLIED);
   }
 
   private static Outcome mutate(Mutation mutation, Timestamp time, long index, WriteSet rows)
       throws ConditionFailedException {
     if (mutation.hasRequest()) {
-      Outcome answered = Slots.answered(rows, mutation.getRequest());
+      Outcome answered = ReplyCache.lookUp(rows, mutation.getRequest());
       if (answered != null) {
         return answered;
       }
@@ -115,17 +117,17 @@ public final class PartitionReplica implements Replica<Outcome> {
             time,
             index,
             mutation.getEra(),
-            Locks.Respect.ofOthersThan(decided(mutation)));
+            TransactionLocks.LockCheck.excluding(decided(mutation)));
     for (Effect effect : mutation.getEffectsList()) {
       applier.apply(effect);
     }
     if (mutation.hasDecision()) {
       Decision decision = mutation.getDecision();
-      rows.put(Keys.decision(decision.getId()), decision.toByteArray());
+      rows.put(RowKeys.decision(decision.getId()), decision.toByteArray());
     }
-    Outcome outcome = reply(mutation, index, new Namespace(rows, mutation.getFileSystem()));
+    Outcome outcome = reply(mutation, index, new NamespaceRows(rows, mutation.getFileSystem()));
     if (mutation.hasRequest()) {
-      Slots.remember(rows, mutation.getRequest(), outcome);
+      ReplyCache.store(rows, mutation.getRequest(), outcome);
     }
     return applier.freed().isEmpty()
         ? outcome
@@ -138,7 +140,7 @@ public final class PartitionReplica implements Replica<Outcome> {
     return mutation.hasDecision() ? mutation.getDecision().getId() : null;
   }
 
-  private static Outcome reply(Mutation mutation, long index, Namespace namespace) {
+  private static Outcome reply(Mutation mutation, long index, NamespaceRows namespace) {
     Outcome.Builder outcome = Outcome.newBuilder().setKind(Outcome.Kind.APPLIED);
     if (mutation.hasReplyValue()) {
       outcome.setInode(mutation.getReplyValue());
@@ -170,22 +172,28 @@ public final class PartitionReplica implements Replica<Outcome> {
       PrepareTransaction prepare, Timestamp time, long index, WriteSet rows)
       throws ConditionFailedException {
     TransactionId id = prepare.getId();
-    byte[] key = Keys.prepared(id, prepare.getPart());
+    byte[] key = RowKeys.prepared(id, prepare.getPart());
     byte[] arrived = rows.get(key);
     if (arrived != null) { // a retry may carry a different inode ID, which must be ignored
-      return prepared(View.parse(arrived, PreparedTransaction.parser()).getEffectsList());
+      return prepared(RowView.parse(arrived, PreparedTransaction.parser()).getEffectsList());
     }
     int fileSystem = prepare.getFileSystem();
     EffectApplier applier =
         new EffectApplier(
-            rows, fileSystem, NO_SESSION, time, index, NO_ERA, Locks.Respect.ofOthersThan(id));
+            rows,
+            fileSystem,
+            NO_SESSION,
+            time,
+            index,
+            NO_ERA,
+            TransactionLocks.LockCheck.excluding(id));
     for (Effect effect : prepare.getEffectsList()) {
       applier.apply(effect);
     }
     rows.rollback();
     for (Effect effect : prepare.getEffectsList()) {
-      for (byte[] locked : Locks.keysOf(fileSystem, effect)) {
-        Locks.take(rows, locked, id);
+      for (byte[] locked : TransactionLocks.keysOf(fileSystem, effect)) {
+        TransactionLocks.take(rows, locked, id);
       }
     }
     rows.put(
@@ -211,14 +219,14 @@ public final class PartitionReplica implements Replica<Outcome> {
 
   private static Outcome finish(FinishTransaction finish, long index, WriteSet rows) {
     TransactionId id = finish.getId();
-    for (View.Row row : rows.scan(Keys.prepared(id), null, PARTS_MAX)) {
-      PreparedTransaction part = View.parse(row.value(), PreparedTransaction.parser());
-      if (finish.getCommit() && isThere(part.getFileSystem(), rows)) {
-        carryOut(part, index, rows);
+    for (RowView.Row row : rows.scan(RowKeys.prepared(id), null, PARTS_MAX)) {
+      PreparedTransaction part = RowView.parse(row.value(), PreparedTransaction.parser());
+      if (finish.getCommit() && fileSystemExists(part.getFileSystem(), rows)) {
+        commitPrepared(part, index, rows);
       }
       for (Effect effect : part.getEffectsList()) {
-        for (byte[] locked : Locks.keysOf(part.getFileSystem(), effect)) {
-          Locks.release(rows, locked);
+        for (byte[] locked : TransactionLocks.keysOf(part.getFileSystem(), effect)) {
+          TransactionLocks.release(rows, locked);
         }
       }
       rows.delete(row.key());
@@ -230,11 +238,11 @@ public final class PartitionReplica implements Replica<Outcome> {
    * Returns whether the file system still exists here. It may be dropped while a failed client's
    * transaction is unfinished.
    */
-  private static boolean isThere(int fileSystem, WriteSet rows) {
-    return !rows.scan(Keys.partitions(fileSystem), null, 1).isEmpty();
+  private static boolean fileSystemExists(int fileSystem, WriteSet rows) {
+    return !rows.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty();
   }
 
-  private static void carryOut(PreparedTransaction part, long index, WriteSet rows) {
+  private static void commitPrepared(PreparedTransaction part, long index, WriteSet rows) {
     EffectApplier applier =
         new EffectApplier(
             rows,
@@ -243,7 +251,7 @@ public final class PartitionReplica implements Replica<Outcome> {
             part.getTime(),
             index,
             NO_ERA,
-            Locks.Respect.NONE);
+            TransactionLocks.LockCheck.NONE);
     try {
       for (Effect effect : part.getEffectsList()) {
         applier.apply(effect);
@@ -255,7 +263,7 @@ public final class PartitionReplica implements Replica<Outcome> {
   }
 
   private static Outcome createPartition(CreatePartition create, Timestamp time, WriteSet rows) {
-    byte[] key = Keys.partition(create.getFileSystem(), create.getPartition());
+    byte[] key = RowKeys.partition(create.getFileSystem(), create.getPartition());
     if (rows.get(key) != null) {
       return applied(); // duplicate entry
     }
@@ -274,7 +282,7 @@ public final class PartitionReplica implements Replica<Outcome> {
               .setParent(InodeId.ROOT.value())
               .setVersion(1)
               .build();
-      rows.put(Keys.inode(create.getFileSystem(), root.getId()), root.toByteArray());
+      rows.put(RowKeys.inode(create.getFileSystem(), root.getId()), root.toByteArray());
       partition.setInodes(1).setNextInode(InodeId.ROOT.value() + 1);
     } else {
       partition.setNextInode(first + 1);
@@ -292,15 +300,16 @@ public final class PartitionReplica implements Replica<Outcome> {
       if (!isReached) {
         continue;
       }
-      List<View.Row> found = rows.scan(prefix, after.isEmpty() ? null : after.toByteArray(), left);
+      List<RowView.Row> found =
+          rows.scan(prefix, after.isEmpty() ? null : after.toByteArray(), left);
       after = ByteString.EMPTY;
-      for (View.Row row : found) {
+      for (RowView.Row row : found) {
         rows.delete(row.key());
       }
       left -= found.size();
       if (left == 0) {
         ByteString last = ByteString.copyFrom(found.get(found.size() - 1).key());
-        return Slots.outcome(Outcome.Kind.MORE).toBuilder().setDropped(last).build();
+        return ReplyCache.outcome(Outcome.Kind.MORE).toBuilder().setDropped(last).build();
       }
     }
     return applied();
@@ -308,8 +317,8 @@ public final class PartitionReplica implements Replica<Outcome> {
 
   private static List<byte[]> tables(int fileSystem) {
     List<byte[]> tables = new ArrayList<>();
-    tables.add(Keys.partitions(fileSystem)); // first, so that no more rows can be added
-    tables.addAll(Keys.tablesOf(fileSystem));
+    tables.add(RowKeys.partitions(fileSystem)); // first, so that no more rows can be added
+    tables.addAll(RowKeys.tablesOf(fileSystem));
     return tables;
   }
 
@@ -329,25 +338,25 @@ public final class PartitionReplica implements Replica<Outcome> {
    * Frees a batch of a file's truncated chunks. Does nothing for a removed file, whose chunks are
    * already garbage.
    */
-  private static Outcome freeCut(FreeCut free, Timestamp time, long index, WriteSet rows)
+  private static Outcome freeTruncated(FreeCut free, Timestamp time, long index, WriteSet rows)
       throws ConditionFailedException {
     int fileSystem = free.getFileSystem();
-    Inode found = new Namespace(rows, fileSystem).inode(new InodeId(free.getInode()));
-    if (found == null || !isThere(fileSystem, rows)) {
+    Inode found = new NamespaceRows(rows, fileSystem).inode(new InodeId(free.getInode()));
+    if (found == null || !fileSystemExists(fileSystem, rows)) {
       return applied();
     }
     InodeTable inodes = new InodeTable(rows, fileSystem, time, index, NO_ERA);
     SpaceTable space = new SpaceTable(rows, fileSystem, index);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, inodes, space, index);
     Inode.Builder inode = found.toBuilder();
-    chunks.freeCut(inode, free.getExtentsMax());
+    chunks.freeTruncated(inode, free.getExtentsMax());
     chunks.collect(inode.getId());
     // Neither the data nor a timestamp changed, so the versions stay the same.
-    rows.put(Keys.inode(fileSystem, inode.getId()), inode);
-    return inode.getCutsCount() > 0 ? Slots.outcome(Outcome.Kind.MORE) : applied();
+    rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);
+    return inode.getCutsCount() > 0 ? ReplyCache.outcome(Outcome.Kind.MORE) : applied();
   }
 
-  private static Outcome forget(ForgetGarbage forget, WriteSet rows) {
+  private static Outcome removeGarbageRows(ForgetGarbage forget, WriteSet rows) {
     for (ByteString key : forget.getChunkKeysList()) {
       rows.delete(key.toByteArray());
     }

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.partition;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
@@ -24,14 +24,14 @@ final class QuotaEffects {
   private final int fileSystem;
   private final InodeTable inodes;
   private final long logIndex;
-  private final Namespace namespace;
+  private final NamespaceRows namespace;
 
   QuotaEffects(WriteSet rows, int fileSystem, InodeTable inodes, long logIndex) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.inodes = inodes;
     this.logIndex = logIndex;
-    this.namespace = new Namespace(rows, fileSystem);
+    this.namespace = new NamespaceRows(rows, fileSystem);
   }
 
   void setQuota(SetQuota set) throws ConditionFailedException {
@@ -40,23 +40,23 @@ final class QuotaEffects {
     if (set.hasQuota()) {
       extras.setQuota(set.getQuota());
     }
-    move(
+    updateTrees(
         directory,
         extras.getTreesList().stream().filter(tree -> tree != set.getDirectory()).toList());
-    inodes.changedQuietly(directory);
+    inodes.writeKeepingCtime(directory);
   }
 
   void setTrees(SetTrees set) throws ConditionFailedException {
     Inode found = namespace.inode(new InodeId(set.getInode()));
-    if (found != null && isWhereItWasSeen(found, set)) {
+    if (found != null && isAtExpectedLocation(found, set)) {
       Inode.Builder inode = found.toBuilder();
-      if (move(inode, set.getTreesList())) {
-        inodes.changedQuietly(inode);
+      if (updateTrees(inode, set.getTreesList())) {
+        inodes.writeKeepingCtime(inode);
       }
     }
   }
 
-  private boolean isWhereItWasSeen(Inode inode, SetTrees set) {
+  private boolean isAtExpectedLocation(Inode inode, SetTrees set) {
     if (set.getParent() == 0) {
       return true;
     }
@@ -72,7 +72,7 @@ final class QuotaEffects {
 
   /** Sets the inode's quota trees and returns whether they changed. */
   @CanIgnoreReturnValue
-  private boolean move(Inode.Builder inode, List<Long> above) {
+  private boolean updateTrees(Inode.Builder inode, List<Long> above) {
     List<Long> trees = new ArrayList<>(above);
     // left over from when it was an ancestor of its current parent
     trees.remove(Long.valueOf(inode.getId()));
@@ -93,14 +93,14 @@ final class QuotaEffects {
    * Schedules a recount if an entry was added by a plan that assumed different quota trees for the
    * directory.
    */
-  void entered(Inode.Builder directory, List<Long> trees) {
+  void onEntryAdded(Inode.Builder directory, List<Long> trees) {
     if (!trees.equals(directory.getExtras().getTreesList())) {
       recount(directory.getId());
     }
   }
 
   void recount(Recount recount) {
-    byte[] key = Keys.recount(fileSystem, recount.getDirectory());
+    byte[] key = RowKeys.recount(fileSystem, recount.getDirectory());
     if (recount.getNumber() == 0) {
       recount(recount.getDirectory());
     } else if (recount.equals(rows.get(key, Recount.parser()))) {
@@ -110,7 +110,7 @@ final class QuotaEffects {
 
   private void recount(long directory) {
     rows.put(
-        Keys.recount(fileSystem, directory),
+        RowKeys.recount(fileSystem, directory),
         Recount.newBuilder().setDirectory(directory).setNumber(logIndex));
   }
 }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.partition;
 
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.GetQuotas;
 import io.curvefs.proto.Inode;
@@ -27,7 +27,7 @@ public final class QuotaRows {
       return;
     }
     for (long directory : inode.getExtras().getTreesList()) {
-      byte[] key = Keys.quotaUse(fileSystem, directory);
+      byte[] key = RowKeys.quotaUse(fileSystem, directory);
       QuotaUse before = rows.get(key, QuotaUse.parser());
       QuotaUse.Builder use =
           before == null ? QuotaUse.newBuilder().setDirectory(directory) : before.toBuilder();
@@ -41,20 +41,20 @@ public final class QuotaRows {
     }
   }
 
-  public static ReadReply read(View rows, int fileSystem, GetQuotas get) {
+  public static ReadReply read(RowView rows, int fileSystem, GetQuotas get) {
     ReadReply.Builder reply = ReadReply.newBuilder();
     List<Long> directories = get.getDirectoriesList();
     if (directories.isEmpty()) {
       directories =
-          rows.scan(Keys.quotaUses(fileSystem), null, Integer.MAX_VALUE).stream()
-              .map(row -> Keys.inodeOf(row.key()))
+          rows.scan(RowKeys.quotaUses(fileSystem), null, Integer.MAX_VALUE).stream()
+              .map(row -> RowKeys.inodeOf(row.key()))
               .toList();
-      reply.setRecounting(!rows.scan(Keys.recounts(fileSystem), null, 1).isEmpty());
+      reply.setRecounting(!rows.scan(RowKeys.recounts(fileSystem), null, 1).isEmpty());
     }
     for (long directory : directories) {
-      QuotaUse use = rows.get(Keys.quotaUse(fileSystem, directory), QuotaUse.parser());
+      QuotaUse use = rows.get(RowKeys.quotaUse(fileSystem, directory), QuotaUse.parser());
       if (use != null) {
-        Inode own = rows.get(Keys.inode(fileSystem, directory), Inode.parser());
+        Inode own = rows.get(RowKeys.inode(fileSystem, directory), Inode.parser());
         if (own != null && own.getExtras().hasQuota()) {
           use = use.toBuilder().setQuota(own.getExtras().getQuota()).build();
         }

@@ -1,9 +1,9 @@
 package io.curvefs.metaserver.partition;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.HeldBlockGroup;
@@ -28,17 +28,17 @@ public final class SpaceAudit {
   private static final int ROWS_PER_SCAN = 1000;
   private static final int PROBLEMS_MAX = 100;
 
-  private final View view;
+  private final RowView view;
   private final int fileSystem;
-  private final Namespace namespace;
+  private final NamespaceRows namespace;
   private final SpaceCheck.Builder check = SpaceCheck.newBuilder();
-  private final Map<Long, Tally> groups = new TreeMap<>();
+  private final Map<Long, BlockGroupTally> groups = new TreeMap<>();
 
   /** Loan totals, keyed by the other Raft group. */
   private final Map<Integer, LoanCheck.Builder> loans = new TreeMap<>();
 
   /** The totals found for one block group. */
-  private static final class Tally {
+  private static final class BlockGroupTally {
     final HeldBlockGroup group;
     final Bitmap set;
     final Bitmap owned;
@@ -46,7 +46,7 @@ public final class SpaceAudit {
     long away;
     long quarantined;
 
-    Tally(HeldBlockGroup group, Bitmap set) {
+    BlockGroupTally(HeldBlockGroup group, Bitmap set) {
       this.group = group;
       this.set = set;
       set.compact();
@@ -54,36 +54,36 @@ public final class SpaceAudit {
     }
   }
 
-  private SpaceAudit(View view, int fileSystem) {
+  private SpaceAudit(RowView view, int fileSystem) {
     this.view = view;
     this.fileSystem = fileSystem;
-    this.namespace = new Namespace(view, fileSystem);
+    this.namespace = new NamespaceRows(view, fileSystem);
   }
 
-  public static SpaceCheck check(View view, int fileSystem) {
+  public static SpaceCheck check(RowView view, int fileSystem) {
     return new SpaceAudit(view, fileSystem).check();
   }
 
   private SpaceCheck check() {
     SpaceRows space = new SpaceRows(view, fileSystem);
-    for (SpaceRows.Held held : space.heldBlockGroups()) {
-      groups.put(held.address(), new Tally(held.group(), space.bitmap(held)));
+    for (SpaceRows.HeldBlockGroupRow held : space.heldBlockGroups()) {
+      groups.put(held.address(), new BlockGroupTally(held.group(), space.bitmap(held)));
       beginLoan(held.address(), held.group());
     }
     countFiles();
     checkEmptyFiles();
     forEachRow(
-        Keys.reservations(fileSystem),
+        RowKeys.reservations(fileSystem),
         row -> {
           BlockRange range = SpaceRows.blocksOf(row);
-          int session = Keys.sessionOfReservation(row.key());
+          int session = RowKeys.sessionOfReservation(row.key());
           int group = SpaceRows.groupOfHolder(session);
           if (group == 0) {
             check.setReserved(check.getReserved() + range.count());
           } else {
             countLoan(group, range);
           }
-          own(range, group == 0 ? "session " + session : "raft group " + group);
+          markOwned(range, group == 0 ? "session " + session : "raft group " + group);
           tally(
               range,
               (tally, blocks) -> {
@@ -92,11 +92,11 @@ public final class SpaceAudit {
               });
         });
     forEachRow(
-        Keys.quarantine(fileSystem),
+        RowKeys.quarantine(fileSystem),
         row -> {
           BlockRange range = SpaceRows.blocksOf(row);
           check.setQuarantined(check.getQuarantined() + range.count());
-          own(range, "the quarantine");
+          markOwned(range, "the quarantine");
           tally(range, (tally, blocks) -> tally.quarantined += blocks);
         });
     checkUnknownSegments();
@@ -116,8 +116,8 @@ public final class SpaceAudit {
 
   private void countLoan(int group, BlockRange range) {
     LoanCheck.Builder loan = loan(group);
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
-      Tally tally = groups.get(SpaceRows.groupOf(part.address()));
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
+      BlockGroupTally tally = groups.get(SpaceRows.groupOf(part.address()));
       if (tally != null && tally.group.getLender() != 0) {
         loan.setBorrowed(loan.getBorrowed() - part.count());
         loan.setBorrowedSum(loan.getBorrowedSum() - sum(part));
@@ -150,43 +150,43 @@ public final class SpaceAudit {
   }
 
   /** The running block count of one file, accumulated over its chunks. */
-  private static final class FileCount {
+  private static final class FileBlockCount {
     long inode;
     boolean reachable;
     long blocks;
   }
 
   private void countFiles() {
-    FileCount file = new FileCount();
+    FileBlockCount file = new FileBlockCount();
     forEachRow(
-        Keys.chunks(fileSystem),
+        RowKeys.chunks(fileSystem),
         row -> {
-          Chunk chunk = View.parse(row.value(), Chunk.parser());
+          Chunk chunk = RowView.parse(row.value(), Chunk.parser());
           if (chunk.getBlocksCount() == 0) {
             return;
           }
-          if (Keys.inodeOf(row.key()) != file.inode) {
+          if (RowKeys.inodeOf(row.key()) != file.inode) {
             checkAllocated(file);
-            begin(file, Keys.inodeOf(row.key()));
+            begin(file, RowKeys.inodeOf(row.key()));
           }
           for (BlockExtent extent : chunk.getBlocksList()) {
             file.blocks += extent.getCount();
             if (file.reachable) {
               check.setExtents(check.getExtents() + 1);
               check.setUsed(check.getUsed() + extent.getCount());
-              own(BlockRanges.of(extent), "inode " + file.inode);
+              markOwned(BlockRanges.of(extent), "inode " + file.inode);
             }
           }
         });
     checkAllocated(file);
   }
 
-  private void begin(FileCount file, long inode) {
+  private void begin(FileBlockCount file, long inode) {
     file.inode = inode;
     file.blocks = 0;
     file.reachable =
         namespace.inode(new InodeId(inode)) != null
-            || !view.scan(Keys.garbageOf(fileSystem, inode), null, 1).isEmpty();
+            || !view.scan(RowKeys.garbageOf(fileSystem, inode), null, 1).isEmpty();
     if (file.reachable) {
       check.setFiles(check.getFiles() + 1);
     } else {
@@ -194,7 +194,7 @@ public final class SpaceAudit {
     }
   }
 
-  private void checkAllocated(FileCount file) {
+  private void checkAllocated(FileBlockCount file) {
     Inode inode = file.inode == 0 ? null : namespace.inode(new InodeId(file.inode));
     if (inode != null && inode.getAllocated() != file.blocks * VolumeLayout.BLOCK_BYTES) {
       problem(
@@ -205,9 +205,9 @@ public final class SpaceAudit {
 
   private void checkEmptyFiles() {
     forEachRow(
-        Keys.inodes(fileSystem),
+        RowKeys.inodes(fileSystem),
         row -> {
-          Inode inode = View.parse(row.value(), Inode.parser());
+          Inode inode = RowView.parse(row.value(), Inode.parser());
           if (inode.getAllocated() != 0
               && namespace.chunkRows(new InodeId(inode.getId()), 0, 1).isEmpty()) {
             problem(
@@ -217,9 +217,9 @@ public final class SpaceAudit {
         });
   }
 
-  private void own(BlockRange range, String owner) {
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
-      Tally tally = groups.get(SpaceRows.groupOf(part.address()));
+  private void markOwned(BlockRange range, String owner) {
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
+      BlockGroupTally tally = groups.get(SpaceRows.groupOf(part.address()));
       int end = part.firstInGroup() + part.count();
       if (tally == null || end > tally.owned.length()) {
         check.setUnmarked(check.getUnmarked() + part.count());
@@ -243,13 +243,13 @@ public final class SpaceAudit {
   }
 
   @FunctionalInterface
-  private interface Tallying {
-    void add(Tally tally, int blocks);
+  private interface TallyUpdater {
+    void add(BlockGroupTally tally, int blocks);
   }
 
-  private void tally(BlockRange range, Tallying tallying) {
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
-      Tally tally = groups.get(SpaceRows.groupOf(part.address()));
+  private void tally(BlockRange range, TallyUpdater tallying) {
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
+      BlockGroupTally tally = groups.get(SpaceRows.groupOf(part.address()));
       if (tally != null) {
         tallying.add(tally, part.count());
       }
@@ -258,17 +258,17 @@ public final class SpaceAudit {
 
   private void checkUnknownSegments() {
     forEachRow(
-        Keys.bitmaps(fileSystem),
+        RowKeys.bitmaps(fileSystem),
         row -> {
-          long address = Keys.addressOf(row.key());
+          long address = RowKeys.addressOf(row.key());
           if (!groups.containsKey(SpaceRows.groupOf(address))) {
-            check.setLeaked(check.getLeaked() + Bitmap.over(row.value()).count());
+            check.setLeaked(check.getLeaked() + Bitmap.wrapSegment(row.value()).count());
             problem("bits of " + new BlockRange(address, 1) + " on, whose block group is not held");
           }
         });
   }
 
-  private void compare(long address, Tally tally) {
+  private void compare(long address, BlockGroupTally tally) {
     int length = tally.set.length();
     check.setSet(check.getSet() + tally.set.count() - tally.away);
     if (!tally.set.equals(tally.owned)) {

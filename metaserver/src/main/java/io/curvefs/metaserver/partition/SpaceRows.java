@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.partition;
 
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.BlockCount;
 import io.curvefs.proto.HeldBlockGroup;
 import io.curvefs.space.BlockRange;
@@ -20,10 +20,10 @@ import org.jspecify.annotations.Nullable;
 public final class SpaceRows {
   private static final int ROWS_PER_SCAN = 1000;
 
-  private final View view;
+  private final RowView view;
   private final int fileSystem;
 
-  public SpaceRows(View view, int fileSystem) {
+  public SpaceRows(RowView view, int fileSystem) {
     this.view = view;
     this.fileSystem = fileSystem;
   }
@@ -32,7 +32,7 @@ public final class SpaceRows {
    * Whether the file system has a partition in this group. Without one, its rows no longer change.
    */
   boolean isFileSystemHere() {
-    return !view.scan(Keys.partitions(fileSystem), null, 1).isEmpty();
+    return !view.scan(RowKeys.partitions(fileSystem), null, 1).isEmpty();
   }
 
   /** The address of the first block of a block group. */
@@ -41,13 +41,13 @@ public final class SpaceRows {
   }
 
   /** A block group that this Raft group holds. */
-  public record Held(long address, HeldBlockGroup group) {
+  public record HeldBlockGroupRow(long address, HeldBlockGroup group) {
     public VolumeNumber volume() {
       return new BlockRange(address, 1).volume();
     }
 
     /** Number of blocks used by files, including deleted files that are not yet freed. */
-    public long ofFiles() {
+    public long fileBlocks() {
       return (long) group.getUsed() - group.getReserved() - group.getQuarantined();
     }
 
@@ -55,12 +55,12 @@ public final class SpaceRows {
      * Number of blocks that this Raft group uses or may use, excluding those currently held by
      * another group.
      */
-    public long own() {
+    public long usableBlocks() {
       return (long) group.getBlocks() - group.getAway();
     }
 
     /** Number of blocks reserved by sessions. */
-    public long ofSessions() {
+    public long sessionBlocks() {
       return (long) group.getReserved() - group.getAway();
     }
 
@@ -76,7 +76,7 @@ public final class SpaceRows {
 
     /** Number of its blocks that another Raft group has lent to this one. */
     public long borrowed() {
-      return isBorrowed() ? own() : 0;
+      return isBorrowed() ? usableBlocks() : 0;
     }
   }
 
@@ -95,12 +95,12 @@ public final class SpaceRows {
   }
 
   public @Nullable HeldBlockGroup heldBlockGroup(long address) {
-    return view.get(Keys.heldBlockGroup(fileSystem, address), HeldBlockGroup.parser());
+    return view.get(RowKeys.heldBlockGroup(fileSystem, address), HeldBlockGroup.parser());
   }
 
   /** All block groups that are held, by address. */
-  public List<Held> heldBlockGroups() {
-    return heldBlockGroups(view, Keys.heldBlockGroups(fileSystem));
+  public List<HeldBlockGroupRow> heldBlockGroups() {
+    return heldBlockGroups(view, RowKeys.heldBlockGroups(fileSystem));
   }
 
   /**
@@ -108,25 +108,26 @@ public final class SpaceRows {
    *
    * @param after the address after which to start, or 0 to start at the first
    */
-  public List<Held> heldBlockGroups(long after, int limit) {
+  public List<HeldBlockGroupRow> heldBlockGroups(long after, int limit) {
     return view
-        .scan(Keys.heldBlockGroups(fileSystem), Keys.heldBlockGroup(fileSystem, after), limit)
+        .scan(RowKeys.heldBlockGroups(fileSystem), RowKeys.heldBlockGroup(fileSystem, after), limit)
         .stream()
         .map(SpaceRows::held)
         .toList();
   }
 
-  private static Held held(Row row) {
-    return new Held(Keys.addressOf(row.key()), View.parse(row.value(), HeldBlockGroup.parser()));
+  private static HeldBlockGroupRow held(Row row) {
+    return new HeldBlockGroupRow(
+        RowKeys.addressOf(row.key()), RowView.parse(row.value(), HeldBlockGroup.parser()));
   }
 
   /** All block groups that a group holds of any file system. */
-  public static List<Held> ofAllFileSystems(View view) {
-    return heldBlockGroups(view, Keys.heldBlockGroups());
+  public static List<HeldBlockGroupRow> ofAllFileSystems(RowView view) {
+    return heldBlockGroups(view, RowKeys.heldBlockGroups());
   }
 
-  private static List<Held> heldBlockGroups(View view, byte[] prefix) {
-    List<Held> held = new ArrayList<>();
+  private static List<HeldBlockGroupRow> heldBlockGroups(RowView view, byte[] prefix) {
+    List<HeldBlockGroupRow> held = new ArrayList<>();
     byte @Nullable [] last = null;
     List<Row> some;
     do {
@@ -140,15 +141,15 @@ public final class SpaceRows {
   }
 
   /** Returns the allocation bitmap of a held block group. */
-  public Bitmap bitmap(Held held) {
+  public Bitmap bitmap(HeldBlockGroupRow held) {
     Bitmap bitmap = Bitmap.ofBits(held.group().getBlocks());
     if (held.group().getUsed() == 0) {
       return bitmap;
     }
     long end = held.address() + held.group().getBlocks();
-    byte[] before = Keys.bitmapSegment(fileSystem, held.address() - 1);
-    for (Row row : view.scan(Keys.bitmaps(fileSystem), before, bitmap.segments())) {
-      long address = Keys.addressOf(row.key());
+    byte[] before = RowKeys.bitmapSegment(fileSystem, held.address() - 1);
+    for (Row row : view.scan(RowKeys.bitmaps(fileSystem), before, bitmap.segments())) {
+      long address = RowKeys.addressOf(row.key());
       if (address < end) {
         bitmap.setSegment((int) (address - held.address()) / Bitmap.SEGMENT_BITS, row.value());
       }
@@ -158,15 +159,16 @@ public final class SpaceRows {
 
   /** Whether the bits of all blocks are clear, and their block groups held. */
   public boolean isFree(BlockRange range) {
-    for (BlockRange part : range.cutAtEvery(Bitmap.SEGMENT_BITS)) {
+    for (BlockRange part : range.splitAtMultiplesOf(Bitmap.SEGMENT_BITS)) {
       HeldBlockGroup group = heldBlockGroup(groupOf(part.address()));
       if (group == null || part.firstInGroup() + part.count() > group.getBlocks()) {
         return false;
       }
-      byte[] segment = view.get(Keys.bitmapSegment(fileSystem, segmentOf(part)));
+      byte[] segment = view.get(RowKeys.bitmapSegment(fileSystem, segmentOf(part)));
       int first = firstInSegment(part);
       if (segment != null
-          && Bitmap.over(segment).nextSet(first, first + part.count()) < first + part.count()) {
+          && Bitmap.wrapSegment(segment).nextSet(first, first + part.count())
+              < first + part.count()) {
         return false;
       }
     }
@@ -197,12 +199,12 @@ public final class SpaceRows {
 
   /** Returns the range of the session's reservation row that contains the block, or null. */
   @Nullable BlockRange reservationAt(int session, long address) {
-    byte[] key = Keys.reservation(fileSystem, session, address);
+    byte[] key = RowKeys.reservation(fileSystem, session, address);
     byte[] value = view.get(key); // common case: a reservation is used from its first block
     Row row =
         value != null
             ? new Row(key, value)
-            : view.lower(Keys.reservations(fileSystem, session), key);
+            : view.lower(RowKeys.reservations(fileSystem, session), key);
     BlockRange reserved = row == null ? null : blocksOf(row);
     return reserved != null && reserved.address() + reserved.count() > address ? reserved : null;
   }
@@ -210,11 +212,11 @@ public final class SpaceRows {
   /**
    * Returns the range of the session's first reservation row that starts after the block, or null.
    */
-  @Nullable BlockRange reservationBehind(int session, long address) {
+  @Nullable BlockRange reservationAfter(int session, long address) {
     List<Row> rows =
         view.scan(
-            Keys.reservations(fileSystem, session),
-            Keys.reservation(fileSystem, session, address),
+            RowKeys.reservations(fileSystem, session),
+            RowKeys.reservation(fileSystem, session, address),
             1);
     return rows.isEmpty() ? null : blocksOf(rows.get(0));
   }
@@ -224,7 +226,7 @@ public final class SpaceRows {
    * the blocks.
    */
   static long numberOf(byte @Nullable [] value) {
-    return value == null ? 0 : View.parse(value, BlockCount.parser()).getNumber();
+    return value == null ? 0 : RowView.parse(value, BlockCount.parser()).getNumber();
   }
 
   /**
@@ -232,14 +234,14 @@ public final class SpaceRows {
    *
    * @param lastNumber the highest loan number among them, or 0 if there are none
    */
-  public record Lent(List<BlockRange> ranges, long lastNumber) {}
+  public record LentBlocks(List<BlockRange> ranges, long lastNumber) {}
 
   /**
    * Returns the blocks of this group's own block groups that are lent to a Raft group, sorted by
    * address.
    */
-  public Lent lentTo(int raftGroup) {
-    byte[] prefix = Keys.reservations(fileSystem, holder(raftGroup));
+  public LentBlocks lentTo(int raftGroup) {
+    byte[] prefix = RowKeys.reservations(fileSystem, holder(raftGroup));
     List<BlockRange> lent = new ArrayList<>();
     long lastNumber = 0;
     byte @Nullable [] last = null;
@@ -255,7 +257,7 @@ public final class SpaceRows {
         last = row.key();
       }
     } while (some.size() == ROWS_PER_SCAN);
-    return new Lent(lent, lastNumber);
+    return new LentBlocks(lent, lastNumber);
   }
 
   /**
@@ -273,7 +275,7 @@ public final class SpaceRows {
    */
   public List<BlockRange> notBorrowed(int lender, BlockRange range) {
     List<BlockRange> missing = new ArrayList<>();
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
       HeldBlockGroup held = heldBlockGroup(groupOf(part.address()));
       long end = part.address() + part.count();
       // Blocks added to the lender's block group are unknown here until some of them are borrowed.
@@ -286,7 +288,7 @@ public final class SpaceRows {
       for (long at = part.address(); at < end; ) {
         BlockRange foreign = reservationAt(holder(lender), at);
         if (foreign == null) {
-          BlockRange next = reservationBehind(holder(lender), at);
+          BlockRange next = reservationAfter(holder(lender), at);
           at = next == null ? end : next.address();
           continue;
         }
@@ -301,6 +303,6 @@ public final class SpaceRows {
   /** Returns the range of a reservation row or a quarantine row. */
   public static BlockRange blocksOf(Row row) {
     return new BlockRange(
-        Keys.addressOf(row.key()), View.parse(row.value(), BlockCount.parser()).getCount());
+        RowKeys.addressOf(row.key()), RowView.parse(row.value(), BlockCount.parser()).getCount());
   }
 }

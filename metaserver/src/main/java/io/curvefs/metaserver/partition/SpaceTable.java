@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.partition;
 
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BlockCount;
 import io.curvefs.proto.BlockGroup;
@@ -64,13 +64,13 @@ final class SpaceTable {
     if (!space.isFree(range)) {
       throw ConditionFailedException.conflict("not free: " + range);
     }
-    for (BlockRange part : range.cutAtEvery(Bitmap.SEGMENT_BITS)) {
+    for (BlockRange part : range.splitAtMultiplesOf(Bitmap.SEGMENT_BITS)) {
       byte[] segment = segment(part);
-      int taken = Bitmap.over(segment).set(SpaceRows.firstInSegment(part), part.count());
+      int taken = Bitmap.wrapSegment(segment).set(SpaceRows.firstInSegment(part), part.count());
       if (taken != Bitmap.DONE) {
         throw new IllegalStateException("just now it was free: " + part);
       }
-      rows.put(Keys.bitmapSegment(fileSystem, SpaceRows.segmentOf(part)), segment);
+      rows.put(RowKeys.bitmapSegment(fileSystem, SpaceRows.segmentOf(part)), segment);
     }
     count(
         range,
@@ -89,7 +89,7 @@ final class SpaceTable {
   }
 
   /** Converts reserved blocks into file blocks. */
-  void use(int session, BlockRange range) throws ConditionFailedException {
+  void consumeReserved(int session, BlockRange range) throws ConditionFailedException {
     if (!space.isReserved(session, range)) {
       throw ConditionFailedException.conflict("not reserved: " + range);
     }
@@ -102,7 +102,7 @@ final class SpaceTable {
    *
    * @param numberMax reservations with a higher number are skipped
    */
-  void giveBack(int session, BlockRange range, long numberMax) {
+  void returnReserved(int session, BlockRange range, long numberMax) {
     for (BlockRange reserved : takeReserved(session, range, numberMax)) {
       count(reserved, (group, blocks) -> countReserved(group, session, -blocks));
       clear(reserved);
@@ -121,13 +121,13 @@ final class SpaceTable {
     while (at < end) {
       BlockRange reserved = space.reservationAt(session, at);
       if (reserved == null) {
-        BlockRange next = space.reservationBehind(session, at);
+        BlockRange next = space.reservationAfter(session, at);
         at = next == null ? end : next.address();
         continue;
       }
       long reservedEnd = reserved.address() + reserved.count();
       long to = Math.min(end, reservedEnd);
-      byte[] key = Keys.reservation(fileSystem, session, reserved.address());
+      byte[] key = RowKeys.reservation(fileSystem, session, reserved.address());
       long number = SpaceRows.numberOf(rows.get(key));
       if (number <= numberMax) {
         rows.delete(key);
@@ -149,7 +149,7 @@ final class SpaceTable {
   }
 
   private void putReservation(int session, BlockRange range, long number) {
-    rows.put(Keys.reservation(fileSystem, session, range.address()), value(range, number));
+    rows.put(RowKeys.reservation(fileSystem, session, range.address()), value(range, number));
   }
 
   private static byte[] value(BlockRange range, long number) {
@@ -158,7 +158,7 @@ final class SpaceTable {
 
   /** Quarantines all of the session's reserved blocks, because it may have been writing to them. */
   void expire(int session) {
-    byte[] prefix = Keys.reservations(fileSystem, session);
+    byte[] prefix = RowKeys.reservations(fileSystem, session);
     List<BlockRange> reserved = new ArrayList<>();
     byte @Nullable [] last = null;
     List<Row> some;
@@ -182,7 +182,7 @@ final class SpaceTable {
    */
   void quarantine(Collection<BlockRange> ranges) {
     for (BlockRange range : BlockRanges.merged(ranges)) {
-      rows.put(Keys.quarantine(fileSystem, logIndex, range.address()), value(range, 0));
+      rows.put(RowKeys.quarantine(fileSystem, logIndex, range.address()), value(range, 0));
       count(range, (group, blocks) -> group.setQuarantined(group.getQuarantined() + blocks));
     }
   }
@@ -199,10 +199,10 @@ final class SpaceTable {
   }
 
   private void clear(BlockRange range) {
-    for (BlockRange part : range.cutAtEvery(Bitmap.SEGMENT_BITS)) {
-      byte[] key = Keys.bitmapSegment(fileSystem, SpaceRows.segmentOf(part));
+    for (BlockRange part : range.splitAtMultiplesOf(Bitmap.SEGMENT_BITS)) {
+      byte[] key = RowKeys.bitmapSegment(fileSystem, SpaceRows.segmentOf(part));
       byte[] segment = segment(part);
-      Bitmap bits = Bitmap.over(segment);
+      Bitmap bits = Bitmap.wrapSegment(segment);
       if (bits.clear(SpaceRows.firstInSegment(part), part.count()) != Bitmap.DONE) {
         throw new IllegalStateException("freed although it is free: " + part);
       }
@@ -220,28 +220,29 @@ final class SpaceTable {
    * Returns a copy of the bitmap segment that contains the range, which must not cross segments.
    */
   private byte[] segment(BlockRange part) {
-    byte @Nullable [] stored = rows.get(Keys.bitmapSegment(fileSystem, SpaceRows.segmentOf(part)));
+    byte @Nullable [] stored =
+        rows.get(RowKeys.bitmapSegment(fileSystem, SpaceRows.segmentOf(part)));
     return stored == null
         ? new byte[Bitmap.SEGMENT_BYTES]
         : Arrays.copyOf(stored, Bitmap.SEGMENT_BYTES);
   }
 
   @FunctionalInterface
-  private interface Counting {
+  private interface CounterUpdater {
     void count(HeldBlockGroup.Builder group, int blocks);
   }
 
-  private void count(BlockRange range, Counting counting) {
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
+  private void count(BlockRange range, CounterUpdater updater) {
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
       long address = SpaceRows.groupOf(part.address());
       HeldBlockGroup.Builder group = existing(address, part).toBuilder();
-      counting.count(group, part.count());
+      updater.count(group, part.count());
       put(address, group.build());
     }
   }
 
   private void put(long address, HeldBlockGroup group) {
-    rows.put(Keys.heldBlockGroup(fileSystem, address), group.toByteArray());
+    rows.put(RowKeys.heldBlockGroup(fileSystem, address), group.toByteArray());
   }
 
   /** Records a newly assigned block group, or the growth of one. */
@@ -274,9 +275,9 @@ final class SpaceTable {
    * numberMax}.
    */
   void endLoan(int borrower, BlockRange range, long numberMax) {
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
       if (space.isOwn(part)) {
-        giveBack(SpaceRows.holder(borrower), part, numberMax);
+        returnReserved(SpaceRows.holder(borrower), part, numberMax);
       }
     }
   }
@@ -319,13 +320,13 @@ final class SpaceTable {
     if (!space.isReserved(SpaceRows.holder(lender), range)) {
       throw ConditionFailedException.conflict("borrowed already: " + range);
     }
-    giveBack(SpaceRows.holder(lender), range, Long.MAX_VALUE);
+    returnReserved(SpaceRows.holder(lender), range, Long.MAX_VALUE);
   }
 
   /** Returns free blocks to the lender. A block group with no borrowed blocks left is removed. */
   void returnBorrowed(BlockRange range) throws ConditionFailedException {
     requireOwn(range, true);
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
       long address = SpaceRows.groupOf(part.address());
       HeldBlockGroup held = existing(address, part);
       int lender = SpaceRows.holder(held.getLender());
@@ -333,16 +334,16 @@ final class SpaceTable {
       if (existing(address, part).getAway() == held.getBlocks()) {
         takeReserved(lender, new BlockRange(address, held.getBlocks()), Long.MAX_VALUE);
         for (BlockRange segment :
-            new BlockRange(address, held.getBlocks()).cutAtEvery(Bitmap.SEGMENT_BITS)) {
-          rows.delete(Keys.bitmapSegment(fileSystem, segment.address()));
+            new BlockRange(address, held.getBlocks()).splitAtMultiplesOf(Bitmap.SEGMENT_BITS)) {
+          rows.delete(RowKeys.bitmapSegment(fileSystem, segment.address()));
         }
-        rows.delete(Keys.heldBlockGroup(fileSystem, address));
+        rows.delete(RowKeys.heldBlockGroup(fileSystem, address));
       }
     }
   }
 
   private void requireOwn(BlockRange range, boolean borrowed) throws ConditionFailedException {
-    for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
+    for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
       HeldBlockGroup held = space.heldBlockGroup(SpaceRows.groupOf(part.address()));
       if (held == null || (held.getLender() != 0) != borrowed) {
         throw ConditionFailedException.conflict(
@@ -363,7 +364,7 @@ final class SpaceTable {
   void drop(long address) {
     HeldBlockGroup held = space.heldBlockGroup(address);
     if (held != null && held.getUsed() == 0 && held.getLender() == 0) {
-      rows.delete(Keys.heldBlockGroup(fileSystem, address));
+      rows.delete(RowKeys.heldBlockGroup(fileSystem, address));
     }
   }
 }

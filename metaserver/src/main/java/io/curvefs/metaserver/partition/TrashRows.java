@@ -2,9 +2,9 @@ package io.curvefs.metaserver.partition;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.ListTrash;
@@ -21,14 +21,14 @@ import org.jspecify.annotations.Nullable;
 public final class TrashRows {
   private static final int PARTITIONS_MAX = 100_000;
 
-  private final View view;
+  private final RowView view;
   private final int fileSystem;
-  private final Namespace namespace;
+  private final NamespaceRows namespace;
 
-  public TrashRows(View view, int fileSystem) {
+  public TrashRows(RowView view, int fileSystem) {
     this.view = view;
     this.fileSystem = fileSystem;
-    this.namespace = new Namespace(view, fileSystem);
+    this.namespace = new NamespaceRows(view, fileSystem);
   }
 
   /** Returns the pool set that holds the blocks of a file in the trash. */
@@ -39,8 +39,9 @@ public final class TrashRows {
   /** Returns the number of bytes that files in the trash occupy in a pool set. */
   public long bytes(String poolSet) {
     long bytes = 0;
-    for (Row row : view.scan(Keys.partitions(fileSystem), null, PARTITIONS_MAX)) {
-      for (TrashedBytes some : View.parse(row.value(), Partition.parser()).getTrashedBytesList()) {
+    for (Row row : view.scan(RowKeys.partitions(fileSystem), null, PARTITIONS_MAX)) {
+      for (TrashedBytes some :
+          RowView.parse(row.value(), Partition.parser()).getTrashedBytesList()) {
         bytes += some.getPoolSet().equals(poolSet) ? some.getBytes() : 0;
       }
     }
@@ -48,21 +49,22 @@ public final class TrashRows {
   }
 
   /** An inode in the trash and the time of its removal, in milliseconds since 1970. */
-  public record Aged(long time, InodeId inode) {}
+  public record TrashedInode(long time, InodeId inode) {}
 
   /**
    * Lists the trash, oldest first.
    *
    * @param after the item after which to start, or null to start at the first
    */
-  public List<Aged> byAge(@Nullable Aged after, int limit) {
+  public List<TrashedInode> byAge(@Nullable TrashedInode after, int limit) {
     byte[] behind =
-        after == null ? null : Keys.trashedTime(fileSystem, after.time, after.inode.value());
-    return view.scan(Keys.trashedTimes(fileSystem), behind, limit).stream()
+        after == null ? null : RowKeys.trashedTime(fileSystem, after.time, after.inode.value());
+    return view.scan(RowKeys.trashedTimes(fileSystem), behind, limit).stream()
         .map(
             row ->
-                new Aged(
-                    Keys.timeOfTrashed(row.key()), new InodeId(Keys.inodeOfTrashed(row.key()))))
+                new TrashedInode(
+                    RowKeys.timeOfTrashed(row.key()),
+                    new InodeId(RowKeys.inodeOfTrashed(row.key()))))
         .toList();
   }
 
@@ -79,8 +81,8 @@ public final class TrashRows {
   private ReadReply namesOf(ListTrash list, byte @Nullable [] after, int limit) {
     byte[] prefix =
         list.getName().isEmpty()
-            ? Keys.trashedNames(fileSystem, list.getParent())
-            : Keys.trashedName(fileSystem, list.getParent(), list.getName().toByteArray());
+            ? RowKeys.trashedNames(fileSystem, list.getParent())
+            : RowKeys.trashedName(fileSystem, list.getParent(), list.getName().toByteArray());
     ReadReply.Builder reply = ReadReply.newBuilder();
     List<Row> names = view.scan(prefix, after, limit);
     names.forEach(name -> add(reply, name));
@@ -94,12 +96,12 @@ public final class TrashRows {
     ReadReply.Builder reply = ReadReply.newBuilder();
     byte @Nullable [] behind = after;
     for (int directories = 0; directories < limit; directories++) {
-      List<Row> next = view.scan(Keys.trashedNames(fileSystem), behind, 1);
+      List<Row> next = view.scan(RowKeys.trashedNames(fileSystem), behind, 1);
       if (next.isEmpty()) {
         return reply.build();
       }
       add(reply, next.get(0));
-      behind = Keys.trashedNames(fileSystem, Keys.inodeOf(next.get(0).key()) + 1);
+      behind = RowKeys.trashedNames(fileSystem, RowKeys.inodeOf(next.get(0).key()) + 1);
     }
     return behind == null
         ? reply.build()
@@ -107,7 +109,7 @@ public final class TrashRows {
   }
 
   private void add(ReadReply.Builder reply, Row name) {
-    Inode inode = namespace.inode(new InodeId(Keys.inodeOfTrashed(name.key())));
+    Inode inode = namespace.inode(new InodeId(RowKeys.inodeOfTrashed(name.key())));
     if (inode == null) {
       throw new IllegalStateException("in the trash by name alone");
     }

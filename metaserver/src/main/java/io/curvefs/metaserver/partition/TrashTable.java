@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.partition;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.FileType;
@@ -16,26 +16,26 @@ import io.curvefs.proto.Trashed;
  * or by becoming an orphan.
  */
 final class TrashTable {
-  private static final byte[] NOTHING = new byte[0];
+  private static final byte[] EMPTY_VALUE = new byte[0];
 
   private final WriteSet rows;
   private final int fileSystem;
   private final InodeTable inodes;
-  private final Namespace namespace;
+  private final NamespaceRows namespace;
 
   TrashTable(WriteSet rows, int fileSystem, InodeTable inodes) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.inodes = inodes;
-    this.namespace = new Namespace(rows, fileSystem);
+    this.namespace = new NamespaceRows(rows, fileSystem);
   }
 
   void add(Inode.Builder inode, Trashed trashed) throws ConditionFailedException {
     inode.setNlink(0).setTrashed(trashed);
-    rows.put(nameKey(inode), NOTHING);
-    rows.put(timeKey(inode), NOTHING);
+    rows.put(nameKey(inode), EMPTY_VALUE);
+    rows.put(timeKey(inode), EMPTY_VALUE);
     inodes.countTrashed(inode, 1, inode.getAllocated());
-    inodes.changed(inode);
+    inodes.writeChanged(inode);
   }
 
   /** Removes an inode from the trash, leaving it with neither a trash row nor a directory entry. */
@@ -57,7 +57,7 @@ final class TrashTable {
     } else {
       inode.setNlink(1);
     }
-    inodes.changed(inode);
+    inodes.writeChanged(inode);
   }
 
   void empty(EmptyTrash empty) throws ConditionFailedException {
@@ -66,19 +66,19 @@ final class TrashTable {
       if (known != null && known.hasTrashed() && known.getTrashed().getTime() <= empty.getUntil()) {
         Inode.Builder inode = known.toBuilder();
         takeOut(inode);
-        inodes.changed(inode);
-        rows.put(Keys.orphan(fileSystem, id), NOTHING);
+        inodes.writeChanged(inode);
+        rows.put(RowKeys.orphan(fileSystem, id), EMPTY_VALUE);
       }
     }
   }
 
   private byte[] nameKey(Inode.Builder inode) {
     Trashed trashed = inode.getTrashed();
-    return Keys.trashedName(
+    return RowKeys.trashedName(
         fileSystem, trashed.getParent(), trashed.getName().toByteArray(), inode.getId());
   }
 
   private byte[] timeKey(Inode.Builder inode) {
-    return Keys.trashedTime(fileSystem, inode.getTrashed().getTime(), inode.getId());
+    return RowKeys.trashedTime(fileSystem, inode.getTrashed().getTime(), inode.getId());
   }
 }

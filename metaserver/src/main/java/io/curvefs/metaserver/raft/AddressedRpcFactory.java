@@ -18,7 +18,7 @@ import com.alipay.sofa.jraft.rpc.impl.BoltRpcClient;
 import com.alipay.sofa.jraft.rpc.impl.BoltRpcServer;
 import com.alipay.sofa.jraft.util.Endpoint;
 import com.alipay.sofa.jraft.util.SPI;
-import io.curvefs.rpc.PeerGuard;
+import io.curvefs.rpc.RaftPeerAuthenticator;
 import io.netty.channel.ChannelHandler;
 import java.util.List;
 import java.util.function.Supplier;
@@ -33,19 +33,19 @@ import org.jspecify.annotations.Nullable;
 @SPI(priority = 1) // takes precedence over JRaft's own factory
 public final class AddressedRpcFactory extends BoltRaftRpcFactory {
   /** A group's node options, which also pass the address table to its RPC client. */
-  static final class Options extends NodeOptions {
+  static final class AddressedNodeOptions extends NodeOptions {
     private final RaftAddresses addresses;
 
-    private final PeerGuard guard;
+    private final RaftPeerAuthenticator guard;
 
-    Options(RaftAddresses addresses, PeerGuard guard) {
+    AddressedNodeOptions(RaftAddresses addresses, RaftPeerAuthenticator guard) {
       this.addresses = addresses;
       this.guard = guard;
     }
   }
 
   /** Channel handlers that precede Bolt's own on every connection. */
-  private record InFront(Supplier<List<ChannelHandler>> handlers)
+  private record FrontChannelHandlers(Supplier<List<ChannelHandler>> handlers)
       implements ExtendedNettyChannelHandler {
     @Override
     public List<ChannelHandler> frontChannelHandlers() {
@@ -61,37 +61,40 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
   /**
    * Installs peer authentication on the server. Must be called before the server starts listening.
    */
-  static void guard(RpcServer server, PeerGuard guard) {
+  static void installAuthenticator(RpcServer server, RaftPeerAuthenticator guard) {
     ((BoltRpcServer) server)
         .getServer()
-        .option(BoltServerOption.EXTENDED_NETTY_CHANNEL_HANDLER, new InFront(guard::accepted));
+        .option(
+            BoltServerOption.EXTENDED_NETTY_CHANNEL_HANDLER,
+            new FrontChannelHandlers(guard::inboundHandlers));
   }
 
   @Override
   public RpcClient createRpcClient(@Nullable ConfigHelper<RpcClient> helper) {
-    RpcClient client = new Client();
+    RpcClient client = new ResolvingRpcClient();
     if (helper != null) {
       helper.config(client);
     }
     return client;
   }
 
-  private static final class Client extends BoltRpcClient {
+  private static final class ResolvingRpcClient extends BoltRpcClient {
     private static final Pattern IPV6 = Pattern.compile("\\[.*]");
 
     private volatile RaftAddresses addresses = new RaftAddresses();
 
-    Client() {
+    ResolvingRpcClient() {
       super(new com.alipay.remoting.rpc.RpcClient());
     }
 
     @Override
     public boolean init(RpcOptions options) {
-      if (options instanceof Options own) {
+      if (options instanceof AddressedNodeOptions own) {
         addresses = own.addresses;
         getRpcClient()
             .option(
-                BoltClientOption.EXTENDED_NETTY_CHANNEL_HANDLER, new InFront(own.guard::dialed));
+                BoltClientOption.EXTENDED_NETTY_CHANNEL_HANDLER,
+                new FrontChannelHandlers(own.guard::outboundHandlers));
       }
       return super.init(options);
     }
@@ -117,7 +120,9 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
           .addConnectionEventProcessor(
               ConnectionEventType.CONNECT,
               (address, connection) ->
-                  addresses.at(address).forEach(peer -> replicators.checkReplicator(peer, true)));
+                  addresses
+                      .membersAt(address)
+                      .forEach(peer -> replicators.checkReplicator(peer, true)));
     }
 
     @Override
@@ -136,14 +141,14 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
         long timeoutMillis)
         throws InterruptedException, RemotingException {
       super.invokeAsync(
-          addresses.find(member), forCopier(request), context, callback, timeoutMillis);
+          addresses.find(member), escapeSnapshotUri(request), context, callback, timeoutMillis);
     }
 
     /**
      * Escapes an IPv6 address in a snapshot URI, because JRaft on the follower splits the URI at
      * colons.
      */
-    private static Object forCopier(Object request) {
+    private static Object escapeSnapshotUri(Object request) {
       if (!(request instanceof InstallSnapshotRequest install)) {
         return request;
       }

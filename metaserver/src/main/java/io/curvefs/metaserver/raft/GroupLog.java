@@ -27,14 +27,14 @@ import org.slf4j.LoggerFactory;
 final class GroupLog implements LogStorage {
   private static final Logger log = LoggerFactory.getLogger(GroupLog.class);
 
-  /** The entry encoding, including checksums. The same as in {@link FormerLog}. */
+  /** The entry encoding, including checksums. The same as in {@link LegacyRaftLog}. */
   private static final LogEntryCodecFactory CODEC = LogEntryV2CodecFactory.getInstance();
 
-  private final LogStore store;
+  private final SharedRaftLogStore store;
   private final int number;
   private final GroupMetrics metrics;
-  private final LogWatch.Log watched;
-  private final Members members;
+  private final LogWriteWatchdog.WatchedLog watched;
+  private final MembershipListener members;
   private volatile long first;
 
   /** Index of the last entry, or 0 if the log is empty. */
@@ -42,8 +42,8 @@ final class GroupLog implements LogStorage {
 
   /** Notified, in log order, of whether each configuration entry has more than one member. */
   @FunctionalInterface
-  interface Members {
-    void areSeveral(boolean several);
+  interface MembershipListener {
+    void onMembership(boolean several);
   }
 
   /**
@@ -53,9 +53,14 @@ final class GroupLog implements LogStorage {
    * @param members needed because JRaft notifies the state machine only of two-stage membership
    *     changes
    */
-  GroupLog(LogStore store, int number, GroupMetrics metrics, LogWatch.Log watched, Members members)
+  GroupLog(
+      SharedRaftLogStore store,
+      int number,
+      GroupMetrics metrics,
+      LogWriteWatchdog.WatchedLog watched,
+      MembershipListener members)
       throws IOException {
-    LogHead head = store.head(number);
+    LogHeader head = store.head(number);
     if (head == null) {
       throw new IllegalArgumentException("no log " + number);
     }
@@ -88,7 +93,7 @@ final class GroupLog implements LogStorage {
           return false;
         }
         configurations.add(configuration(entry));
-        tell(entry);
+        notifyMembership(entry);
       }
       return true;
     } catch (IOException e) {
@@ -97,8 +102,8 @@ final class GroupLog implements LogStorage {
     }
   }
 
-  private void tell(LogEntry configuration) {
-    members.areSeveral(configuration.getPeers().size() > 1);
+  private void notifyMembership(LogEntry configuration) {
+    members.onMembership(configuration.getPeers().size() > 1);
   }
 
   private static ConfigurationEntry configuration(LogEntry entry) {
@@ -158,13 +163,13 @@ final class GroupLog implements LogStorage {
     if (entries.isEmpty()) {
       return 0;
     }
-    List<LogStore.Entry> stored = new ArrayList<>(entries.size());
+    List<SharedRaftLogStore.Entry> stored = new ArrayList<>(entries.size());
     for (LogEntry entry : entries) {
       stored.add(stored(entry));
     }
     long begun = System.nanoTime();
     watched.begin();
-    boolean written = change(() -> store.append(number, stored));
+    boolean written = tryWrite(() -> store.append(number, stored));
     watched.end();
     metrics.logWritten(System.nanoTime() - begun);
     if (!written) {
@@ -173,26 +178,26 @@ final class GroupLog implements LogStorage {
     last = stored.get(stored.size() - 1).index();
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
-        tell(entry);
+        notifyMembership(entry);
       }
     }
     return stored.size();
   }
 
-  private static LogStore.Entry stored(LogEntry entry) {
-    return new LogStore.Entry(
+  private static SharedRaftLogStore.Entry stored(LogEntry entry) {
+    return new SharedRaftLogStore.Entry(
         entry.getId().getIndex(),
         CODEC.encoder().encode(entry),
         entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION);
   }
 
-  private interface Change {
-    void make() throws IOException;
+  private interface LogWrite {
+    void run() throws IOException;
   }
 
-  private boolean change(Change change) {
+  private boolean tryWrite(LogWrite change) {
     try {
-      change.make();
+      change.run();
       return true;
     } catch (IOException e) {
       log.error("cannot write Raft log {}", number, e);
@@ -202,7 +207,7 @@ final class GroupLog implements LogStorage {
 
   @Override
   public boolean truncatePrefix(long firstKept) {
-    if (!change(() -> store.cutBefore(number, firstKept))) {
+    if (!tryWrite(() -> store.truncatePrefix(number, firstKept))) {
       return false;
     }
     first = firstKept;
@@ -214,7 +219,7 @@ final class GroupLog implements LogStorage {
 
   @Override
   public boolean truncateSuffix(long lastKept) {
-    if (!change(() -> store.cutAfter(number, lastKept))) {
+    if (!tryWrite(() -> store.truncateSuffix(number, lastKept))) {
       return false;
     }
     last = lastKept < first ? 0 : Math.min(last, lastKept);
@@ -223,7 +228,7 @@ final class GroupLog implements LogStorage {
 
   @Override
   public boolean reset(long next) {
-    if (!change(() -> store.clear(number, next))) {
+    if (!tryWrite(() -> store.clear(number, next))) {
       return false;
     }
     first = next;

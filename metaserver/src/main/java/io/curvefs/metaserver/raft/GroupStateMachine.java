@@ -14,8 +14,8 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.Replica;
+import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreFailedException;
 import io.curvefs.metaserver.store.WriteSet;
@@ -33,8 +33,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Adapts a {@link Replica} to JRaft. The entries of one call become one write batch, which also
- * stores the applied index. Called by JRaft's single state machine thread.
+ * Adapts a {@link LogEntryApplier} to JRaft. The entries of one call become one write batch, which
+ * also stores the applied index. Called by JRaft's single state machine thread.
  *
  * @param <O> the replica's outcome type
  */
@@ -45,7 +45,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   private static final String STATE = "state";
 
   private final GroupId group;
-  private final Replica<O> replica;
+  private final LogEntryApplier<O> replica;
   private final StateStore store;
   private final int flushEntries;
   private final GroupMetrics metrics;
@@ -58,9 +58,9 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
    * The last terms in which loss and recovery of contact with the leader were logged, so that a
    * flaky link is logged once per term.
    */
-  private long silentTerm;
+  private long contactLostTerm;
 
-  private long heardAgainTerm;
+  private long contactRestoredTerm;
 
   /**
    * Whether the group has other members, which could restore data lost here or take over as leader.
@@ -88,7 +88,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
    * progress.
    */
   @GuardedBy("this")
-  private @Nullable CompletableFuture<Boolean> handOver;
+  private @Nullable CompletableFuture<Boolean> leadershipTransfer;
 
   /**
    * Creates the state machine.
@@ -97,7 +97,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
    */
   GroupStateMachine(
       GroupId group,
-      Replica<O> replica,
+      LogEntryApplier<O> replica,
       StateStore store,
       boolean hasOthers,
       int flushEntries,
@@ -116,7 +116,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
 
   /** The index of the last entry whose rows are in a store. */
   static long storedIndex(StateStore store) {
-    byte[] stored = store.get(Keys.appliedIndex());
+    byte[] stored = store.get(RowKeys.appliedIndex());
     return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
   }
 
@@ -135,7 +135,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   }
 
   /** The term in which this server leads; negative while it does not. */
-  synchronized long ledTerm() {
+  synchronized long leaderTerm() {
     return term;
   }
 
@@ -153,31 +153,31 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
    * @return a future of whether another member became leader; false if this server remains the
    *     leader
    */
-  synchronized CompletableFuture<Boolean> handedOver(long from) {
+  synchronized CompletableFuture<Boolean> awaitTransfer(long from) {
     if (term != from) {
       return CompletableFuture.completedFuture(true);
     }
-    if (handOver == null) {
-      handOver = new CompletableFuture<>();
+    if (leadershipTransfer == null) {
+      leadershipTransfer = new CompletableFuture<>();
     }
-    return handOver;
+    return leadershipTransfer;
   }
 
-  private synchronized @Nullable CompletableFuture<Boolean> endHandOver() {
-    CompletableFuture<Boolean> ended = handOver;
-    handOver = null;
+  private synchronized @Nullable CompletableFuture<Boolean> endTransfer() {
+    CompletableFuture<Boolean> ended = leadershipTransfer;
+    leadershipTransfer = null;
     return ended;
   }
 
-  private void lead(long newTerm) {
-    change(newTerm);
-    CompletableFuture<Boolean> ended = endHandOver();
+  private void setLeaderTerm(long newTerm) {
+    updateTermAndNotify(newTerm);
+    CompletableFuture<Boolean> ended = endTransfer();
     if (ended != null) {
       ended.complete(newTerm < 0); // false if this server was re-elected
     }
   }
 
-  private synchronized void change(long newTerm) {
+  private synchronized void updateTermAndNotify(long newTerm) {
     long before = term;
     term = newTerm;
     if (leadership == null) {
@@ -191,15 +191,15 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     }
   }
 
-  private record Answered<O>(Proposal<O> proposal, O outcome) {}
+  private record AppliedProposal<O>(RaftProposal<O> proposal, O outcome) {}
 
   @Override
   public void onApply(Iterator entries) {
     long begun = System.nanoTime();
-    WriteSet rows = new WriteSet(store.ofWriter());
-    List<Answered<O>> answers = new ArrayList<>();
+    WriteSet rows = new WriteSet(store.writerView());
+    List<AppliedProposal<O>> answers = new ArrayList<>();
     long last = applied;
-    Proposal<O> failing = null;
+    RaftProposal<O> failing = null;
     try {
       while (entries.hasNext()) {
         long index = entries.getIndex();
@@ -209,7 +209,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
           O outcome = replica.apply(entry, index, rows);
           rows.mark();
           if (failing != null) {
-            answers.add(new Answered<>(failing, outcome));
+            answers.add(new AppliedProposal<>(failing, outcome));
             metrics.applied(entry.getBodyCase());
           }
           last = index;
@@ -218,7 +218,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       }
       failing = null;
       if (last > applied) {
-        rows.put(Keys.appliedIndex(), ByteBuffer.allocate(8).putLong(last).array());
+        rows.put(RowKeys.appliedIndex(), ByteBuffer.allocate(8).putLong(last).array());
         store.write(rows);
         applied = last;
         flushIfDue();
@@ -236,7 +236,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       return;
     }
     metrics.batchApplied(System.nanoTime() - begun);
-    for (Answered<O> answer : answers) {
+    for (AppliedProposal<O> answer : answers) {
       metrics.committed(answer.proposal.ageNanos());
       answer.proposal.succeed(answer.outcome);
     }
@@ -248,14 +248,14 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
    */
   private void flushIfDue() {
     if (applied - flushed >= flushEntries) {
-      store.flushSoon();
+      store.flushAsync();
       flushed = applied;
     }
   }
 
-  @SuppressWarnings("unchecked") // every closure that we propose is a Proposal
-  private @Nullable Proposal<O> proposal(@Nullable Closure done) {
-    return (Proposal<O>) done;
+  @SuppressWarnings("unchecked") // every closure that we propose is a RaftProposal
+  private @Nullable RaftProposal<O> proposal(@Nullable Closure done) {
+    return (RaftProposal<O>) done;
   }
 
   private static LogEntry parse(ByteBuffer data) throws IOException {
@@ -311,9 +311,9 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
 
   @Override
   public void onLeaderStart(long newTerm) {
-    if (newTerm == ledTerm()) {
+    if (newTerm == leaderTerm()) {
       log.info("group {}: leader transfer timed out; this server is still the leader", group);
-      CompletableFuture<Boolean> ended = endHandOver();
+      CompletableFuture<Boolean> ended = endTransfer();
       if (ended != null) {
         ended.complete(false);
       }
@@ -321,7 +321,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     }
     log.info("group {}: became leader in term {}", group, newTerm);
     newestTerm = newTerm;
-    lead(newTerm);
+    setLeaderTerm(newTerm);
   }
 
   @Override
@@ -332,28 +332,29 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       return;
     }
     log.info("group {}: no longer leader: {}", group, status.getErrorMsg());
-    lead(-1);
+    setLeaderTerm(-1);
   }
 
   @Override
   public void onStartFollowing(LeaderChangeContext leader) {
     boolean isNew = leader.getTerm() != newestTerm;
     newestTerm = leader.getTerm();
-    if (ledTerm() >= 0) {
+    if (leaderTerm() >= 0) {
       log.info("group {}: transferred leadership to {}", group, leader.getLeaderId());
-      lead(-1);
+      setLeaderTerm(-1);
     } else if (isNew) {
       log.info("group {}: following leader {} in term {}", group, leader.getLeaderId(), newestTerm);
-    } else if (silentTerm == newestTerm && heardAgainTerm != newestTerm) {
-      heardAgainTerm = newestTerm;
+    } else if (contactLostTerm == newestTerm && contactRestoredTerm != newestTerm) {
+      contactRestoredTerm = newestTerm;
       log.info("group {}: contact with leader {} restored", group, leader.getLeaderId());
     }
   }
 
   @Override
   public void onStopFollowing(LeaderChangeContext leader) {
-    if (leader.getStatus().getRaftError() == RaftError.ERAFTTIMEDOUT && silentTerm != newestTerm) {
-      silentTerm = newestTerm;
+    if (leader.getStatus().getRaftError() == RaftError.ERAFTTIMEDOUT
+        && contactLostTerm != newestTerm) {
+      contactLostTerm = newestTerm;
       log.info(
           "group {}: lost contact with leader {}; a majority must elect a new one",
           group,
@@ -364,7 +365,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   @Override
   public void onError(RaftException failure) {
     log.error("group {} has stopped on this server", group, failure);
-    lead(-1);
+    setLeaderTerm(-1);
     if (badEntry) {
       return; // exiting would recur at every start and take down all other groups too
     }

@@ -54,7 +54,7 @@ public final class RaftAddresses {
   }
 
   /** Returns the members that an address may refer to. */
-  List<PeerId> at(String address) {
+  List<PeerId> membersAt(String address) {
     List<PeerId> found =
         byName.entrySet().stream()
             .filter(server -> server.getValue().toString().equals(address))

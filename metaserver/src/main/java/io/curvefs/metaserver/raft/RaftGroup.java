@@ -9,11 +9,11 @@ import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.entity.Task;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.StateStore;
-import io.curvefs.metaserver.store.View;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.NotLeaderException;
@@ -46,9 +46,9 @@ public final class RaftGroup<O> implements AutoCloseable {
   private final GroupLog entries;
   private final RaftGroupService service;
   private final Node node;
-  private final Executor answers;
+  private final Executor callbackExecutor;
   private final Runnable whenClosed;
-  private final Gate gate = new Gate();
+  private final ProposalGate gate = new ProposalGate();
 
   /** The latest membership change that this server has started. */
   @GuardedBy("this")
@@ -62,7 +62,7 @@ public final class RaftGroup<O> implements AutoCloseable {
       GroupLog entries,
       RaftGroupService service,
       Node node,
-      Executor answers,
+      Executor callbackExecutor,
       Runnable whenClosed) {
     this.id = id;
     this.self = self;
@@ -71,7 +71,7 @@ public final class RaftGroup<O> implements AutoCloseable {
     this.entries = entries;
     this.service = service;
     this.node = node;
-    this.answers = answers;
+    this.callbackExecutor = callbackExecutor;
     this.whenClosed = whenClosed;
   }
 
@@ -90,13 +90,13 @@ public final class RaftGroup<O> implements AutoCloseable {
    * Returns the rows as applied on this server. Reads are linearizable only after {@link
    * #readBarrier}.
    */
-  public View rows() {
+  public RowView rows() {
     return store;
   }
 
   /** Returns a snapshot of the current {@link #rows}. The caller must close it. */
-  public StateStore.FrozenRows freezeRows() {
-    return store.freeze();
+  public StateStore.RowSnapshot freezeRows() {
+    return store.snapshot();
   }
 
   /**
@@ -110,25 +110,25 @@ public final class RaftGroup<O> implements AutoCloseable {
    *     applied
    */
   public CompletableFuture<O> propose(LogEntry entry, long term) {
-    Proposal<O> proposal = new Proposal<>(entry);
+    RaftProposal<O> proposal = new RaftProposal<>(entry);
     Task task = new Task(ByteBuffer.wrap(entry.toByteArray()), proposal, term);
-    gate.pass(proposal.outcome(), () -> node.apply(task));
+    gate.submit(proposal.outcome(), () -> node.apply(task));
     return proposal.outcome();
   }
 
   /**
-   * Queues this server's proposals until {@link #goOn}.
+   * Queues this server's proposals until {@link #resumeProposals}.
    *
    * @return a future that completes when all in-flight proposals have an outcome; from then on, a
    *     leader's {@link #rows} do not change
    */
-  public CompletableFuture<@Nullable Void> hold() {
-    return gate.shut();
+  public CompletableFuture<@Nullable Void> pauseProposals() {
+    return gate.close();
   }
 
   /** The term in which this server leads; negative while it does not. */
-  public long ledTerm() {
-    return machine.ledTerm();
+  public long leaderTerm() {
+    return machine.leaderTerm();
   }
 
   /**
@@ -137,18 +137,18 @@ public final class RaftGroup<O> implements AutoCloseable {
    * @return a future of whether the transfer succeeded; false if it timed out and this server
    *     remains the leader in the same term
    */
-  public CompletableFuture<Boolean> handOver(HostPort member) {
-    long term = ledTerm();
+  public CompletableFuture<Boolean> transferLeadership(HostPort member) {
+    long term = leaderTerm();
     Status begun = node.transferLeadershipTo(RaftHost.peer(member));
     if (!begun.isOk()) {
       log.info("group {}: cannot transfer leadership to {}: {}", id, member, begun.getErrorMsg());
       return CompletableFuture.completedFuture(false);
     }
-    return machine.handedOver(term);
+    return machine.awaitTransfer(term);
   }
 
-  /** Resumes proposals after {@link #hold}. */
-  public void goOn() {
+  /** Resumes proposals after {@link #pauseProposals}. */
+  public void resumeProposals() {
     gate.open();
   }
 
@@ -169,18 +169,18 @@ public final class RaftGroup<O> implements AutoCloseable {
           @Override
           public void run(Status status, long index, byte[] context) {
             // JRaft holds locks here, so calling back into it could deadlock.
-            answers.execute(() -> answer(status, passed));
+            callbackExecutor.execute(() -> completeBarrier(status, passed));
           }
         });
     return passed;
   }
 
-  private void answer(Status status, CompletableFuture<@Nullable Void> passed) {
+  private void completeBarrier(Status status, CompletableFuture<@Nullable Void> passed) {
     if (status.isOk()) {
       passed.complete(null);
     } else if (node.isLeader(false)) {
       passed.completeExceptionally(
-          new RefusedException(Refusal.BUSY, "no majority confirms the leader"));
+          new StatusException(ErrorCode.BUSY, "no majority confirms the leader"));
     } else {
       passed.completeExceptionally(new NotLeaderException(null));
     }
@@ -234,7 +234,7 @@ public final class RaftGroup<O> implements AutoCloseable {
    *
    * @param added the Raft address to add, or null
    * @param removed the Raft address to remove, or null
-   * @param giveWay transfers leadership to a member that is already caught up
+   * @param stepDown transfers leadership to a member that is already caught up
    * @return the current members; fails with {@link NotLeaderException}, with BUSY during another
    *     membership change, or with WRONG_STATE if the new member cannot catch up, which leaves the
    *     members unchanged
@@ -242,13 +242,13 @@ public final class RaftGroup<O> implements AutoCloseable {
   public CompletableFuture<Set<HostPort>> replaceMember(
       @Nullable HostPort added,
       @Nullable HostPort removed,
-      Supplier<CompletableFuture<Boolean>> giveWay) {
+      Supplier<CompletableFuture<Boolean>> stepDown) {
     return members()
         .thenCompose(
             now -> {
-              boolean isToGo = self.equals(removed) && now.contains(self);
-              if (isToGo && now.size() > 1) {
-                return giveWay
+              boolean isRemovingSelf = self.equals(removed) && now.contains(self);
+              if (isRemovingSelf && now.size() > 1) {
+                return stepDown
                     .get()
                     .thenCompose(
                         done -> CompletableFuture.failedFuture(new NotLeaderException(null)));
@@ -257,7 +257,7 @@ public final class RaftGroup<O> implements AutoCloseable {
               if (added != null) {
                 next.add(added);
               }
-              if (removed != null && !isToGo) {
+              if (removed != null && !isRemovingSelf) {
                 next.remove(removed);
               }
               return next.equals(now)
@@ -281,8 +281,8 @@ public final class RaftGroup<O> implements AutoCloseable {
             changed.completeExceptionally(busyChanging());
           } else if (status.getRaftError() == RaftError.ECATCHUP) {
             changed.completeExceptionally(
-                new RefusedException(
-                    Refusal.WRONG_STATE,
+                new StatusException(
+                    ErrorCode.WRONG_STATE,
                     "the new member cannot catch up with group %s: check that its server is running (%s)"
                         .formatted(id, status.getErrorMsg())));
           } else {
@@ -292,13 +292,13 @@ public final class RaftGroup<O> implements AutoCloseable {
     return changed;
   }
 
-  private RefusedException busyChanging() {
-    return new RefusedException(Refusal.BUSY, "group " + id + " is changing its members");
+  private StatusException busyChanging() {
+    return new StatusException(ErrorCode.BUSY, "group " + id + " is changing its members");
   }
 
   /** Returns this replica's current Raft progress. */
-  public GroupPosition position() {
-    return new GroupPosition(
+  public ReplicaPosition position() {
+    return new ReplicaPosition(
         machine.isLeader(),
         machine.newestTerm(),
         node.getLastLogIndex(),
@@ -312,8 +312,8 @@ public final class RaftGroup<O> implements AutoCloseable {
   }
 
   /** Returns the memory and disk usage of the rows. */
-  public StateStore.Figures figures() {
-    return store.figures();
+  public StateStore.SizeStats storeStats() {
+    return store.sizeStats();
   }
 
   /** Triggers a JRaft snapshot, which allows the log before it to be truncated. */

@@ -10,13 +10,13 @@ import com.alipay.sofa.jraft.option.ReadOnlyOption;
 import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcServer;
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.Disk;
-import io.curvefs.metaserver.store.Replica;
+import io.curvefs.metaserver.store.DiskFiles;
+import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreResources;
 import io.curvefs.proto.Closure;
 import io.curvefs.rpc.HostPort;
-import io.curvefs.rpc.PeerGuard;
+import io.curvefs.rpc.RaftPeerAuthenticator;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -67,7 +67,7 @@ public final class RaftHost implements AutoCloseable {
 
   /**
    * JRaft reads a segment in steps of this size, and copies its buffer at each step. It never reads
-   * less, even if {@link CopyRate} grants less.
+   * less, even if {@link SnapshotRateLimiter} grants less.
    */
   static final int PIECE_STEP_BYTES = 32 << 10;
 
@@ -88,21 +88,21 @@ public final class RaftHost implements AutoCloseable {
   private final HostPort name;
   private final HostPort listen;
   private final RaftAddresses addresses;
-  private final PeerGuard guard;
+  private final RaftPeerAuthenticator guard;
   private final String cluster;
   private final StoreResources resources;
   private final RaftSettings settings;
-  private final LogStore logStore;
+  private final SharedRaftLogStore logStore;
   private final RpcServer rpcServer;
   private final Consumer<String> fatal;
-  private final LogWatch logs;
-  private final CopyRate copyRate =
-      new CopyRate(COPY_BYTES_PER_SECOND, System::nanoTime, LockSupport::parkNanos);
-  private final ScheduledExecutorService looking =
+  private final LogWriteWatchdog logs;
+  private final SnapshotRateLimiter copyRate =
+      new SnapshotRateLimiter(COPY_BYTES_PER_SECOND, System::nanoTime, LockSupport::parkNanos);
+  private final ScheduledExecutorService watchdogExecutor =
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("raft-log-watch", true));
 
   /** Runs the continuations of read barriers. */
-  private final ExecutorService answers =
+  private final ExecutorService readCallbackExecutor =
       Executors.newFixedThreadPool(
           Runtime.getRuntime().availableProcessors(), new DefaultThreadFactory("raft-read", true));
 
@@ -124,7 +124,7 @@ public final class RaftHost implements AutoCloseable {
       HostPort name,
       HostPort listen,
       RaftAddresses addresses,
-      PeerGuard guard,
+      RaftPeerAuthenticator guard,
       String cluster,
       Path logs,
       StoreResources resources,
@@ -139,19 +139,19 @@ public final class RaftHost implements AutoCloseable {
     this.resources = resources;
     this.settings = settings;
     this.fatal = fatal;
-    this.logs = new LogWatch(System::nanoTime, fatal);
+    this.logs = new LogWriteWatchdog(System::nanoTime, fatal);
     this.rpcServer = RaftRpcServerFactory.createRaftRpcServer(peer(listen).getEndpoint());
-    AddressedRpcFactory.guard(rpcServer, guard);
+    AddressedRpcFactory.installAuthenticator(rpcServer, guard);
     if (!listening(rpcServer)) {
       throw new IOException("cannot listen for Raft on " + listen + ": is the port in use?");
     }
     try {
-      this.logStore = LogStore.open(logs);
+      this.logStore = SharedRaftLogStore.open(logs);
     } catch (IOException e) {
       rpcServer.shutdown();
       throw e;
     }
-    looking.scheduleWithFixedDelay(this.logs::look, 1, 1, TimeUnit.SECONDS);
+    watchdogExecutor.scheduleWithFixedDelay(this.logs::check, 1, 1, TimeUnit.SECONDS);
   }
 
   private static boolean listening(RpcServer rpcServer) {
@@ -163,9 +163,9 @@ public final class RaftHost implements AutoCloseable {
     }
   }
 
-  /** See {@link LogStore#refuseEarlierVersions}. */
-  public void refuseEarlierVersions() throws IOException {
-    logStore.refuseEarlierVersions(guard.closure().get() != Closure.CLOSURE_OPEN);
+  /** See {@link SharedRaftLogStore#preventDowngrade}. */
+  public void preventDowngrade() throws IOException {
+    logStore.preventDowngrade(guard.closure().get() != Closure.CLOSURE_OPEN);
   }
 
   /**
@@ -179,14 +179,18 @@ public final class RaftHost implements AutoCloseable {
   /**
    * Starts this server's replica of a group from its directory.
    *
-   * @param named the members' Raft names, used only if the directory is empty; if there are none,
-   *     the replica neither votes nor leads until the group's leader adds it as a member
+   * @param initialMembers the members' Raft names, used only if the directory is empty; if there
+   *     are none, the replica neither votes nor leads until the group's leader adds it as a member
    */
   public <O> RaftGroup<O> startGroup(
-      GroupId id, Path directory, List<HostPort> named, Replica<O> replica, GroupMetrics metrics)
+      GroupId id,
+      Path directory,
+      List<HostPort> initialMembers,
+      LogEntryApplier<O> replica,
+      GroupMetrics metrics)
       throws IOException {
     Files.createDirectories(directory);
-    List<HostPort> members = firstMembers(directory, named);
+    List<HostPort> members = firstMembers(directory, initialMembers);
     boolean joining = members.isEmpty() || Files.exists(directory.resolve(JOINING));
     if (joining && !Files.exists(directory.resolve(JOINING))) {
       Files.createFile(directory.resolve(JOINING));
@@ -201,7 +205,12 @@ public final class RaftHost implements AutoCloseable {
               // a sole replica keeps serving the data that is still readable
               if (loggedOthers.get()) {
                 fatal.accept(
-                    "group " + id + " cannot be read (" + damage + "): " + bringBack(directory));
+                    "group "
+                        + id
+                        + " cannot be read ("
+                        + damage
+                        + "): "
+                        + rebuildAdvice(directory));
               }
             });
     GroupStateMachine<O> machine =
@@ -214,11 +223,11 @@ public final class RaftHost implements AutoCloseable {
     raft.setEnableLogEntryChecksum(true);
     raft.setMaxByteCountPerRpc(SNAPSHOT_PIECE_BYTES);
     raft.setReadOnlyOptions(ReadOnlyOption.ReadOnlySafe);
-    NodeOptions options = new AddressedRpcFactory.Options(addresses, guard);
+    NodeOptions options = new AddressedRpcFactory.AddressedNodeOptions(addresses, guard);
     options.setRaftOptions(raft);
     options.setFsm(machine);
     options.setInitialConf(joining ? new Configuration() : configuration(members));
-    LogWatch.Log watched =
+    LogWriteWatchdog.WatchedLog watched =
         logs.watch(
             logStore.directory().toString(),
             () -> (machine.hasOthers() || loggedOthers.get()) && machine.isLeader());
@@ -228,15 +237,15 @@ public final class RaftHost implements AutoCloseable {
       log =
           new GroupLog(
               logStore,
-              new LogLink(id, directory.resolve(LOG), logStore).follow(hasRows),
+              new RaftLogLinkFile(id, directory.resolve(LOG), logStore).resolve(hasRows),
               metrics,
               watched,
               loggedOthers::set);
     } catch (IOException e) {
-      logs.forget(watched);
+      logs.unwatch(watched);
       store.close();
       if (e instanceof LostLogException) {
-        throw new IOException(e.getMessage() + "; " + bringBack(directory), e);
+        throw new IOException(e.getMessage() + "; " + rebuildAdvice(directory), e);
       }
       throw e;
     }
@@ -265,31 +274,39 @@ public final class RaftHost implements AutoCloseable {
       node = service.start(false);
     } catch (IllegalStateException e) {
       // thrown by JRaft, with no detail beyond the failure to start
-      logs.forget(watched);
+      logs.unwatch(watched);
       store.close();
       throw new IOException(
           "group "
               + id
               + " cannot start, possibly because its files are damaged: see the log; "
-              + bringBack(directory),
+              + rebuildAdvice(directory),
           e);
     }
     return new RaftGroup<>(
-        id, name, machine, store, log, service, node, answers, () -> logs.forget(watched));
+        id,
+        name,
+        machine,
+        store,
+        log,
+        service,
+        node,
+        readCallbackExecutor,
+        () -> logs.unwatch(watched));
   }
 
-  private static List<HostPort> firstMembers(Path directory, List<HostPort> named)
+  private static List<HostPort> firstMembers(Path directory, List<HostPort> initialMembers)
       throws IOException {
     Path file = directory.resolve(MEMBERS);
     if (Files.exists(file)) {
       return Files.readAllLines(file).stream().map(HostPort::parse).toList();
     }
-    if (!named.isEmpty() && !Files.exists(directory.resolve(STATE))) {
+    if (!initialMembers.isEmpty() && !Files.exists(directory.resolve(STATE))) {
       Path next = directory.resolve(MEMBERS + ".new");
-      Files.write(next, named.stream().map(HostPort::toString).toList());
-      Disk.publish(next, file);
+      Files.write(next, initialMembers.stream().map(HostPort::toString).toList());
+      DiskFiles.publish(next, file);
     }
-    return named;
+    return initialMembers;
   }
 
   /**
@@ -297,7 +314,7 @@ public final class RaftHost implements AutoCloseable {
    *
    * @param bytesPerSecond the total for all groups and both directions, or 0 for no limit
    */
-  public void limitCopies(long bytesPerSecond) {
+  public void limitSnapshotRate(long bytesPerSecond) {
     copyRate.set(bytesPerSecond);
   }
 
@@ -305,8 +322,8 @@ public final class RaftHost implements AutoCloseable {
    * Deletes the log of a group that was removed from this server. Call it after deleting the
    * group's directory.
    */
-  public void forget(GroupId group) throws IOException {
-    for (int number : logStore.of(group)) {
+  public void deleteLog(GroupId group) throws IOException {
+    for (int number : logStore.logsOf(group)) {
       logStore.delete(number);
     }
   }
@@ -317,7 +334,7 @@ public final class RaftHost implements AutoCloseable {
     return configuration;
   }
 
-  private static String bringBack(Path group) {
+  private static String rebuildAdvice(Path group) {
     return "if the other servers are running, move "
         + group
         + " aside and restart this one; they will rebuild it";
@@ -329,18 +346,18 @@ public final class RaftHost implements AutoCloseable {
    */
   @Override
   public void close() {
-    looking.shutdownNow();
+    watchdogExecutor.shutdownNow();
     rpcServer.shutdown();
-    answers.shutdown();
+    readCallbackExecutor.shutdown();
     logStore.close();
     long start = System.nanoTime();
-    while (!released() && System.nanoTime() - start < RELEASE_SECONDS * 1_000_000_000L) {
+    while (!isPortReleased() && System.nanoTime() - start < RELEASE_SECONDS * 1_000_000_000L) {
       LockSupport.parkNanos(RELEASE_PAUSE_NANOS);
     }
   }
 
   /** Returns whether the port is free. Bolt does not wait for its listening socket to close. */
-  private boolean released() {
+  private boolean isPortReleased() {
     try (ServerSocket probe = new ServerSocket()) {
       probe.bind(new InetSocketAddress(listen.port()), 1); // the wildcard address, as Bolt binds it
       return true;

@@ -1,14 +1,14 @@
 package io.curvefs.metaserver.reclaim;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.partition.SharedSlices;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.partition.SharedSliceIndex;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -36,19 +36,19 @@ final class GarbageCollector {
   private static final int CHUNKS_PER_STEP = 64;
 
   /** Number of rows tried individually before the store is assumed to reject all deletions. */
-  private static final int REFUSED_MAX = 10;
+  private static final int REJECTED_MAX = 10;
 
-  private final ObjectStores stores;
-  private final SharedObjects shared;
+  private final ObjectStoreProvider stores;
+  private final CloneReferenceCheck shared;
 
-  private record Line(GroupId group, int fileSystem) {}
+  private record CursorKey(GroupId group, int fileSystem) {}
 
   /**
    * The last scanned row, after which the next scan resumes when some objects could not be deleted.
    */
-  private final Map<Line, byte[]> passedOver = new HashMap<>();
+  private final Map<CursorKey, byte[]> resumeAfter = new HashMap<>();
 
-  GarbageCollector(ObjectStores stores, SharedObjects shared) {
+  GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared) {
     this.shared = shared;
     this.stores = stores;
   }
@@ -57,11 +57,11 @@ final class GarbageCollector {
    * The work for one garbage row.
    *
    * @param areShared whether other files may reference some of the objects
-   * @param forget the rows to delete once the objects are deleted
+   * @param rowsToDelete the rows to delete once the objects are deleted
    * @param last whether this step finishes the garbage row
    */
-  private record Step(
-      Row row, BlockSet objects, boolean areShared, ForgetGarbage forget, boolean last) {}
+  private record GarbageBatch(
+      Row row, BlockSet objects, boolean areShared, ForgetGarbage rowsToDelete, boolean last) {}
 
   /**
    * Deletes a batch of garbage of one file system in one group.
@@ -70,27 +70,30 @@ final class GarbageCollector {
    * @throws ObjectStoreException also if the store rejects some deletions; the next call then
    *     resumes after them
    */
-  boolean collect(DataGroup group, Leadership leadership, FileSystem fileSystem)
+  boolean collect(DataGroup group, LeaderState leadership, FileSystem fileSystem)
       throws IOException {
-    Line line = new Line(group.id(), fileSystem.getId());
+    CursorKey cursorKey = new CursorKey(group.id(), fileSystem.getId());
     List<Row> garbage =
         group
             .rows()
-            .scan(Keys.garbage(fileSystem.getId()), passedOver.remove(line), GARBAGE_PER_ROUND);
+            .scan(
+                RowKeys.garbage(fileSystem.getId()),
+                resumeAfter.remove(cursorKey),
+                GARBAGE_PER_ROUND);
     boolean more = garbage.size() == GARBAGE_PER_ROUND;
-    List<Step> steps = new ArrayList<>();
+    List<GarbageBatch> steps = new ArrayList<>();
     for (Row row : garbage) {
-      if (!leadership.isUnsettled(Keys.garbageNumberOf(row.key()))) {
-        Step step = step(group, row);
+      if (!leadership.isUnsettled(RowKeys.garbageNumberOf(row.key()))) {
+        GarbageBatch step = step(group, row);
         more |= !step.last;
         steps.add(step);
       }
     }
-    if (!spareUsed(fileSystem, steps)) {
-      steps.removeIf(Step::areShared);
+    if (!excludeReferenced(fileSystem, steps)) {
+      steps.removeIf(GarbageBatch::areShared);
       more = garbage.size() == GARBAGE_PER_ROUND;
       if (more) {
-        passedOver.put(line, garbage.get(garbage.size() - 1).key());
+        resumeAfter.put(cursorKey, garbage.get(garbage.size() - 1).key());
       }
     }
     if (group.leadership() != leadership) {
@@ -100,14 +103,14 @@ final class GarbageCollector {
     if (steps.isEmpty()) {
       return more;
     }
-    Deletion deletion = delete(fileSystem, steps);
+    DeletionResult deletion = delete(fileSystem, steps);
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
-    deletion.done.forEach(step -> forget.mergeFrom(step.forget));
+    deletion.done.forEach(step -> forget.mergeFrom(step.rowsToDelete));
     if (forget.getKeysCount() + forget.getChunkKeysCount() > 0) {
-      Proposals.propose(group, leadership, LogEntry.newBuilder().setForgetGarbage(forget));
+      BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setForgetGarbage(forget));
     }
     if (deletion.refusal != null) {
-      passedOver.put(line, steps.get(deletion.tried - 1).row.key());
+      resumeAfter.put(cursorKey, steps.get(deletion.tried - 1).row.key());
       throw new ObjectStoreException(
           deletion.refusal.kind(),
           "cannot delete unreferenced objects in the bucket of file system '"
@@ -125,14 +128,16 @@ final class GarbageCollector {
    *
    * @return false if the references cannot be determined right now
    */
-  private boolean spareUsed(FileSystem fileSystem, List<Step> steps) {
-    BlockSet doubtful = new BlockSet();
-    steps.stream().filter(Step::areShared).forEach(step -> doubtful.addAll(step.objects));
+  private boolean excludeReferenced(FileSystem fileSystem, List<GarbageBatch> steps) {
+    BlockSet possiblyShared = new BlockSet();
+    steps.stream()
+        .filter(GarbageBatch::areShared)
+        .forEach(step -> possiblyShared.addAll(step.objects));
     try {
-      BlockSet used = shared.used(fileSystem, doubtful);
+      BlockSet used = shared.findReferenced(fileSystem, possiblyShared);
       steps.forEach(step -> step.objects.removeAll(used));
       return true;
-    } catch (RefusedException e) {
+    } catch (StatusException e) {
       return false;
     }
   }
@@ -144,13 +149,15 @@ final class GarbageCollector {
    * @param tried the number of steps attempted
    * @param refusal the reason why some objects were not deleted, or null if all were
    */
-  private record Deletion(List<Step> done, int tried, @Nullable ObjectStoreException refusal) {}
+  private record DeletionResult(
+      List<GarbageBatch> done, int tried, @Nullable ObjectStoreException refusal) {}
 
   /**
    * Deletes the steps' objects. If the store rejects some, retries row by row so that undeletable
    * objects do not block the others.
    */
-  private Deletion delete(FileSystem fileSystem, List<Step> steps) throws IOException {
+  private DeletionResult delete(FileSystem fileSystem, List<GarbageBatch> steps)
+      throws IOException {
     ObjectStore store = stores.of(fileSystem);
     ObjectStoreException refusal;
     try {
@@ -159,64 +166,64 @@ final class GarbageCollector {
               .flatMap(step -> keys(fileSystem, step.objects).stream())
               .distinct()
               .toList());
-      return new Deletion(steps, steps.size(), null);
+      return new DeletionResult(steps, steps.size(), null);
     } catch (ObjectStoreException e) {
-      refusal = requireRefusal(e);
+      refusal = requireRejection(e);
     }
-    List<Step> done = new ArrayList<>();
+    List<GarbageBatch> done = new ArrayList<>();
     int tried = 0;
-    while (tried < steps.size() && (tried < REFUSED_MAX || !done.isEmpty())) {
-      Step step = steps.get(tried++);
+    while (tried < steps.size() && (tried < REJECTED_MAX || !done.isEmpty())) {
+      GarbageBatch step = steps.get(tried++);
       try {
         store.delete(keys(fileSystem, step.objects));
         done.add(step);
       } catch (ObjectStoreException e) {
-        refusal = requireRefusal(e);
+        refusal = requireRejection(e);
       }
     }
-    return new Deletion(done, tried, refusal);
+    return new DeletionResult(done, tried, refusal);
   }
 
-  private static ObjectStoreException requireRefusal(ObjectStoreException e)
+  private static ObjectStoreException requireRejection(ObjectStoreException e)
       throws ObjectStoreException {
-    if (!isRefusal(e)) {
+    if (!isRejection(e)) {
       throw e;
     }
     return e;
   }
 
   /** Returns whether the store rejected the request, as opposed to failing temporarily. */
-  static boolean isRefusal(ObjectStoreException e) {
+  static boolean isRejection(ObjectStoreException e) {
     return e.kind() == ObjectStoreException.Kind.ACCESS_DENIED
         || e.kind() == ObjectStoreException.Kind.REJECTED;
   }
 
   /** Builds the step for a garbage row. A deleted file is processed a batch of chunks at a time. */
-  private static Step step(DataGroup group, Row row) {
-    Garbage left = View.parse(row.value(), Garbage.parser());
-    int fileSystem = Keys.fileSystemOf(row.key());
-    long inode = Keys.inodeOf(row.key());
+  private static GarbageBatch step(DataGroup group, Row row) {
+    Garbage left = RowView.parse(row.value(), Garbage.parser());
+    int fileSystem = RowKeys.fileSystemOf(row.key());
+    long inode = RowKeys.inodeOf(row.key());
     BlockSet objects = new BlockSet();
     left.getSlicesList().forEach(objects::add);
     boolean areShared = left.getShared();
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
     List<Row> chunks =
         left.getWholeInode()
-            ? group.rows().scan(Keys.chunks(fileSystem, inode), null, CHUNKS_PER_STEP)
+            ? group.rows().scan(RowKeys.chunks(fileSystem, inode), null, CHUNKS_PER_STEP)
             : List.of();
     for (Row chunkRow : chunks) {
-      Chunk chunk = View.parse(chunkRow.value(), Chunk.parser());
+      Chunk chunk = RowView.parse(chunkRow.value(), Chunk.parser());
       chunk.getExtentsList().forEach(objects::add);
       areShared |= chunk.getShared();
       forget.addChunkKeys(ByteString.copyFrom(chunkRow.key()));
-      SharedSlices.keysOf(fileSystem, inode, chunk)
+      SharedSliceIndex.keysOf(fileSystem, inode, chunk)
           .forEach(key -> forget.addChunkKeys(ByteString.copyFrom(key)));
     }
     boolean last = chunks.size() < CHUNKS_PER_STEP;
     if (last) {
       forget.addKeys(ByteString.copyFrom(row.key()));
     }
-    return new Step(row, objects, areShared, forget.build(), last);
+    return new GarbageBatch(row, objects, areShared, forget.build(), last);
   }
 
   private static List<String> keys(FileSystem fileSystem, BlockSet blocks) {

@@ -1,16 +1,16 @@
 package io.curvefs.metaserver.reclaim;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.partition.BlockSearch;
-import io.curvefs.metaserver.partition.Locks;
-import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.partition.TransactionLocks;
 import io.curvefs.metaserver.partition.TrashRows;
-import io.curvefs.metaserver.space.Pool;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.partition.VolumeFileSearch;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.FileSystem;
@@ -33,8 +33,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Purges trash items whose retention period has ended, and purges the oldest files early when only
- * their blocks can satisfy an allocation. Purged items become orphans, which {@link OrphanReclaim}
- * removes as usual. Single-threaded.
+ * their blocks can satisfy an allocation. Purged items become orphans, which {@link
+ * OrphanReclaimer} removes as usual. Single-threaded.
  */
 final class TrashExpiry {
   private static final int INODES_PER_STEP = 1000;
@@ -58,26 +58,26 @@ final class TrashExpiry {
   private static final Duration PAUSE = Duration.ofSeconds(10);
 
   /** A larger difference means that the wall clock was reset. */
-  private static final long SET_MILLIS_MIN = TimeUnit.MINUTES.toMillis(1);
+  private static final long CLOCK_JUMP_MILLIS_MIN = TimeUnit.MINUTES.toMillis(1);
 
-  private static final long DOUBT_MILLIS = TimeUnit.DAYS.toMillis(1);
+  private static final long CLOCK_JUMP_DISTRUST_MILLIS = TimeUnit.DAYS.toMillis(1);
 
   private final WallClock clock;
   private final LongSupplier nanoTime;
-  private final Map<Place, Search> searches = new HashMap<>();
+  private final Map<SearchKey, SpaceSearch> searches = new HashMap<>();
 
   /** The trusted offset of the wall clock from the monotonic clock. */
-  private long believedLead;
+  private long trustedOffset;
 
   /**
    * The last observed offset. {@code seenSince} is the monotonic time at which it was first
    * observed.
    */
-  private long seenLead;
+  private long observedOffset;
 
   private long seenSince;
 
-  private record Place(GroupId group, int fileSystem, String poolSet) {}
+  private record SearchKey(GroupId group, int fileSystem, String poolSet) {}
 
   /**
    * The latest search for blocks.
@@ -85,7 +85,7 @@ final class TrashExpiry {
    * @param pool the pool named in the allocation request
    * @param last the position reached without finding enough blocks, or null if the search has ended
    */
-  private record Search(long nanos, Pool pool, TrashRows.@Nullable Aged last) {}
+  private record SpaceSearch(long nanos, VolumePool pool, TrashRows.@Nullable TrashedInode last) {}
 
   /**
    * Creates the task.
@@ -96,8 +96,8 @@ final class TrashExpiry {
     this.clock = clock;
     this.nanoTime = nanoTime;
     this.seenSince = monotonicMillis();
-    this.seenLead = clock.millis() - seenSince;
-    this.believedLead = seenLead;
+    this.observedOffset = clock.millis() - seenSince;
+    this.trustedOffset = observedOffset;
   }
 
   private long monotonicMillis() {
@@ -108,17 +108,18 @@ final class TrashExpiry {
    * Returns the trusted wall-clock time. A forward jump is trusted only after a day, so that a
    * wrongly set clock does not empty the trash at once.
    */
-  private long believedMillis() {
+  private long trustedMillis() {
     long now = monotonicMillis();
-    long lead = clock.millis() - now;
-    if (Math.abs(lead - seenLead) > SET_MILLIS_MIN) {
+    long offset = clock.millis() - now;
+    if (Math.abs(offset - observedOffset) > CLOCK_JUMP_MILLIS_MIN) {
       seenSince = now;
-      seenLead = lead;
+      observedOffset = offset;
     }
-    if (Math.abs(lead - believedLead) <= SET_MILLIS_MIN || now - seenSince > DOUBT_MILLIS) {
-      believedLead = lead;
+    if (Math.abs(offset - trustedOffset) <= CLOCK_JUMP_MILLIS_MIN
+        || now - seenSince > CLOCK_JUMP_DISTRUST_MILLIS) {
+      trustedOffset = offset;
     }
-    return Math.min(clock.millis(), now + believedLead);
+    return Math.min(clock.millis(), now + trustedOffset);
   }
 
   /**
@@ -126,10 +127,10 @@ final class TrashExpiry {
    *
    * @return whether more work may remain
    */
-  boolean expire(DataGroup group, Leadership leadership, FileSystem fileSystem)
-      throws RefusedException {
-    long until = believedMillis() - 1000L * fileSystem.getTrashSeconds();
-    List<TrashRows.Aged> oldest =
+  boolean expire(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws StatusException {
+    long until = trustedMillis() - 1000L * fileSystem.getTrashSeconds();
+    List<TrashRows.TrashedInode> oldest =
         new TrashRows(group.rows(), fileSystem.getId()).byAge(null, INODES_PER_STEP);
     EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(until);
     oldest.stream()
@@ -143,31 +144,33 @@ final class TrashExpiry {
    * Purges files early if allocations have requested their blocks. Requests for different volumes
    * of a pool set are served in turn, because a purge for one usually helps the others.
    */
-  void makeRoom(DataGroup group, Leadership leadership, FileSystem fileSystem)
-      throws RefusedException {
-    Map<String, List<Map.Entry<Pool, Integer>>> wants =
-        leadership.space().takeWantedOfTrash(fileSystem.getId()).entrySet().stream()
+  void purgeForSpace(DataGroup group, LeaderState leadership, FileSystem fileSystem)
+      throws StatusException {
+    Map<String, List<Map.Entry<VolumePool, Integer>>> wants =
+        leadership.space().drainTrashPurgeRequests(fileSystem.getId()).entrySet().stream()
             .collect(Collectors.groupingBy(want -> want.getKey().poolSet()));
-    for (Map.Entry<String, List<Map.Entry<Pool, Integer>>> some : wants.entrySet()) {
-      Place place = new Place(group.id(), fileSystem.getId(), some.getKey());
-      Search before = searches.get(place);
+    for (Map.Entry<String, List<Map.Entry<VolumePool, Integer>>> some : wants.entrySet()) {
+      SearchKey searchKey = new SearchKey(group.id(), fileSystem.getId(), some.getKey());
+      SpaceSearch before = searches.get(searchKey);
       long now = nanoTime.getAsLong();
       if (before == null || before.last != null || now - before.nanos >= PAUSE.toNanos()) {
-        Map.Entry<Pool, Integer> want = next(some.getValue(), before);
-        Pool pool = want.getKey();
-        TrashRows.Aged last = before != null && before.pool.equals(pool) ? before.last : null;
+        Map.Entry<VolumePool, Integer> want = next(some.getValue(), before);
+        VolumePool pool = want.getKey();
+        TrashRows.TrashedInode last =
+            before != null && before.pool.equals(pool) ? before.last : null;
         int wanted = want.getValue();
         searches.put(
-            place,
-            new Search(now, pool, makeRoom(group, leadership, fileSystem, pool, wanted, last)));
+            searchKey,
+            new SpaceSearch(
+                now, pool, purgeForSpace(group, leadership, fileSystem, pool, wanted, last)));
       }
     }
   }
 
   /** Continues an unfinished search. Otherwise picks another pool's request, the largest first. */
-  private static Map.Entry<Pool, Integer> next(
-      List<Map.Entry<Pool, Integer>> wants, @Nullable Search before) {
-    Comparator<Map.Entry<Pool, Integer>> byTurn =
+  private static Map.Entry<VolumePool, Integer> next(
+      List<Map.Entry<VolumePool, Integer>> wants, @Nullable SpaceSearch before) {
+    Comparator<Map.Entry<VolumePool, Integer>> byTurn =
         Comparator.comparing(
             want -> before != null && want.getKey().equals(before.pool) == (before.last != null));
     return Collections.max(wants, byTurn.thenComparing(Map.Entry.comparingByValue()));
@@ -179,30 +182,31 @@ final class TrashExpiry {
    * @param after the position at which to resume, or null to start with the oldest
    * @return the position reached, or null if the search has ended
    */
-  private TrashRows.@Nullable Aged makeRoom(
+  private TrashRows.@Nullable TrashedInode purgeForSpace(
       DataGroup group,
-      Leadership leadership,
+      LeaderState leadership,
       FileSystem fileSystem,
-      Pool pool,
+      VolumePool pool,
       int wanted,
-      TrashRows.@Nullable Aged after)
-      throws RefusedException {
+      TrashRows.@Nullable TrashedInode after)
+      throws StatusException {
     TrashRows trash = new TrashRows(group.rows(), fileSystem.getId());
-    Namespace namespace = new Namespace(group.rows(), fileSystem.getId());
-    BlockSearch search = new BlockSearch(namespace, pool.volumes()::includes, Long.MAX_VALUE);
+    NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem.getId());
+    VolumeFileSearch search =
+        new VolumeFileSearch(namespace, pool.volumes()::includes, Long.MAX_VALUE);
     long blocks = Math.max(wanted, BLOCKS_MIN);
     long missing = Math.max(blocks * VolumeLayout.BLOCK_BYTES, trash.bytes(pool.poolSet()) / SHARE);
-    TrashRows.Aged last = after;
+    TrashRows.TrashedInode last = after;
     for (int steps = 0; steps < STEPS_MAX && missing > 0; steps++) {
       EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(clock.millis());
-      List<TrashRows.Aged> some = trash.byAge(last, INODES_PER_STEP);
-      for (TrashRows.Aged aged : some) {
+      List<TrashRows.TrashedInode> some = trash.byAge(last, INODES_PER_STEP);
+      for (TrashRows.TrashedInode aged : some) {
         last = aged;
         Inode inode = namespace.inode(aged.inode());
         if (missing > 0
             && inode != null
             && hasBlocksOf(inode, pool)
-            && search.mayFind(aged.inode())) {
+            && search.mayHaveBlocks(aged.inode())) {
           add(empty, group, fileSystem, aged.inode());
           missing -= inode.getAllocated();
         }
@@ -219,7 +223,7 @@ final class TrashExpiry {
    * Matches only regular files. Directories stay, so that the remaining items can still be found by
    * path.
    */
-  private static boolean hasBlocksOf(Inode inode, Pool pool) {
+  private static boolean hasBlocksOf(Inode inode, VolumePool pool) {
     return inode.getType() == FileType.REGULAR
         && inode.getAllocated() > 0
         && TrashRows.poolSet(inode).equals(pool.poolSet());
@@ -228,16 +232,16 @@ final class TrashExpiry {
   /** Adds an inode unless it is locked by a restore, which would block the whole entry. */
   private static void add(
       EmptyTrash.Builder empty, DataGroup group, FileSystem fileSystem, InodeId inode) {
-    if (!Locks.isHeld(group.rows(), Keys.inode(fileSystem.getId(), inode.value()))) {
+    if (!TransactionLocks.isHeld(group.rows(), RowKeys.inode(fileSystem.getId(), inode.value()))) {
       empty.addInodes(inode.value());
     }
   }
 
   private static void propose(
-      DataGroup group, Leadership leadership, FileSystem fileSystem, EmptyTrash.Builder empty)
-      throws RefusedException {
+      DataGroup group, LeaderState leadership, FileSystem fileSystem, EmptyTrash.Builder empty)
+      throws StatusException {
     if (empty.getInodesCount() > 0) {
-      Proposals.propose(
+      BlockingProposer.propose(
           group,
           leadership,
           LogEntry.newBuilder()

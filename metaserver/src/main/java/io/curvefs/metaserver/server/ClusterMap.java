@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.Placement;
+import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.session.LeaseTable;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
@@ -28,9 +28,9 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** The cluster as the coordinator last described it. Thread-safe. */
-final class ClusterMap implements Placement {
+final class ClusterMap implements PartitionPlacement {
   /** Keeps an empty group from taking every new directory. */
-  private static final double INODES_LIKE_EMPTY = 1000;
+  private static final double BASELINE_INODES = 1000;
 
   private final Supplier<List<HostPort>> coordinator;
   private final RandomGenerator random;
@@ -143,33 +143,34 @@ final class ClusterMap implements Placement {
         : reply.getFileSystemsInUseList().contains(fileSystem);
   }
 
-  private FileSystem fileSystem(int id) throws RefusedException {
+  private FileSystem fileSystem(int id) throws StatusException {
     FileSystem fileSystem = fileSystems.get(id);
     if (fileSystem == null) {
       // Either it is new and not yet in our map, or it was deleted and the client will be notified.
-      throw new RefusedException(Refusal.BUSY, "file system " + id + " is not known here yet");
+      throw new StatusException(ErrorCode.BUSY, "file system " + id + " is not known here yet");
     }
     return fileSystem;
   }
 
   @Override
-  public GroupId groupOf(int fileSystem, int partition) throws RefusedException {
+  public GroupId groupOf(int fileSystem, int partition) throws StatusException {
     FileSystem found = fileSystem(fileSystem);
     // other servers learned of the partition before this one
     if (partition >= found.getPartitionGroupsCount()) {
-      throw new RefusedException(Refusal.BUSY, "partition " + partition + " is not known here yet");
+      throw new StatusException(
+          ErrorCode.BUSY, "partition " + partition + " is not known here yet");
     }
     return new GroupId(found.getPartitionGroups(partition));
   }
 
   @Override
-  public @Nullable VolumeStorage volumes(int fileSystem) throws RefusedException {
+  public @Nullable VolumeStorage volumes(int fileSystem) throws StatusException {
     FileSystem found = fileSystem(fileSystem);
     return found.hasVolumeStorage() ? found.getVolumeStorage() : null;
   }
 
   @Override
-  public int trashSeconds(int fileSystem) throws RefusedException {
+  public int trashSeconds(int fileSystem) throws StatusException {
     return fileSystem(fileSystem).getTrashSeconds();
   }
 
@@ -211,7 +212,7 @@ final class ClusterMap implements Placement {
   }
 
   @Override
-  public int choosePartition(int fileSystem) throws RefusedException {
+  public int choosePartition(int fileSystem) throws StatusException {
     FileSystem found = fileSystem(fileSystem);
     List<Integer> all = found.getPartitionGroupsList();
     List<Integer> groups =
@@ -227,7 +228,7 @@ final class ClusterMap implements Placement {
       int group = groups.get(i);
       weights[i] =
           1
-              / (INODES_LIKE_EMPTY + inodes.getOrDefault(group, 0L))
+              / (BASELINE_INODES + inodes.getOrDefault(group, 0L))
               / partitions.getOrDefault(group, 1);
       sum += weights[i];
     }

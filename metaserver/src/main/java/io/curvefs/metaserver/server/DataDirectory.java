@@ -3,7 +3,7 @@ package io.curvefs.metaserver.server;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.backup.RestoredDirectory;
-import io.curvefs.metaserver.store.Disk;
+import io.curvefs.metaserver.store.DiskFiles;
 import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.rpc.HostPort;
@@ -47,7 +47,7 @@ final class DataDirectory implements AutoCloseable {
   private static final String GROUPS = "groups";
 
   /** Suffix of a group directory that is being deleted. */
-  private static final String GONE = ".gone";
+  private static final String DELETING_SUFFIX = ".gone";
 
   private static final String ID = "server.id";
   private static final String CLUSTER = "cluster.uuid";
@@ -124,7 +124,7 @@ final class DataDirectory implements AutoCloseable {
           identity.clear();
         }
         if (identity.isEmpty()) {
-          begin(identity, config);
+          initializeIdentity(identity, config);
         }
       }
       // an initial server, or a directory of an earlier version
@@ -133,13 +133,15 @@ final class DataDirectory implements AutoCloseable {
         identity.putIfAbsent(RAFT_TAG, tag(identity.getProperty(PEERS)));
         HostPort own =
             Objects.requireNonNull(first.get(config.id()), "checked when it was written");
-        identity.setProperty(RAFT_NAME, RaftNames.first(own).toString());
+        identity.setProperty(RAFT_NAME, RaftNames.ofInitialServer(own).toString());
         first.forEach(
             (server, address) ->
-                know(identity, info(server, address, RaftNames.first(address).toString())));
+                putServer(
+                    identity,
+                    info(server, address, RaftNames.ofInitialServer(address).toString())));
       }
-      takeNews(identity, config);
-      deleteGone(root);
+      applyChangedPeers(identity, config);
+      finishDeletions(root);
       DataDirectory directory = new DataDirectory(root, lockFile, identity);
       directory.save();
       return directory;
@@ -149,7 +151,7 @@ final class DataDirectory implements AutoCloseable {
     }
   }
 
-  private static void begin(Properties identity, MetaServerConfig config) {
+  private static void initializeIdentity(Properties identity, MetaServerConfig config) {
     identity.setProperty(ID, config.id().toString());
     if (config.join().isEmpty()) {
       identity.setProperty(PEERS, text(config.peers()));
@@ -160,7 +162,7 @@ final class DataDirectory implements AutoCloseable {
       }
     } else {
       identity.setProperty(UUID_JOINING, UUID.randomUUID().toString());
-      identity.setProperty(RAFT_NAME, RaftNames.joined(config.id()).toString());
+      identity.setProperty(RAFT_NAME, RaftNames.ofJoinedServer(config.id()).toString());
     }
   }
 
@@ -187,7 +189,7 @@ final class DataDirectory implements AutoCloseable {
         .build();
   }
 
-  private static void know(Properties identity, ServerInfo server) {
+  private static void putServer(Properties identity, ServerInfo server) {
     identity.setProperty(
         KNOWN + server.getId(), LeaderClient.address(server) + " " + RaftNames.of(server));
   }
@@ -198,14 +200,14 @@ final class DataDirectory implements AutoCloseable {
    * entries may be stale and are ignored. This server's own address is stored only once it has been
    * accepted.
    */
-  private static void takeNews(Properties identity, MetaServerConfig config) {
+  private static void applyChangedPeers(Properties identity, MetaServerConfig config) {
     String last = identity.getProperty(PEERS_LAST, identity.getProperty(PEERS, ""));
     Map<ServerId, HostPort> before = last.isEmpty() ? Map.of() : MetaServerConfig.parsePeers(last);
     for (ServerInfo known : servers(identity)) {
       ServerId id = new ServerId(known.getId());
       HostPort now = config.peers().get(id);
       if (now != null && !now.equals(before.get(id)) && !id.equals(config.id())) {
-        know(identity, known.toBuilder().setHost(now.host()).setPort(now.port()).build());
+        putServer(identity, known.toBuilder().setHost(now.host()).setPort(now.port()).build());
       }
     }
     identity.setProperty(PEERS_LAST, text(config.peers()));
@@ -252,7 +254,7 @@ final class DataDirectory implements AutoCloseable {
    * Whether a server of a formed cluster has run on the directory, or a cluster was restored to it.
    */
   static boolean isEstablished(Path root) throws IOException {
-    return read(root).containsKey(CLUSTER) || RestoredDirectory.isIn(root);
+    return read(root).containsKey(CLUSTER) || RestoredDirectory.isRestored(root);
   }
 
   private static boolean isUsed(Properties identity) {
@@ -317,7 +319,7 @@ final class DataDirectory implements AutoCloseable {
               + "): free up space there if the disk is full",
           e);
     }
-    Disk.force(next);
+    DiskFiles.force(next);
     Files.move(next, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
   }
 
@@ -342,10 +344,10 @@ final class DataDirectory implements AutoCloseable {
     }
   }
 
-  synchronized void keep(KeptKey key) throws IOException {
+  synchronized void saveKey(KeptKey key) throws IOException {
     identity.setProperty(KEY, Base64.getEncoder().encodeToString(key.toByteArray()));
     save();
-    Disk.force(root);
+    DiskFiles.force(root);
   }
 
   /** Returns whether this server has joined, or is about to join, an existing cluster. */
@@ -386,17 +388,17 @@ final class DataDirectory implements AutoCloseable {
     return servers(identity);
   }
 
-  synchronized void remember(Collection<ServerInfo> servers) throws IOException {
+  synchronized void saveServers(Collection<ServerInfo> servers) throws IOException {
     Map<Object, Object> before = Map.copyOf(identity);
     identity.keySet().removeIf(key -> key.toString().startsWith(KNOWN));
-    servers.forEach(server -> know(identity, server));
+    servers.forEach(server -> putServer(identity, server));
     if (!before.equals(identity)) {
       save();
     }
   }
 
   /** Records that a file system exists, which binds the directory to this server permanently. */
-  synchronized void used() throws IOException {
+  synchronized void markUsed() throws IOException {
     if (identity.remove(UNUSED) != null) {
       save();
     }
@@ -421,7 +423,7 @@ final class DataDirectory implements AutoCloseable {
   }
 
   /** Records that this server hosts all of its assigned groups up to the given number. */
-  synchronized void hosts(int last) throws IOException {
+  synchronized void markHostedUpTo(int last) throws IOException {
     String known = Integer.toString(last);
     if (!known.equals(identity.setProperty(GROUPS_KNOWN, known))) {
       save();
@@ -434,24 +436,24 @@ final class DataDirectory implements AutoCloseable {
   }
 
   /** Deletes the directory of a group that this server no longer hosts. */
-  void forget(GroupId group) throws IOException {
-    Path gone = root.resolve(GROUPS).resolve(group + GONE);
+  void deleteGroup(GroupId group) throws IOException {
+    Path gone = root.resolve(GROUPS).resolve(group + DELETING_SUFFIX);
     Files.move(group(group), gone, StandardCopyOption.ATOMIC_MOVE);
-    Disk.deleteTree(gone);
+    DiskFiles.deleteTree(gone);
   }
 
   /** Finishes deletions that were interrupted by a process exit. */
-  private static void deleteGone(Path root) throws IOException {
-    for (Path group : Disk.list(root.resolve(GROUPS))) {
-      if (group.toString().endsWith(GONE)) {
-        Disk.deleteTree(group);
+  private static void finishDeletions(Path root) throws IOException {
+    for (Path group : DiskFiles.list(root.resolve(GROUPS))) {
+      if (group.toString().endsWith(DELETING_SUFFIX)) {
+        DiskFiles.deleteTree(group);
       }
     }
   }
 
   /** Groups that this server has hosted before. */
   List<GroupId> groups() throws IOException {
-    return Disk.list(root.resolve(GROUPS)).stream()
+    return DiskFiles.list(root.resolve(GROUPS)).stream()
         .map(path -> path.getFileName().toString())
         .filter(name -> name.matches("\\d+"))
         .map(name -> new GroupId(Integer.parseInt(name)))

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.MutateRequest;
 import java.io.IOException;
 import org.slf4j.Logger;
@@ -17,21 +17,21 @@ final class DiskReserve {
   /** Enough for a few million removals and for RocksDB compactions. */
   static final long BYTES = 1L << 30;
 
-  private final Disk disk;
+  private final FreeSpaceSource disk;
   private volatile long free = Long.MAX_VALUE;
 
   /** Reports the free bytes of the disk that holds the data directory. */
   @FunctionalInterface
-  interface Disk {
+  interface FreeSpaceSource {
     long free() throws IOException;
   }
 
-  DiskReserve(Disk disk) {
+  DiskReserve(FreeSpaceSource disk) {
     this.disk = disk;
   }
 
   /** Refreshes the free space. Must be called every second. */
-  void look() {
+  void refresh() {
     long before = free;
     try {
       free = disk.free();
@@ -54,14 +54,14 @@ final class DiskReserve {
   /**
    * Checks that there is enough space for a change.
    *
-   * @throws RefusedException ENOSPC if the change adds permanent rows and only the reserve is left
+   * @throws StatusException ENOSPC if the change adds permanent rows and only the reserve is left
    */
-  void require(MutateRequest change) throws RefusedException {
+  void require(MutateRequest change) throws StatusException {
     boolean adds =
         change.hasCreate() || change.hasLink() || change.hasSetXattr() || change.hasShareChunks();
     if (adds && free < BYTES) {
-      throw new RefusedException(
-          Refusal.ENOSPC, "the disk of the metaserver is full: enlarge it, or remove files");
+      throw new StatusException(
+          ErrorCode.ENOSPC, "the disk of the metaserver is full: enlarge it, or remove files");
     }
   }
 }

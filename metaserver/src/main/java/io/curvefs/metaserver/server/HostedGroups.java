@@ -6,15 +6,15 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorReplica;
 import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.partition.PartitionReplica;
-import io.curvefs.metaserver.raft.GroupPosition;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.raft.ReplicaPosition;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.StateStore;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.Outcome;
@@ -82,8 +82,8 @@ final class HostedGroups implements AutoCloseable {
           host.startGroup(
               id, directory.group(id), members, new CoordinatorReplica(), metrics.group(id));
       coordinatorGroup = raft;
-      metrics.host(raft);
-      coordinator.host(raft);
+      metrics.registerGroup(raft);
+      coordinator.attachReplica(raft);
       return;
     }
     RaftGroup<Outcome> raft =
@@ -91,7 +91,7 @@ final class HostedGroups implements AutoCloseable {
             id, directory.group(id), members, new PartitionReplica(), metrics.group(id));
     DataGroup group = new DataGroup(raft, mayHaveLeases);
     groups.put(id, group);
-    metrics.host(group, () -> load(group));
+    metrics.registerGroup(group, () -> load(group));
     log.info("group {} is hosted here", id);
   }
 
@@ -101,7 +101,7 @@ final class HostedGroups implements AutoCloseable {
     if (raft == null) {
       return;
     }
-    metrics.leave(id);
+    metrics.unregisterGroup(id);
     if (id.equals(GroupId.COORDINATOR)) {
       coordinatorGroup = null;
     } else {
@@ -111,10 +111,10 @@ final class HostedGroups implements AutoCloseable {
   }
 
   /** Deletes the directory and log of a stopped group. */
-  synchronized void forget(GroupId id) throws IOException {
-    directory.forget(id);
+  synchronized void delete(GroupId id) throws IOException {
+    directory.deleteGroup(id);
     if (!closed) {
-      host.forget(id);
+      host.deleteLog(id);
     }
   }
 
@@ -145,7 +145,7 @@ final class HostedGroups implements AutoCloseable {
    * Returns the leader states that are waiting for sessions that may hold leases from earlier
    * leaders.
    */
-  Set<Leadership> unsettled() {
+  Set<LeaderState> awaitingLeaseRecovery() {
     return groups.values().stream()
         .map(DataGroup::leadership)
         .filter(leadership -> leadership != null && !leadership.leases().isSettled())
@@ -170,9 +170,9 @@ final class HostedGroups implements AutoCloseable {
 
   /** Returns a replica's position and size, without the counters from its rows. */
   static GroupLoad.Builder replica(RaftGroup<?> group) {
-    GroupPosition position = group.position();
-    StateStore.Figures figures = group.figures();
-    long term = group.ledTerm();
+    ReplicaPosition position = group.position();
+    StateStore.SizeStats figures = group.storeStats();
+    long term = group.leaderTerm();
     // A follower reports its applied index, because it cannot lead with entries that are only
     // replicated.
     GroupLoad.Builder replica =
@@ -185,12 +185,12 @@ final class HostedGroups implements AutoCloseable {
 
   private static GroupLoad load(DataGroup group) {
     GroupLoad.Builder load = replica(group.raft()).setRequests(group.requests());
-    Leadership leadership = group.leadership();
+    LeaderState leadership = group.leadership();
     if (leadership == null) {
       return load.clearLeader().build();
     }
-    for (Row row : group.rows().scan(Keys.partitions(), null, PARTITIONS_MAX)) {
-      Partition partition = View.parse(row.value(), Partition.parser());
+    for (Row row : group.rows().scan(RowKeys.partitions(), null, PARTITIONS_MAX)) {
+      Partition partition = RowView.parse(row.value(), Partition.parser());
       load.setInodes(load.getInodes() + partition.getInodes());
       load.setBytes(load.getBytes() + partition.getBytes());
     }

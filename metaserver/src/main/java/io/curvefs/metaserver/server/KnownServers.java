@@ -37,7 +37,7 @@ final class KnownServers {
 
   /** Former addresses of servers that have moved, which the coordinator may still report. */
   @GuardedBy("this")
-  private final Map<Integer, HostPort> left = new HashMap<>();
+  private final Map<Integer, HostPort> formerAddresses = new HashMap<>();
 
   /**
    * Loads the servers from the data directory.
@@ -50,10 +50,10 @@ final class KnownServers {
     this.raft = raft;
     this.configured = List.copyOf(configured);
     directory.servers().forEach(server -> servers.put(server.getId(), server));
-    tellRaft();
+    updateRaftAddresses();
   }
 
-  private synchronized void tellRaft() {
+  private synchronized void updateRaftAddresses() {
     raft.update(
         servers.values().stream()
             .collect(
@@ -64,7 +64,7 @@ final class KnownServers {
   }
 
   /** Records the address that a server reports for itself. */
-  synchronized void heard(ServerInfo server) {
+  synchronized void recordSelfReport(ServerInfo server) {
     ServerInfo known = servers.put(server.getId(), server);
     if (server.equals(known)) {
       return;
@@ -75,9 +75,9 @@ final class KnownServers {
           server.getId(),
           LeaderClient.address(server),
           LeaderClient.address(known));
-      left.put(server.getId(), LeaderClient.address(known));
+      formerAddresses.put(server.getId(), LeaderClient.address(known));
     }
-    remember();
+    publishAndSave();
   }
 
   /** Applies the coordinator's server list. Initial servers may not have registered yet. */
@@ -87,31 +87,31 @@ final class KnownServers {
     routing.getServersList().forEach(server -> members.add(server.getId()));
     routing.getGroupsList().forEach(group -> members.addAll(group.getServersList()));
     servers.keySet().retainAll(members);
-    take(routing.getServersList());
+    merge(routing.getServersList());
     if (!before.equals(servers)) {
-      remember();
+      publishAndSave();
     }
   }
 
   /** Merges another server's list of all servers. */
   synchronized void learn(List<ServerInfo> all) {
-    take(all);
-    remember();
+    merge(all);
+    publishAndSave();
   }
 
-  private synchronized void take(List<ServerInfo> all) {
+  private synchronized void merge(List<ServerInfo> all) {
     for (ServerInfo server : all) {
-      if (!LeaderClient.address(server).equals(left.get(server.getId()))) {
-        left.remove(server.getId());
+      if (!LeaderClient.address(server).equals(formerAddresses.get(server.getId()))) {
+        formerAddresses.remove(server.getId());
         servers.put(server.getId(), server);
       }
     }
   }
 
-  private synchronized void remember() {
-    tellRaft();
+  private synchronized void publishAndSave() {
+    updateRaftAddresses();
     try {
-      directory.remember(servers.values());
+      directory.saveServers(servers.values());
     } catch (IOException e) {
       log.warn("cannot save the addresses of the other servers: {}", e.getMessage());
     }
@@ -136,11 +136,11 @@ final class KnownServers {
   /** Returns a server's Raft name, derived from its address if the server is not known yet. */
   synchronized HostPort raftName(ServerId id, HostPort address) {
     ServerInfo known = servers.get(id.value());
-    return known == null ? RaftNames.first(address) : RaftNames.of(known);
+    return known == null ? RaftNames.ofInitialServer(address) : RaftNames.of(known);
   }
 
   /** Returns the server with the given Raft name. */
-  synchronized Optional<ServerInfo> named(HostPort raftName) {
+  synchronized Optional<ServerInfo> byRaftName(HostPort raftName) {
     return servers.values().stream()
         .filter(server -> RaftNames.of(server).equals(raftName))
         .findFirst();

@@ -9,21 +9,21 @@ import io.curvefs.metaserver.coordinator.BalanceJobs;
 import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorService;
 import io.curvefs.metaserver.coordinator.FileSystemJobs;
-import io.curvefs.metaserver.coordinator.LeavingServers;
-import io.curvefs.metaserver.coordinator.ReplicaMoves;
+import io.curvefs.metaserver.coordinator.GroupAdminClient;
+import io.curvefs.metaserver.coordinator.ReplicaMover;
+import io.curvefs.metaserver.coordinator.ServerDrainer;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
-import io.curvefs.metaserver.coordinator.ServerWatch;
-import io.curvefs.metaserver.coordinator.SessionJobs;
-import io.curvefs.metaserver.coordinator.Steering;
+import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
+import io.curvefs.metaserver.coordinator.SessionExpiryJob;
 import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
-import io.curvefs.metaserver.reclaim.GroupCaretaker;
+import io.curvefs.metaserver.reclaim.MaintenanceScheduler;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.store.StoreResources;
-import io.curvefs.metaserver.supply.BlockGroupKeeper;
-import io.curvefs.metaserver.supply.Loans;
-import io.curvefs.metaserver.supply.SpaceSupply;
+import io.curvefs.metaserver.supply.BlockGroupReconciler;
+import io.curvefs.metaserver.supply.SpaceAcquirer;
+import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.proto.GroupInfo;
@@ -72,7 +72,7 @@ public final class MetaServer implements AutoCloseable {
   private static final int RPC_THREADS = Math.max(2, CORES / 2);
   private static final int READER_THREADS = Math.max(4, CORES / 2);
   private static final int PROBE_THREADS = 16;
-  private static final Duration HELLO_MAX = Duration.ofSeconds(1);
+  private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(1);
 
   /** Maximum number of requests queued for each thread pool. */
   private static final int POOL_QUEUE_MAX = 1024;
@@ -83,7 +83,7 @@ public final class MetaServer implements AutoCloseable {
   private final Deque<AutoCloseable> open = new ArrayDeque<>();
   private final MetaServerConfig config;
   private final ServerMetrics metrics;
-  private @Nullable HandOver handOver;
+  private @Nullable LeadershipTransfer leadershipTransfer;
 
   private MetaServer(MetaServerConfig config, MeterRegistry registry) {
     this.config = config;
@@ -119,21 +119,21 @@ public final class MetaServer implements AutoCloseable {
    * Like {@link #start(MetaServerConfig, MeterRegistry, Consumer)}, for tests that skip the
    * quarantine of freed blocks.
    *
-   * @param caretakerTime the monotonic clock of background work
+   * @param maintenanceClock the monotonic clock of background work
    */
   public static MetaServer start(
       MetaServerConfig config,
       MeterRegistry registry,
       Consumer<String> fatal,
-      LongSupplier caretakerTime)
+      LongSupplier maintenanceClock)
       throws IOException {
-    return new MetaServer(config, registry).started(() -> {}, fatal, caretakerTime);
+    return new MetaServer(config, registry).started(() -> {}, fatal, maintenanceClock);
   }
 
-  private MetaServer started(Runnable waiting, Consumer<String> fatal, LongSupplier caretakerTime)
-      throws IOException {
+  private MetaServer started(
+      Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock) throws IOException {
     try {
-      start(waiting, fatal, caretakerTime);
+      start(waiting, fatal, maintenanceClock);
       return this;
     } catch (IOException | RuntimeException | Error e) {
       close();
@@ -141,45 +141,48 @@ public final class MetaServer implements AutoCloseable {
     }
   }
 
-  private void start(Runnable waiting, Consumer<String> fatal, LongSupplier caretakerTime)
+  private void start(Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock)
       throws IOException {
-    DataDirectory directory = opened(DataDirectory.open(config));
-    KeyKeeper keys = new KeyKeeper(directory, config, WallClock.SYSTEM, new SecureRandom());
+    DataDirectory directory = closeOnShutdown(DataDirectory.open(config));
+    ClusterKeyStore keys =
+        new ClusterKeyStore(directory, config, WallClock.SYSTEM, new SecureRandom());
     beginFromBackup(directory, keys);
     if (directory.clusterUuid().isEmpty()) {
-      new FirstKey(config, keys, waiting).find();
+      new ClusterKeyBootstrap(config, keys, waiting).obtainKey();
     }
-    keys.begin();
-    RpcClient rpc = opened(new RpcClient(1, keys.passport()));
-    ScheduledExecutorService timer = opened(scheduler("timer", 1));
+    keys.activate();
+    RpcClient rpc = closeOnShutdown(new RpcClient(1, keys.credentials()));
+    ScheduledExecutorService timer = closeOnShutdown(scheduler("timer", 1));
     RaftAddresses raftAddresses = new RaftAddresses();
     KnownServers servers = new KnownServers(directory, raftAddresses, configured());
     ClusterMap map = new ClusterMap(servers::addresses, new SecureRandom());
     LeaderClient leaders = new LeaderClient(rpc, map::members, timer);
-    Rejoining rejoining = new Rejoining(() -> self(directory), directory, rpc, leaders);
+    EmptyReplicaGuard rejoining =
+        new EmptyReplicaGuard(() -> self(directory), directory, rpc, leaders);
     boolean isFormed =
-        new Entrance(() -> self(directory), config.join(), directory, servers, rejoining, leaders)
-            .pass();
+        new ClusterJoiner(
+                () -> self(directory), config.join(), directory, servers, rejoining, leaders)
+            .handshake();
     ServerInfo self = self(directory);
     if (config.peers().size() == 2) {
-      judgeTwo(isFormed);
+      checkTwoServerCluster(isFormed);
     }
     boolean coordinates = !directory.isJoining() || directory.has(GroupId.COORDINATOR);
     // or no longer has a replica
-    boolean isNoneYet = isFormed && !directory.has(GroupId.COORDINATOR);
-    if (coordinates && isNoneYet && !servers.others(config.id().value()).isEmpty()) {
+    boolean lacksCoordinatorReplica = isFormed && !directory.has(GroupId.COORDINATOR);
+    if (coordinates && lacksCoordinatorReplica && !servers.others(config.id().value()).isEmpty()) {
       rejoining.awaitCoordinator();
     }
 
     StoreResources resources =
-        opened(new StoreResources(config.blockCacheBytes(), config.writeBufferBytes()));
+        closeOnShutdown(new StoreResources(config.blockCacheBytes(), config.writeBufferBytes()));
     RaftHost host =
-        opened(
+        closeOnShutdown(
             new RaftHost(
                 directory.raftName(),
                 MetaServerConfig.raftAddress(address()),
                 raftAddresses,
-                keys.guard(),
+                keys.peerAuthenticator(),
                 directory.raftTag(),
                 directory.logs(),
                 resources,
@@ -189,7 +192,8 @@ public final class MetaServer implements AutoCloseable {
     Coordinator coordinator = new Coordinator(WallClock.SYSTEM);
     metrics.gauge("curvefs.sessions", coordinator::sessions);
     HostedGroups hosted =
-        opened(new HostedGroups(host, directory, metrics, coordinator, map::mayHaveLeases));
+        closeOnShutdown(
+            new HostedGroups(host, directory, metrics, coordinator, map::mayHaveLeases));
     List<HostPort> raftPeers =
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))
@@ -197,19 +201,19 @@ public final class MetaServer implements AutoCloseable {
     if (coordinates) {
       hosted.ensure(
           // its leader supplies the members
-          GroupId.COORDINATOR, isNoneYet ? List.of() : raftPeers);
+          GroupId.COORDINATOR, lacksCoordinatorReplica ? List.of() : raftPeers);
     }
     for (GroupId known : directory.groups()) { // a non-empty log determines the members
       hosted.ensure(known, directory.isJoining() ? List.of() : raftPeers);
     }
 
-    ExecutorService readers = opened(pool("reader", READER_THREADS));
-    ClusterGroups groupPort = new ClusterGroups(hosted, leaders, readers);
+    ExecutorService readers = closeOnShutdown(pool("reader", READER_THREADS));
+    GroupLeaderRouter groupPort = new GroupLeaderRouter(hosted, leaders, readers);
     TransactionFinisher finisher = new TransactionFinisher(groupPort);
     TransactionDriver transactions =
         new TransactionDriver(map, groupPort, finisher, new SecureRandom());
-    ServerBeats beats =
-        new ServerBeats(
+    HeartbeatSender heartbeats =
+        new HeartbeatSender(
             self,
             directory,
             leaders,
@@ -218,28 +222,29 @@ public final class MetaServer implements AutoCloseable {
             hosted,
             config.dataDirectory(),
             rejoining,
-            caretakerTime,
+            maintenanceClock,
             host,
             keys,
             fatal);
-    CoordinatorSpace blockGroups = new CoordinatorSpace(leaders);
-    Loans loans = new Loans(new ClusterLenders(map, groupPort), System::nanoTime);
-    SpaceSupply supply = new SpaceSupply(blockGroups, loans, System::nanoTime);
-    ExecutorService checkers = opened(pool("space-check", 1));
+    CoordinatorBlockGroupClient blockGroups = new CoordinatorBlockGroupClient(leaders);
+    SpaceBorrower loans =
+        new SpaceBorrower(new SpaceLenderClient(map, groupPort), System::nanoTime);
+    SpaceAcquirer supply = new SpaceAcquirer(blockGroups, loans, System::nanoTime);
+    ExecutorService checkers = closeOnShutdown(pool("space-check", 1));
     NamespaceService namespace =
         new NamespaceService(
             map,
-            beats,
+            heartbeats,
             transactions,
             readers,
             checkers,
-            opened(pool("transaction", TRANSACTION_THREADS)),
+            closeOnShutdown(pool("transaction", TRANSACTION_THREADS)),
             supply,
             timer);
 
-    Buckets buckets = opened(new Buckets());
+    BucketClientCache buckets = closeOnShutdown(new BucketClientCache());
     FileSystemJobs jobs =
-        opened(
+        closeOnShutdown(
             new FileSystemJobs(
                 coordinator,
                 groupPort,
@@ -247,68 +252,79 @@ public final class MetaServer implements AutoCloseable {
                 firstGroups(),
                 WallClock.SYSTEM,
                 scheduler("file-systems", 1)));
-    SessionJobs sessions =
-        opened(new SessionJobs(coordinator, groupPort, WallClock.SYSTEM, scheduler("sessions", 1)));
-    Steering steering =
+    SessionExpiryJob sessions =
+        closeOnShutdown(
+            new SessionExpiryJob(
+                coordinator, groupPort, WallClock.SYSTEM, scheduler("sessions", 1)));
+    GroupAdminClient groupAdmin =
         (group, request, deadline) ->
             leaders.call(group, RpcMethod.STEER, request, SteerReply.class, deadline);
-    ReplicaMoves moves =
-        opened(
-            new ReplicaMoves(
-                coordinator, steering, RaftPort::problem, System::nanoTime, scheduler("moves", 1)));
-    LeavingServers leaving = new LeavingServers(coordinator, moves);
+    ReplicaMover moves =
+        closeOnShutdown(
+            new ReplicaMover(
+                coordinator,
+                groupAdmin,
+                RaftPortConnectivity::problem,
+                System::nanoTime,
+                scheduler("moves", 1)));
+    ServerDrainer leaving = new ServerDrainer(coordinator, moves);
     BalanceJobs balance =
-        opened(
+        closeOnShutdown(
             new BalanceJobs(
-                coordinator, steering, moves, leaving, WallClock.SYSTEM, scheduler("balance", 1)));
+                coordinator,
+                groupAdmin,
+                moves,
+                leaving,
+                WallClock.SYSTEM,
+                scheduler("balance", 1)));
     CoordinatorService coordinatorService =
         new CoordinatorService(coordinator, jobs, sessions, balance, moves, leaving, keys::key);
-    GroupCaretaker caretaker =
-        opened(
-            new GroupCaretaker(
+    MaintenanceScheduler maintenance =
+        closeOnShutdown(
+            new MaintenanceScheduler(
                 hosted::all,
                 map::activeFileSystems,
                 map::isInUse,
                 finisher,
                 buckets,
                 groupPort,
-                beats::isLive,
+                heartbeats::isLive,
                 map::haveSessionRecovery,
-                new BlockGroupKeeper(blockGroups),
+                new BlockGroupReconciler(blockGroups),
                 loans,
-                caretakerTime,
+                maintenanceClock,
                 scheduler("caretaker", 6)));
 
     DiskReserve reserve =
         new DiskReserve(() -> Files.getFileStore(config.dataDirectory()).getUsableSpace());
-    reserve.look();
+    reserve.refresh();
     metrics.gauge("curvefs.server.disk.free.bytes", reserve::free);
-    opened(scheduler("disk-reserve", 1))
-        .scheduleWithFixedDelay(reserve::look, 1, 1, TimeUnit.SECONDS);
+    closeOnShutdown(scheduler("disk-reserve", 1))
+        .scheduleWithFixedDelay(reserve::refresh, 1, 1, TimeUnit.SECONDS);
 
     BackupService backups =
-        opened(
+        closeOnShutdown(
             new BackupService(
                 self, hosted::raft, readers, System::nanoTime, scheduler("backup", 1)));
-    ExecutorService probes = opened(pool("raft-probe", PROBE_THREADS));
+    ExecutorService probes = closeOnShutdown(pool("raft-probe", PROBE_THREADS));
     HelloRequest whoIs = HelloRequest.getDefaultInstance();
-    HandOver handOver =
-        new HandOver(
+    LeadershipTransfer leadershipTransfer =
+        new LeadershipTransfer(
             self,
             map::servers,
             hosted::rafts,
-            server -> rpc.call(server, RpcMethod.HELLO, whoIs, HelloReply.class, HELLO_MAX));
+            server -> rpc.call(server, RpcMethod.HELLO, whoIs, HelloReply.class, HELLO_TIMEOUT));
     RpcHandler dispatcher =
-        new Dispatcher(
+        new RequestDispatcher(
             hosted::find,
             namespace,
             coordinatorService,
             backups,
-            handOver,
-            group -> leader(hosted.raft(group), servers, leaders.known(group)),
+            leadershipTransfer,
+            group -> leader(hosted.raft(group), servers, leaders.cachedLeader(group)),
             reserve,
             request -> {
-              hear(request, directory, servers);
+              recordPeerAddress(request, directory, servers);
               return HelloReply.newBuilder()
                   .setClusterUuid(directory.clusterUuid())
                   .setServer(self)
@@ -320,31 +336,31 @@ public final class MetaServer implements AutoCloseable {
                       hosted.rafts().stream()
                           .map(one -> HostedGroups.replica(one).build())
                           .toList())
-                  .setEnding(handOver.isEnding())
+                  .setEnding(leadershipTransfer.isShuttingDown())
                   .build();
             },
             directory::clusterUuid,
             metrics,
             ids ->
-                RaftPort.unreachable(
+                RaftPortConnectivity.unreachable(
                     servers.others(self.getId()).stream()
                         .filter(server -> ids.contains(server.getId()))
                         .toList(),
                     probes),
             readers);
-    opened(
+    closeOnShutdown(
         RpcServer.start(
             config.listen(),
             RPC_THREADS,
-            new Doorkeeper(keys, config.peers(), beats, readers, dispatcher)));
+            new RequestAuthorizer(keys, config.peers(), heartbeats, readers, dispatcher)));
     jobs.start();
     sessions.start();
     balance.start();
     moves.start();
-    opened(new ServerWatch(coordinator, scheduler("server-watch", 1))).start();
-    caretaker.start();
-    beats.start(opened(scheduler("beat", 1)));
-    this.handOver = handOver;
+    closeOnShutdown(new ServerLivenessMonitor(coordinator, scheduler("server-watch", 1))).start();
+    maintenance.start();
+    heartbeats.start(closeOnShutdown(scheduler("beat", 1)));
+    this.leadershipTransfer = leadershipTransfer;
     FaultPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this metaserver will crash at {}", where));
     log.info("metaserver {} listens on {}", config.id(), config.listen());
@@ -354,7 +370,7 @@ public final class MetaServer implements AutoCloseable {
    * Rejects a new cluster of two servers. Earlier versions allowed that, so an existing one only
    * gets a warning.
    */
-  private static void judgeTwo(boolean isFormed) throws IOException {
+  private static void checkTwoServerCluster(boolean isFormed) throws IOException {
     String why =
         "--peers lists two metaservers: if either is down, nothing can be read or"
             + " written, so two are less available than one";
@@ -365,18 +381,20 @@ public final class MetaServer implements AutoCloseable {
   }
 
   /** Initializes the server from a backup if the directory was restored since the last start. */
-  private void beginFromBackup(DataDirectory directory, KeyKeeper keys) throws IOException {
+  private void beginFromBackup(DataDirectory directory, ClusterKeyStore keys) throws IOException {
     TreeMap<Integer, HostPort> servers = new TreeMap<>();
-    config.peers().forEach((id, address) -> servers.put(id.value(), RaftNames.first(address)));
+    config
+        .peers()
+        .forEach((id, address) -> servers.put(id.value(), RaftNames.ofInitialServer(address)));
     String cluster = RestoredDirectory.adopt(config.dataDirectory(), directory::group, servers);
     if (cluster != null) {
       Optional<KeyMaterial> key = RestoredDirectory.key(config.dataDirectory());
       if (key.isPresent()) {
-        keys.keep(KeyKeeper.closed(key.get()));
+        keys.store(ClusterKeyStore.enforcedKey(key.get()));
       }
       directory.joined(cluster);
-      directory.used();
-      RestoredDirectory.adopted(config.dataDirectory());
+      directory.markUsed();
+      RestoredDirectory.finishAdoption(config.dataDirectory());
       log.info("this metaserver is starting from a backup of cluster {}", cluster);
     }
   }
@@ -397,19 +415,20 @@ public final class MetaServer implements AutoCloseable {
         .setHost(address().host())
         .setPort(config.listen().port())
         .setRaftName(directory.raftName().toString())
-        .setFeatures(ServerFeatures.OURS)
+        .setFeatures(ServerFeatures.CURRENT)
         .setDirectory(directory.uuid())
         .setZone(config.zone())
         .build();
   }
 
   /** Records the address that another server of the cluster reports in its hello request. */
-  private void hear(HelloRequest request, DataDirectory directory, KnownServers servers) {
+  private void recordPeerAddress(
+      HelloRequest request, DataDirectory directory, KnownServers servers) {
     if (request.hasServer()
         && request.getServer().getId() != config.id().value()
         && !request.getClusterUuid().isEmpty()
         && request.getClusterUuid().equals(directory.clusterUuid())) {
-      servers.heard(request.getServer());
+      servers.recordSelfReport(request.getServer());
     }
   }
 
@@ -424,27 +443,29 @@ public final class MetaServer implements AutoCloseable {
    * Returns a group's leader, as far as this server knows.
    *
    * @param group the local replica, or null if there is none
-   * @param asked the server that last served this server's requests to the group
+   * @param lastResponder the server that last served this server's requests to the group
    */
   private static Optional<ServerInfo> leader(
-      @Nullable RaftGroup<?> group, KnownServers servers, Optional<HostPort> asked) {
+      @Nullable RaftGroup<?> group, KnownServers servers, Optional<HostPort> lastResponder) {
     return group == null
-        ? asked.map(MetaServer::at)
+        ? lastResponder.map(MetaServer::at)
         : group
             .leader()
-            .map(name -> servers.named(name).orElseGet(() -> at(RaftNames.firstAddress(name))));
+            .map(
+                name ->
+                    servers.byRaftName(name).orElseGet(() -> at(RaftNames.initialAddress(name))));
   }
 
   private static ServerInfo at(HostPort address) {
     return ServerInfo.newBuilder().setHost(address.host()).setPort(address.port()).build();
   }
 
-  private <T extends AutoCloseable> T opened(T resource) {
+  private <T extends AutoCloseable> T closeOnShutdown(T resource) {
     open.push(resource);
     return resource;
   }
 
-  private <T extends ExecutorService> T opened(T threads) {
+  private <T extends ExecutorService> T closeOnShutdown(T threads) {
     open.push(threads::shutdownNow);
     return threads;
   }
@@ -471,9 +492,9 @@ public final class MetaServer implements AutoCloseable {
    * clients do not wait for elections when it stops. Call before {@link #close}. Takes a few
    * seconds at most.
    */
-  public void handOver() {
-    if (handOver != null) {
-      handOver.beforeEnd();
+  public void transferLeadership() {
+    if (leadershipTransfer != null) {
+      leadershipTransfer.transferAllForShutdown();
     }
   }
 

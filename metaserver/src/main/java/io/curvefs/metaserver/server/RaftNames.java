@@ -13,19 +13,19 @@ final class RaftNames {
 
   static HostPort of(ServerInfo server) {
     return server.getRaftName().isEmpty()
-        ? first(new HostPort(server.getHost(), server.getPort()))
+        ? ofInitialServer(new HostPort(server.getHost(), server.getPort()))
         : HostPort.parse(server.getRaftName());
   }
 
   /** Returns the name of an initial server that had this address when the cluster was formed. */
-  static HostPort first(HostPort server) {
+  static HostPort ofInitialServer(HostPort server) {
     return MetaServerConfig.raftAddress(server);
   }
 
   /**
    * Returns the original client address of an initial server, for use when only its name is known.
    */
-  static HostPort firstAddress(HostPort name) {
+  static HostPort initialAddress(HostPort name) {
     return new HostPort(name.host(), name.port() - 1);
   }
 
@@ -33,7 +33,7 @@ final class RaftNames {
    * Returns the name of a server that joins later. It is not a real address; other servers resolve
    * it.
    */
-  static HostPort joined(ServerId server) {
+  static HostPort ofJoinedServer(ServerId server) {
     return new HostPort("server-" + server, 1);
   }
 }

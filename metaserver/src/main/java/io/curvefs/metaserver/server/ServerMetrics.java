@@ -3,12 +3,12 @@ package io.curvefs.metaserver.server;
 import com.google.protobuf.MessageLite;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.partition.SpaceRows;
 import io.curvefs.metaserver.raft.GroupMetrics;
-import io.curvefs.metaserver.raft.GroupPosition;
 import io.curvefs.metaserver.raft.RaftGroup;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.raft.ReplicaPosition;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metrics.LatencyTimers;
 import io.curvefs.metrics.MeterValues;
@@ -67,13 +67,13 @@ final class ServerMetrics implements AutoCloseable {
 
   ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
     this.registry = registry;
-    ProcessLabels.ofServer(registry, config.id().value());
+    ProcessLabels.registerServer(registry, config.id().value());
     ProcessMeters.register(registry);
     gauge("curvefs.server.disk.total.bytes", config.dataDirectory().toFile()::getTotalSpace);
   }
 
   /** Records the latency of a completed or rejected request. Long polls are excluded. */
-  void answered(RpcMethod method, MessageLite request, long nanos) {
+  void recordRequest(RpcMethod method, MessageLite request, long nanos) {
     if (method == RpcMethod.KEEP_OPEN && ((KeepOpenRequest) request).getWaitMillis() > 0) {
       return;
     }
@@ -129,44 +129,45 @@ final class ServerMetrics implements AutoCloseable {
   }
 
   /** Registers the gauges of a hosted group. */
-  void host(RaftGroup<?> group) {
+  void registerGroup(RaftGroup<?> group) {
     position("curvefs.raft.leader", group, position -> position.leads() ? 1 : 0);
     gauge("curvefs.raft.leader.known", group.id(), () -> group.leader().isPresent() ? 1 : 0);
-    position("curvefs.raft.term", group, GroupPosition::term);
-    position("curvefs.raft.last.index", group, GroupPosition::lastIndex);
-    position("curvefs.raft.committed.index", group, GroupPosition::committedIndex);
-    position("curvefs.raft.applied.index", group, GroupPosition::appliedIndex);
+    position("curvefs.raft.term", group, ReplicaPosition::term);
+    position("curvefs.raft.last.index", group, ReplicaPosition::lastIndex);
+    position("curvefs.raft.committed.index", group, ReplicaPosition::committedIndex);
+    position("curvefs.raft.applied.index", group, ReplicaPosition::appliedIndex);
     gauge("curvefs.raft.log.bytes", group.id(), group::logBytes);
-    store("curvefs.store.file.bytes", group, StateStore.Figures::fileBytes);
-    store("curvefs.store.memory.bytes", group, StateStore.Figures::memoryBytes);
-    store("curvefs.store.rows", group, StateStore.Figures::rows);
+    store("curvefs.store.file.bytes", group, StateStore.SizeStats::fileBytes);
+    store("curvefs.store.memory.bytes", group, StateStore.SizeStats::memoryBytes);
+    store("curvefs.store.rows", group, StateStore.SizeStats::rows);
   }
 
   /**
    * Registers the gauges of a hosted data group. Leader-only values are 0 on followers, so that the
    * sum over all servers is correct.
    */
-  void host(DataGroup group, Supplier<GroupLoad> load) {
-    host(group.raft());
+  void registerGroup(DataGroup group, Supplier<GroupLoad> load) {
+    registerGroup(group.raft());
     gauge("curvefs.group.inodes", group.id(), () -> load.get().getInodes());
     gauge("curvefs.group.bytes", group.id(), () -> load.get().getBytes());
-    gauge("curvefs.group.garbage.rows", group.id(), rows(group, Keys.garbage()));
-    gauge("curvefs.group.orphans", group.id(), rows(group, Keys.orphans()));
-    space("total", group, SpaceRows.Held::own);
-    space("used", group, SpaceRows.Held::ofFiles);
-    space("reserved", group, SpaceRows.Held::ofSessions);
+    gauge("curvefs.group.garbage.rows", group.id(), rows(group, RowKeys.garbage()));
+    gauge("curvefs.group.orphans", group.id(), rows(group, RowKeys.orphans()));
+    space("total", group, SpaceRows.HeldBlockGroupRow::usableBlocks);
+    space("used", group, SpaceRows.HeldBlockGroupRow::fileBlocks);
+    space("reserved", group, SpaceRows.HeldBlockGroupRow::sessionBlocks);
     space("quarantined", group, held -> held.group().getQuarantined());
     gauge(
         "curvefs.group.open.files",
         group.id(),
         () -> {
-          Leadership leadership = group.leadership();
+          LeaderState leadership = group.leadership();
           return leadership == null ? 0 : leadership.opens().size();
         });
   }
 
   /** Registers a gauge of bytes in the group's block groups, across all file systems. */
-  private void space(String what, DataGroup group, ToLongFunction<SpaceRows.Held> blocks) {
+  private void space(
+      String what, DataGroup group, ToLongFunction<SpaceRows.HeldBlockGroupRow> blocks) {
     LongSupplier bytes =
         () ->
             group.leadership() == null
@@ -176,11 +177,11 @@ final class ServerMetrics implements AutoCloseable {
     gauge(
         "curvefs.space." + what + ".bytes",
         group.id(),
-        new CostlyNumber(bytes, ROWS_COUNTED_EVERY, System::nanoTime));
+        new CachedGauge(bytes, ROWS_COUNTED_EVERY, System::nanoTime));
   }
 
   private static LongSupplier rows(DataGroup group, byte[] prefix) {
-    return new CostlyNumber(
+    return new CachedGauge(
         () ->
             group.leadership() == null
                 ? 0
@@ -189,12 +190,12 @@ final class ServerMetrics implements AutoCloseable {
         System::nanoTime);
   }
 
-  private void position(String name, RaftGroup<?> group, ToLongFunction<GroupPosition> value) {
+  private void position(String name, RaftGroup<?> group, ToLongFunction<ReplicaPosition> value) {
     gauge(name, group.id(), () -> value.applyAsLong(group.position()));
   }
 
-  private void store(String name, RaftGroup<?> group, ToLongFunction<StateStore.Figures> value) {
-    gauge(name, group.id(), () -> value.applyAsLong(group.figures()));
+  private void store(String name, RaftGroup<?> group, ToLongFunction<StateStore.SizeStats> value) {
+    gauge(name, group.id(), () -> value.applyAsLong(group.storeStats()));
   }
 
   private void gauge(String name, GroupId group, LongSupplier value) {
@@ -213,7 +214,7 @@ final class ServerMetrics implements AutoCloseable {
   }
 
   /** Removes the gauges of a group that is about to be closed. Waits for reads in progress. */
-  void leave(GroupId group) {
+  void unregisterGroup(GroupId group) {
     reading.writeLock().lock();
     try {
       List<Gauge> ofGroup = hosted.remove(group);

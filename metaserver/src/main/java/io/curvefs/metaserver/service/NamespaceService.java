@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.Placement;
-import io.curvefs.metaserver.supply.SpaceSupply;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.supply.SpaceAcquirer;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
@@ -17,10 +17,10 @@ import java.util.concurrent.ScheduledExecutorService;
 
 /** Serves client requests to a data group. Never blocks. Thread-safe. */
 public final class NamespaceService {
-  private final Reads reads;
-  private final Mutations mutations;
-  private final KeepOpens keepOpens;
-  private final LostReplies lostReplies;
+  private final NamespaceReadService reads;
+  private final MutationService mutations;
+  private final OpenReportService openReports;
+  private final LostReplyService lostReplies;
 
   /**
    * Creates the service.
@@ -32,21 +32,23 @@ public final class NamespaceService {
    * @param timer runs short tasks only
    */
   public NamespaceService(
-      Placement placement,
-      LiveSessions liveSessions,
+      PartitionPlacement placement,
+      SessionLiveness liveSessions,
       TransactionDriver transactions,
       Executor readers,
       Executor checkers,
       Executor transactionThreads,
-      SpaceSupply supply,
+      SpaceAcquirer supply,
       ScheduledExecutorService timer) {
-    Admission admission = new Admission(liveSessions);
-    this.reads = new Reads(admission, new SpaceReads(readers, checkers), readers, timer);
+    SessionAdmission admission = new SessionAdmission(liveSessions);
+    this.reads =
+        new NamespaceReadService(
+            admission, new SpaceQueryService(readers, checkers), readers, timer);
     this.mutations =
-        new Mutations(
+        new MutationService(
             placement, admission, transactions, readers, transactionThreads, supply, timer);
-    this.keepOpens = new KeepOpens(placement, admission);
-    this.lostReplies = new LostReplies(placement, liveSessions);
+    this.openReports = new OpenReportService(placement, admission);
+    this.lostReplies = new LostReplyService(placement, liveSessions);
   }
 
   public CompletableFuture<ReadReply> read(
@@ -62,6 +64,6 @@ public final class NamespaceService {
   }
 
   public CompletableFuture<KeepOpenReply> keepOpen(DataGroup group, KeepOpenRequest request) {
-    return keepOpens.handle(group, request);
+    return openReports.handle(group, request);
   }
 }

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.session;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.session.OpenTable.File;
+import io.curvefs.metaserver.session.OpenFileTable.FileKey;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -43,7 +43,7 @@ public final class LeaseTable {
   private static final int RANGES_MAX = 1 << 14;
 
   private final LongSupplier nanoTime;
-  private final Consumer<SessionId> silent;
+  private final Consumer<SessionId> onUnresponsive;
   private final long leaseNanos;
 
   /** The last lease or recall number. No other leader of the group uses the same numbers. */
@@ -51,10 +51,10 @@ public final class LeaseTable {
   private long lastNumber;
 
   @GuardedBy("this")
-  private final Map<SessionId, Holder> holders = new HashMap<>();
+  private final Map<SessionId, LeaseHolder> holders = new HashMap<>();
 
   @GuardedBy("this")
-  private final Map<Long, Holder> byLease = new HashMap<>();
+  private final Map<Long, LeaseHolder> byLease = new HashMap<>();
 
   @GuardedBy("this")
   private final BitSet indexes = new BitSet();
@@ -63,50 +63,50 @@ public final class LeaseTable {
   private final Map<RangeKey, LeasedRange> ranges = new LinkedHashMap<>();
 
   @GuardedBy("this")
-  private boolean isMakingRoom;
+  private boolean isEvicting;
 
   @GuardedBy("this")
-  private final RecentChanges changes;
+  private final RecentInodeChanges changes;
 
   /** Sessions that may still hold leases from earlier leaders. */
   @GuardedBy("this")
-  private final Set<SessionId> earlier;
+  private final Set<SessionId> earlierTermHolders;
 
   private final CompletableFuture<@Nullable Void> settled = new CompletableFuture<>();
   private final long settledAt;
 
   private record RangeKey(int fileSystem, long number) {
-    static RangeKey of(File file) {
+    static RangeKey of(FileKey file) {
       return new RangeKey(file.fileSystem(), file.inode().value() >>> LeasedRange.BITS);
     }
   }
 
-  private static final class Holder {
+  private static final class LeaseHolder {
     final SessionId session;
     final long lease;
     final int index;
-    final Deque<Recall> recalls = new ArrayDeque<>();
+    final Deque<LeaseRecall> recalls = new ArrayDeque<>();
     long until;
 
     /** Completes when there is a recall for this holder. */
     CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
 
-    Holder(SessionId session, long lease, int index) {
+    LeaseHolder(SessionId session, long lease, int index) {
       this.session = session;
       this.lease = lease;
       this.index = index;
     }
   }
 
-  private static final class Recall {
+  private static final class LeaseRecall {
     final long number;
-    final Collection<File> files;
+    final Collection<FileKey> files;
     final CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
 
     /** Number of holders that have not acknowledged the recall yet. */
     int left;
 
-    Recall(long number, Collection<File> files) {
+    LeaseRecall(long number, Collection<FileKey> files) {
       this.number = number;
       this.files = files;
     }
@@ -116,21 +116,25 @@ public final class LeaseTable {
    * Creates the table for a term.
    *
    * @param term the leader's term
-   * @param earlier the sessions that may hold leases from earlier leaders
+   * @param earlierTermHolders the sessions that may hold leases from earlier leaders
    * @param nanoTime the monotonic clock
-   * @param silent notified when a session's lease expires during a recall, leaving its state
-   *     unknown; called before the waiting change proceeds, and must not call back into this table
+   * @param onUnresponsive notified when a session's lease expires during a recall, leaving its
+   *     state unknown; called before the waiting change proceeds, and must not call back into this
+   *     table
    */
   public LeaseTable(
-      long term, Collection<SessionId> earlier, LongSupplier nanoTime, Consumer<SessionId> silent) {
+      long term,
+      Collection<SessionId> earlierTermHolders,
+      LongSupplier nanoTime,
+      Consumer<SessionId> onUnresponsive) {
     this.lastNumber = term << 32;
-    this.earlier = new HashSet<>(earlier);
+    this.earlierTermHolders = new HashSet<>(earlierTermHolders);
     this.nanoTime = nanoTime;
-    this.silent = silent;
+    this.onUnresponsive = onUnresponsive;
     this.leaseNanos = LEASE.toNanos();
     this.settledAt = nanoTime.getAsLong() + leaseNanos;
-    this.changes = new RecentChanges(nanoTime.getAsLong());
-    if (earlier.isEmpty()) {
+    this.changes = new RecentInodeChanges(nanoTime.getAsLong());
+    if (earlierTermHolders.isEmpty()) {
       settled.complete(null);
     }
   }
@@ -144,14 +148,14 @@ public final class LeaseTable {
    * @param renewed whether the lease period restarts from the time of the request
    * @param isNew whether the lease was just granted
    */
-  public record Renewal(long lease, boolean renewed, boolean isNew) {}
+  public record LeaseRenewal(long lease, boolean renewed, boolean isNew) {}
 
   /** Grants a session a lease, or renews it unless the session has unacknowledged recalls. */
-  public synchronized Renewal renew(SessionId session) {
-    Holder holder = holders.get(session);
+  public synchronized LeaseRenewal renew(SessionId session) {
+    LeaseHolder holder = holders.get(session);
     boolean isNew = holder == null;
     if (holder == null) {
-      holder = new Holder(session, ++lastNumber, indexes.nextClearBit(0));
+      holder = new LeaseHolder(session, ++lastNumber, indexes.nextClearBit(0));
       indexes.set(holder.index);
       holders.put(session, holder);
       byLease.put(holder.lease, holder);
@@ -160,11 +164,11 @@ public final class LeaseTable {
     if (renewed) {
       holder.until = nanoTime.getAsLong() + leaseNanos;
     }
-    return new Renewal(holder.lease, renewed, isNew);
+    return new LeaseRenewal(holder.lease, renewed, isNew);
   }
 
   /** Returns a timestamp, which must be taken before reading rows that are to be leased. */
-  public long reading() {
+  public long readTimestamp() {
     return nanoTime.getAsLong();
   }
 
@@ -172,37 +176,38 @@ public final class LeaseTable {
    * Leases inodes that are about to be returned to a session.
    *
    * @param lease the session's lease number
-   * @param reading see {@link #reading}
+   * @param readTimestamp see {@link #readTimestamp}
    * @return the inodes that were not leased and must not be cached
    */
-  public List<InodeId> lease(long lease, long reading, int fileSystem, Collection<InodeId> inodes) {
-    List<InodeId> refused = leaseSome(lease, reading, fileSystem, inodes);
-    if (!refused.isEmpty()) {
-      makeRoom();
+  public List<InodeId> lease(
+      long lease, long readTimestamp, int fileSystem, Collection<InodeId> inodes) {
+    List<InodeId> notLeased = leaseSome(lease, readTimestamp, fileSystem, inodes);
+    if (!notLeased.isEmpty()) {
+      evictOldestRange();
     }
-    return refused;
+    return notLeased;
   }
 
   private synchronized List<InodeId> leaseSome(
-      long lease, long reading, int fileSystem, Collection<InodeId> inodes) {
-    Holder holder = byLease.get(lease);
+      long lease, long readTimestamp, int fileSystem, Collection<InodeId> inodes) {
+    LeaseHolder holder = byLease.get(lease);
     if (holder == null || holder.until - nanoTime.getAsLong() <= 0) {
       return List.copyOf(inodes);
     }
-    List<InodeId> refused = new ArrayList<>();
+    List<InodeId> notLeased = new ArrayList<>();
     for (InodeId inode : inodes) {
-      File file = new File(fileSystem, inode);
-      if (!lease(holder, reading, file)) {
-        refused.add(inode);
+      FileKey file = new FileKey(fileSystem, inode);
+      if (!lease(holder, readTimestamp, file)) {
+        notLeased.add(inode);
       }
     }
-    return refused;
+    return notLeased;
   }
 
   @GuardedBy("this")
-  private boolean lease(Holder holder, long reading, File file) {
+  private boolean lease(LeaseHolder holder, long readTimestamp, FileKey file) {
     if (holder.index >= LeasedRange.HOLDERS_MAX
-        || changes.isChangedByOthers(file, holder.session.value(), reading)) {
+        || changes.isChangedByOthers(file, holder.session.value(), readTimestamp)) {
       return false;
     }
     RangeKey key = RangeKey.of(file);
@@ -214,38 +219,43 @@ public final class LeaseTable {
       range = new LeasedRange();
       ranges.put(key, range);
     }
-    range.rely(place(file), holder.index);
+    range.addLease(offsetInRange(file), holder.index);
     return true;
   }
 
   /** Recalls the oldest leased range if the table is full. */
-  private void makeRoom() {
+  private void evictOldestRange() {
     int fileSystem;
     List<InodeId> inodes;
     synchronized (this) {
-      if (ranges.size() < RANGES_MAX || isMakingRoom) {
+      if (ranges.size() < RANGES_MAX || isEvicting) {
         return;
       }
-      isMakingRoom = true;
+      isEvicting = true;
       Map.Entry<RangeKey, LeasedRange> oldest = ranges.entrySet().iterator().next();
       long first = oldest.getKey().number << LeasedRange.BITS;
       fileSystem = oldest.getKey().fileSystem;
-      inodes = oldest.getValue().relied().mapToObj(place -> new InodeId(first + place)).toList();
+      inodes =
+          oldest
+              .getValue()
+              .leasedOffsets()
+              .mapToObj(offset -> new InodeId(first + offset))
+              .toList();
     }
-    Change change = begin(fileSystem, inodes);
+    InodeChange change = begin(fileSystem, inodes);
     change
-        .free()
+        .recalled()
         .thenRun(
             () -> {
               change.end();
               synchronized (this) {
-                isMakingRoom = false;
+                isEvicting = false;
               }
             });
   }
 
-  private static int place(File file) {
-    return LeasedRange.place(file.inode().value());
+  private static int offsetInRange(FileKey file) {
+    return LeasedRange.offsetOf(file.inode().value());
   }
 
   // ---- recalls ----
@@ -253,23 +263,23 @@ public final class LeaseTable {
   /**
    * The inodes that a session must invalidate.
    *
-   * @param number the recall number to pass to {@link #forgotten}
+   * @param number the recall number to pass to {@link #acknowledgeRecall}
    */
-  public record Forget(List<InodeId> inodes, long number) {}
+  public record PendingRecalls(List<InodeId> inodes, long number) {}
 
   /** Returns all recalls that the session has not acknowledged. */
-  public synchronized Forget toForget(SessionId session) {
-    Holder holder = holders.get(session);
+  public synchronized PendingRecalls pendingRecalls(SessionId session) {
+    LeaseHolder holder = holders.get(session);
     if (holder == null || holder.recalls.isEmpty()) {
-      return new Forget(List.of(), 0);
+      return new PendingRecalls(List.of(), 0);
     }
     List<InodeId> inodes =
         holder.recalls.stream()
             .flatMap(recall -> recall.files.stream())
-            .map(File::inode)
+            .map(FileKey::inode)
             .distinct()
             .toList();
-    return new Forget(inodes, holder.recalls.getLast().number);
+    return new PendingRecalls(inodes, holder.recalls.getLast().number);
   }
 
   /**
@@ -277,11 +287,11 @@ public final class LeaseTable {
    * method is called again, because a session has only one waiter. The caller may complete it
    * earlier.
    */
-  public CompletableFuture<@Nullable Void> awaitForget(SessionId session) {
+  public CompletableFuture<@Nullable Void> awaitRecall(SessionId session) {
     CompletableFuture<@Nullable Void> woken = new CompletableFuture<>();
     CompletableFuture<@Nullable Void> before;
     synchronized (this) {
-      Holder holder = holders.get(session);
+      LeaseHolder holder = holders.get(session);
       if (holder == null || !holder.recalls.isEmpty()) {
         return CompletableFuture.completedFuture(null);
       }
@@ -293,30 +303,30 @@ public final class LeaseTable {
   }
 
   /** Records that the session has acknowledged all recalls up to this number. */
-  public void forgotten(SessionId session, long number) {
+  public void acknowledgeRecall(SessionId session, long number) {
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     synchronized (this) {
-      Holder holder = holders.get(session);
+      LeaseHolder holder = holders.get(session);
       while (holder != null
           && !holder.recalls.isEmpty()
           && holder.recalls.getFirst().number <= number) {
-        forgotten(holder.recalls.removeFirst(), done);
+        acknowledgeRecall(holder.recalls.removeFirst(), done);
       }
     }
-    goOn(done);
+    completeAll(done);
   }
 
   @GuardedBy("this")
-  private void forgotten(Recall recall, List<CompletableFuture<@Nullable Void>> done) {
+  private void acknowledgeRecall(LeaseRecall recall, List<CompletableFuture<@Nullable Void>> done) {
     if (--recall.left > 0) {
       return;
     }
-    for (File file : recall.files) {
+    for (FileKey file : recall.files) {
       changes.end(file);
       RangeKey key = RangeKey.of(file);
       LeasedRange range = ranges.get(key);
       if (range != null) {
-        range.forget(place(file));
+        range.clearLeases(offsetInRange(file));
         if (range.isEmpty()) {
           ranges.remove(key);
         }
@@ -329,42 +339,45 @@ public final class LeaseTable {
    * Must be called outside the lock, because the continuations append to the log and send
    * responses.
    */
-  private static void goOn(List<CompletableFuture<@Nullable Void>> done) {
+  private static void completeAll(List<CompletableFuture<@Nullable Void>> done) {
     done.forEach(waiting -> waiting.complete(null));
   }
 
   // ---- changes ----
 
   /** An in-progress change of inodes. They are not leased to other sessions until it ends. */
-  public final class Change {
+  public final class InodeChange {
     private final int changer;
     private final long began = nanoTime.getAsLong();
-    private final List<File> files;
-    private final CompletableFuture<@Nullable Void> free;
-    private final long nanosMax;
+    private final List<FileKey> files;
+    private final CompletableFuture<@Nullable Void> recalled;
+    private final long maxWaitNanos;
 
-    private Change(
-        int changer, List<File> files, CompletableFuture<@Nullable Void> free, long nanosMax) {
+    private InodeChange(
+        int changer,
+        List<FileKey> files,
+        CompletableFuture<@Nullable Void> recalled,
+        long maxWaitNanos) {
       this.changer = changer;
       this.files = files;
-      this.free = free;
-      this.nanosMax = nanosMax;
+      this.recalled = recalled;
+      this.maxWaitNanos = maxWaitNanos;
     }
 
     /**
      * Returns a future that completes when all leases on the inodes are recalled, after which they
      * may change.
      */
-    public CompletableFuture<@Nullable Void> free() {
-      return free;
+    public CompletableFuture<@Nullable Void> recalled() {
+      return recalled;
     }
 
     /**
      * Returns the delay after which {@link LeaseTable#expire} must be called if the recalls have
      * not completed.
      */
-    public long nanosMax() {
-      return nanosMax;
+    public long maxWaitNanos() {
+      return maxWaitNanos;
     }
 
     /** Ends the change, whether or not it was applied. Must be called exactly once. */
@@ -394,27 +407,27 @@ public final class LeaseTable {
      *
      * @param lease the session's lease number
      */
-    public Told end(long lease) {
+    public ChangeLeaseInfo end(long lease) {
       synchronized (LeaseTable.this) {
         long now = nanoTime.getAsLong();
-        for (File file : files) {
+        for (FileKey file : files) {
           changes.end(file, changer, now);
         }
-        List<InodeId> inodes = files.stream().map(File::inode).distinct().toList();
-        Holder holder = byLease.get(lease);
+        List<InodeId> inodes = files.stream().map(FileKey::inode).distinct().toList();
+        LeaseHolder holder = byLease.get(lease);
         if (files.isEmpty()
             || holder == null
             || holder.until - now <= 0
             || holder.session.value() != changer) {
-          return new Told(inodes, 0, List.of());
+          return new ChangeLeaseInfo(inodes, 0, List.of());
         }
-        List<InodeId> refused = new ArrayList<>();
-        for (File file : files) {
+        List<InodeId> notLeased = new ArrayList<>();
+        for (FileKey file : files) {
           if (!lease(holder, began, file)) {
-            refused.add(file.inode());
+            notLeased.add(file.inode());
           }
         }
-        return new Told(inodes, lease, refused);
+        return new ChangeLeaseInfo(inodes, lease, notLeased);
       }
     }
   }
@@ -423,12 +436,12 @@ public final class LeaseTable {
    * The lease information returned to the session that changed inodes.
    *
    * @param lease the lease number, or 0 if none of the inodes is leased
-   * @param refused the inodes that are not leased
+   * @param notLeased the inodes that are not leased
    */
-  public record Told(List<InodeId> changed, long lease, List<InodeId> refused) {}
+  public record ChangeLeaseInfo(List<InodeId> changed, long lease, List<InodeId> notLeased) {}
 
   /** Begins to change inodes. */
-  public Change begin(int fileSystem, Collection<InodeId> inodes) {
+  public InodeChange begin(int fileSystem, Collection<InodeId> inodes) {
     return begin(fileSystem, inodes, null);
   }
 
@@ -438,52 +451,53 @@ public final class LeaseTable {
    *
    * @param changer the requesting session, or null if no session gets such a response
    */
-  public Change begin(int fileSystem, Collection<InodeId> inodes, @Nullable SessionId changer) {
-    int session = changer == null ? RecentChanges.SEVERAL : changer.value();
-    List<File> files = inodes.stream().map(inode -> new File(fileSystem, inode)).toList();
+  public InodeChange begin(
+      int fileSystem, Collection<InodeId> inodes, @Nullable SessionId changer) {
+    int session = changer == null ? RecentInodeChanges.SEVERAL : changer.value();
+    List<FileKey> files = inodes.stream().map(inode -> new FileKey(fileSystem, inode)).toList();
     List<CompletableFuture<@Nullable Void>> woken = new ArrayList<>();
-    Change change;
+    InodeChange change;
     synchronized (this) {
-      Set<File> relied = new HashSet<>();
-      BitSet reliers = new BitSet();
-      Holder own = changer == null ? null : holders.get(changer);
-      int but = own == null ? -1 : own.index;
-      for (File file : files) {
+      Set<FileKey> leased = new HashSet<>();
+      BitSet holderIndexes = new BitSet();
+      LeaseHolder own = changer == null ? null : holders.get(changer);
+      int exceptHolder = own == null ? -1 : own.index;
+      for (FileKey file : files) {
         changes.begin(file, session);
         LeasedRange range = ranges.get(RangeKey.of(file));
-        if (range != null && range.isRelied(place(file), but)) {
-          long first = file.inode().value() - place(file);
-          for (int place : range.recall(place(file), but, reliers)) {
-            relied.add(new File(fileSystem, new InodeId(first + place)));
+        if (range != null && range.isLeasedByOthers(offsetInRange(file), exceptHolder)) {
+          long first = file.inode().value() - offsetInRange(file);
+          for (int offset : range.recall(offsetInRange(file), exceptHolder, holderIndexes)) {
+            leased.add(new FileKey(fileSystem, new InodeId(first + offset)));
           }
         }
       }
-      change = begin(session, files, relied, reliers, woken);
+      change = begin(session, files, leased, holderIndexes, woken);
     }
-    goOn(woken);
+    completeAll(woken);
     return change;
   }
 
   @GuardedBy("this")
-  private Change begin(
+  private InodeChange begin(
       int session,
-      List<File> files,
-      Set<File> relied,
-      BitSet reliers,
+      List<FileKey> files,
+      Set<FileKey> leased,
+      BitSet holderIndexes,
       List<CompletableFuture<@Nullable Void>> woken) {
     if (files.isEmpty()) {
-      return new Change(session, files, CompletableFuture.completedFuture(null), 0);
+      return new InodeChange(session, files, CompletableFuture.completedFuture(null), 0);
     }
     long now = nanoTime.getAsLong();
     long wait = settled.isDone() ? 0 : settledAt - now;
-    if (relied.isEmpty()) {
-      return new Change(session, files, settled, wait);
+    if (leased.isEmpty()) {
+      return new InodeChange(session, files, settled, wait);
     }
-    Recall recall = new Recall(++lastNumber, relied);
-    relied.forEach(file -> changes.begin(file, RecentChanges.SEVERAL));
+    LeaseRecall recall = new LeaseRecall(++lastNumber, leased);
+    leased.forEach(file -> changes.begin(file, RecentInodeChanges.SEVERAL));
     recall.left = 1; // an extra count, held until the recall is queued for all holders
-    for (Holder holder : holders.values()) {
-      if (reliers.get(holder.index)) {
+    for (LeaseHolder holder : holders.values()) {
+      if (holderIndexes.get(holder.index)) {
         recall.left++;
         holder.recalls.add(recall);
         woken.add(holder.woken);
@@ -491,13 +505,13 @@ public final class LeaseTable {
       }
     }
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
-    forgotten(recall, done);
+    acknowledgeRecall(recall, done);
     if (!done.isEmpty()) { // all holders are gone
-      return new Change(session, files, settled, wait);
+      return new InodeChange(session, files, settled, wait);
     }
-    CompletableFuture<@Nullable Void> free =
+    CompletableFuture<@Nullable Void> recalled =
         settled.isDone() ? recall.done : recall.done.thenCompose(forgotten -> settled);
-    return new Change(session, files, free, wait);
+    return new InodeChange(session, files, recalled, wait);
   }
 
   // ---- expiry and shutdown ----
@@ -506,7 +520,7 @@ public final class LeaseTable {
   public void reported(SessionId session) {
     boolean all;
     synchronized (this) {
-      all = earlier.remove(session) && earlier.isEmpty();
+      all = earlierTermHolders.remove(session) && earlierTermHolders.isEmpty();
     }
     if (all) {
       settled.complete(null);
@@ -522,8 +536,8 @@ public final class LeaseTable {
   public void settle(Set<SessionId> holders) {
     boolean all;
     synchronized (this) {
-      earlier.retainAll(holders);
-      all = earlier.isEmpty();
+      earlierTermHolders.retainAll(holders);
+      all = earlierTermHolders.isEmpty();
     }
     if (all) {
       settled.complete(null);
@@ -531,15 +545,15 @@ public final class LeaseTable {
   }
 
   /** Releases all leases of an ended session. */
-  public void forget(SessionId session) {
+  public void removeSession(SessionId session) {
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     synchronized (this) {
-      Holder holder = holders.get(session);
+      LeaseHolder holder = holders.get(session);
       if (holder != null) {
         end(holder, done);
       }
     }
-    goOn(done);
+    completeAll(done);
     reported(session);
   }
 
@@ -548,10 +562,10 @@ public final class LeaseTable {
     long now = nanoTime.getAsLong();
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     // lock per holder: there may be many, and other threads need the lock
-    for (Holder holder : holders()) {
+    for (LeaseHolder holder : holders()) {
       synchronized (this) {
         if (!holder.recalls.isEmpty() && holder.until - now <= 0) {
-          silent.accept(holder.session);
+          onUnresponsive.accept(holder.session);
           end(holder, done);
         }
       }
@@ -559,21 +573,21 @@ public final class LeaseTable {
     if (settledAt - now <= 0) {
       settled.complete(null);
     }
-    goOn(done);
+    completeAll(done);
   }
 
-  private synchronized List<Holder> holders() {
+  private synchronized List<LeaseHolder> holders() {
     return List.copyOf(holders.values());
   }
 
   @GuardedBy("this")
-  private void end(Holder holder, List<CompletableFuture<@Nullable Void>> done) {
+  private void end(LeaseHolder holder, List<CompletableFuture<@Nullable Void>> done) {
     holders.remove(holder.session);
     byLease.remove(holder.lease);
     indexes.clear(holder.index);
-    ranges.values().forEach(range -> range.end(holder.index));
+    ranges.values().forEach(range -> range.removeHolder(holder.index));
     ranges.values().removeIf(LeasedRange::isEmpty);
-    holder.recalls.forEach(recall -> forgotten(recall, done));
+    holder.recalls.forEach(recall -> acknowledgeRecall(recall, done));
     holder.recalls.clear();
     done.add(holder.woken);
   }
@@ -582,7 +596,7 @@ public final class LeaseTable {
   public void close() {
     List<CompletableFuture<@Nullable Void>> done = new ArrayList<>();
     synchronized (this) {
-      for (Holder holder : holders.values()) {
+      for (LeaseHolder holder : holders.values()) {
         holder.recalls.forEach(recall -> done.add(recall.done));
         done.add(holder.woken);
       }
@@ -591,6 +605,6 @@ public final class LeaseTable {
       ranges.clear();
     }
     settled.complete(null);
-    goOn(done);
+    completeAll(done);
   }
 }

@@ -15,12 +15,12 @@ final class LeasedRange {
    */
   private static final int CHANGES_MAX = 3;
 
-  private static final short NOBODY = 0;
+  private static final short NO_HOLDER = 0;
 
   /** The inode may be leased by any one or more of the range's holders. */
   private static final short SEVERAL = -1;
 
-  /** Per inode: the sole holder's index plus one, {@code NOBODY} or {@code SEVERAL}. */
+  /** Per inode: the sole holder's index plus one, {@code NO_HOLDER} or {@code SEVERAL}. */
   private final short[] reliers = new short[1 << BITS];
 
   /** Inodes whose leases have been recalled. */
@@ -29,13 +29,13 @@ final class LeasedRange {
   private final BitSet holders = new BitSet();
 
   /** Returns an inode's offset within its range. */
-  static int place(long inode) {
+  static int offsetOf(long inode) {
     return (int) inode & ((1 << BITS) - 1);
   }
 
-  void rely(int place, int holder) {
+  void addLease(int offset, int holder) {
     short own = (short) (holder + 1);
-    reliers[place] = reliers[place] == NOBODY || reliers[place] == own ? own : SEVERAL;
+    reliers[offset] = reliers[offset] == NO_HOLDER || reliers[offset] == own ? own : SEVERAL;
     holders.set(holder);
   }
 
@@ -43,8 +43,8 @@ final class LeasedRange {
    * Returns whether an inode is leased by any holder other than the given one. Pass -1 to exclude
    * none.
    */
-  boolean isRelied(int place, int but) {
-    return reliers[place] != NOBODY && reliers[place] != but + 1;
+  boolean isLeasedByOthers(int offset, int exceptHolder) {
+    return reliers[offset] != NO_HOLDER && reliers[offset] != exceptHolder + 1;
   }
 
   /**
@@ -53,45 +53,47 @@ final class LeasedRange {
    * @param reliers receives the holders that must be sent the recall
    * @return the offsets to recall: the inode alone, or all inodes that other holders lease
    */
-  int[] recall(int place, int but, BitSet reliers) {
-    recalled.set(place);
-    int[] places =
+  int[] recall(int offset, int exceptHolder, BitSet reliers) {
+    recalled.set(offset);
+    int[] offsets =
         recalled.cardinality() < CHANGES_MAX
-            ? new int[] {place}
-            : IntStream.range(0, 1 << BITS).filter(each -> isRelied(each, but)).toArray();
-    for (int each : places) {
+            ? new int[] {offset}
+            : IntStream.range(0, 1 << BITS)
+                .filter(each -> isLeasedByOthers(each, exceptHolder))
+                .toArray();
+    for (int each : offsets) {
       if (this.reliers[each] == SEVERAL) {
         reliers.or(holders);
       } else {
         reliers.set(this.reliers[each] - 1);
       }
     }
-    return places;
+    return offsets;
   }
 
   /** Returns the offsets of the leased inodes. */
-  IntStream relied() {
-    return IntStream.range(0, reliers.length).filter(place -> reliers[place] != NOBODY);
+  IntStream leasedOffsets() {
+    return IntStream.range(0, reliers.length).filter(offset -> reliers[offset] != NO_HOLDER);
   }
 
   /** Clears all leases on an inode. */
-  void forget(int place) {
-    reliers[place] = NOBODY;
+  void clearLeases(int offset) {
+    reliers[offset] = NO_HOLDER;
   }
 
   /** Removes all leases of a holder. */
-  void end(int holder) {
+  void removeHolder(int holder) {
     if (holders.get(holder)) {
       holders.clear(holder);
-      for (int place = 0; place < reliers.length; place++) {
-        if (reliers[place] == holder + 1) {
-          reliers[place] = NOBODY;
+      for (int offset = 0; offset < reliers.length; offset++) {
+        if (reliers[offset] == holder + 1) {
+          reliers[offset] = NO_HOLDER;
         }
       }
     }
   }
 
   boolean isEmpty() {
-    return relied().findAny().isEmpty();
+    return leasedOffsets().findAny().isEmpty();
   }
 }

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.store;
 
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowView.Row;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -25,16 +25,16 @@ final class PrefixReader implements AutoCloseable {
   /**
    * Opens an iterator over the prefix.
    *
-   * @param like the read options to copy; the bounds are added
+   * @param baseOptions the read options to copy; the bounds are added
    */
-  PrefixReader(RocksDB db, ReadOptions like, byte[] prefix) {
+  PrefixReader(RocksDB db, ReadOptions baseOptions, byte[] prefix) {
     first = new Slice(prefix);
-    end = new Slice(Keys.behind(prefix));
-    options = new ReadOptions(like).setIterateLowerBound(first).setIterateUpperBound(end);
+    end = new Slice(RowKeys.prefixEnd(prefix));
+    options = new ReadOptions(baseOptions).setIterateLowerBound(first).setIterateUpperBound(end);
     rows = db.newIterator(options);
   }
 
-  /** See {@link View#scan}. */
+  /** See {@link RowView#scan}. */
   List<Row> scan(byte @Nullable [] after, int limit) throws RocksDBException {
     if (after == null) {
       rows.seekToFirst();
@@ -53,7 +53,7 @@ final class PrefixReader implements AutoCloseable {
     return found;
   }
 
-  /** See {@link View#lower}. */
+  /** See {@link RowView#lower}. */
   @Nullable Row lower(byte[] key) throws RocksDBException {
     rows.seekForPrev(key);
     if (rows.isValid() && Arrays.equals(rows.key(), key)) {

@@ -24,16 +24,16 @@ import org.rocksdb.WriteOptions;
  * replayed from the Raft log, so the applied index is written in the same batch as the rows.
  * Thread-safe, with a single writer.
  */
-public final class StateStore implements View, AutoCloseable {
+public final class StateStore implements RowView, AutoCloseable {
   /** The RocksDB file that names the current manifest. */
   private static final String CURRENT = "CURRENT";
 
   private final Path directory;
   private final StoreResources resources;
-  private final RecentRows recent;
+  private final RowCache rowCache;
 
   /** Guards the native handle against being replaced under a reader. */
-  private final ReentrantReadWriteLock replacing = new ReentrantReadWriteLock();
+  private final ReentrantReadWriteLock handleLock = new ReentrantReadWriteLock();
 
   private final ReadOptions readOptions = new ReadOptions();
   private final WriteOptions writeOptions = new WriteOptions().setDisableWAL(true);
@@ -51,7 +51,7 @@ public final class StateStore implements View, AutoCloseable {
     this.onDamage = onDamage;
     this.directory = directory;
     this.resources = resources;
-    this.recent = resources.recentRows();
+    this.rowCache = resources.rowCache();
     this.options = options;
     this.db = db;
   }
@@ -67,7 +67,7 @@ public final class StateStore implements View, AutoCloseable {
       throws IOException {
     Files.createDirectories(directory);
     if (!Files.exists(directory.resolve(CURRENT))) {
-      Disk.deleteFiles(directory);
+      DiskFiles.deleteFiles(directory);
     }
     Options options = resources.options();
     return new StateStore(directory, resources, options, openDb(directory, options), onDamage);
@@ -96,34 +96,34 @@ public final class StateStore implements View, AutoCloseable {
 
   @Override
   public byte @Nullable [] get(byte[] key) {
-    RecentRows.Recent found = recent.find(this, key);
+    RowCache.CachedRow found = rowCache.find(this, key);
     return found == null ? load(key) : found.copy();
   }
 
   private byte @Nullable [] load(byte[] key) {
-    replacing.readLock().lock();
+    handleLock.readLock().lock();
     try {
       return db().get(key);
     } catch (RocksDBException e) {
       throw unreadable(e);
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
   }
 
   /**
    * Returns the view for the store's writer, which adds the rows that it reads to the row cache.
    */
-  public View ofWriter() {
-    return new View() {
+  public RowView writerView() {
+    return new RowView() {
       @Override
       public byte @Nullable [] get(byte[] key) {
-        RecentRows.Recent found = recent.find(StateStore.this, key);
+        RowCache.CachedRow found = rowCache.find(StateStore.this, key);
         if (found != null) {
           return found.copy();
         }
         byte[] value = load(key);
-        recent.add(StateStore.this, key, value == null ? null : value.clone());
+        rowCache.add(StateStore.this, key, value == null ? null : value.clone());
         return value;
       }
 
@@ -141,25 +141,25 @@ public final class StateStore implements View, AutoCloseable {
 
   @Override
   public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
-    replacing.readLock().lock();
+    handleLock.readLock().lock();
     try (PrefixReader rows = new PrefixReader(db(), readOptions, prefix)) {
       return rows.scan(after, limit);
     } catch (RocksDBException e) {
       throw unreadable(e);
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
   }
 
   @Override
   public @Nullable Row lower(byte[] prefix, byte[] key) {
-    replacing.readLock().lock();
+    handleLock.readLock().lock();
     try (PrefixReader rows = new PrefixReader(db(), readOptions, prefix)) {
       return rows.lower(key);
     } catch (RocksDBException e) {
       throw unreadable(e);
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
   }
 
@@ -170,28 +170,28 @@ public final class StateStore implements View, AutoCloseable {
    * @throws IllegalStateException if the store is closed; reading the snapshot also throws it once
    *     the store is closed or restored
    */
-  public FrozenRows freeze() {
-    replacing.readLock().lock();
+  public RowSnapshot snapshot() {
+    handleLock.readLock().lock();
     try {
-      return new FrozenRows(db());
+      return new RowSnapshot(db());
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
   }
 
   /** A point-in-time snapshot of all rows. Thread-safe. */
-  public final class FrozenRows implements View, AutoCloseable {
+  public final class RowSnapshot implements RowView, AutoCloseable {
     private final RocksDB frozen;
     private final Snapshot snapshot;
     private final ReadOptions options;
 
-    private FrozenRows(RocksDB frozen) {
+    private RowSnapshot(RocksDB frozen) {
       this.frozen = frozen;
       this.snapshot = frozen.getSnapshot();
       this.options = new ReadOptions().setSnapshot(snapshot).setFillCache(false);
     }
 
-    private RocksDB same() {
+    private RocksDB requireSameDb() {
       if (db != frozen) {
         throw new IllegalStateException("the store in " + directory + " was closed or restored");
       }
@@ -200,50 +200,50 @@ public final class StateStore implements View, AutoCloseable {
 
     @Override
     public byte @Nullable [] get(byte[] key) {
-      replacing.readLock().lock();
+      handleLock.readLock().lock();
       try {
-        return same().get(options, key);
+        return requireSameDb().get(options, key);
       } catch (RocksDBException e) {
         throw new StoreFailedException(directory, e);
       } finally {
-        replacing.readLock().unlock();
+        handleLock.readLock().unlock();
       }
     }
 
     @Override
     public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
-      replacing.readLock().lock();
-      try (PrefixReader rows = new PrefixReader(same(), options, prefix)) {
+      handleLock.readLock().lock();
+      try (PrefixReader rows = new PrefixReader(requireSameDb(), options, prefix)) {
         return rows.scan(after, limit);
       } catch (RocksDBException e) {
         throw new StoreFailedException(directory, e);
       } finally {
-        replacing.readLock().unlock();
+        handleLock.readLock().unlock();
       }
     }
 
     @Override
     public @Nullable Row lower(byte[] prefix, byte[] key) {
-      replacing.readLock().lock();
-      try (PrefixReader rows = new PrefixReader(same(), options, prefix)) {
+      handleLock.readLock().lock();
+      try (PrefixReader rows = new PrefixReader(requireSameDb(), options, prefix)) {
         return rows.lower(key);
       } catch (RocksDBException e) {
         throw new StoreFailedException(directory, e);
       } finally {
-        replacing.readLock().unlock();
+        handleLock.readLock().unlock();
       }
     }
 
     @Override
     public void close() {
-      replacing.readLock().lock();
+      handleLock.readLock().lock();
       try {
         if (db == frozen) {
           frozen.releaseSnapshot(snapshot);
         }
         options.close();
       } finally {
-        replacing.readLock().unlock();
+        handleLock.readLock().unlock();
       }
     }
   }
@@ -255,47 +255,47 @@ public final class StateStore implements View, AutoCloseable {
    * @param memoryBytes the size of the unflushed rows
    * @param rows the estimated number of rows
    */
-  public record Figures(long fileBytes, long memoryBytes, long rows) {}
+  public record SizeStats(long fileBytes, long memoryBytes, long rows) {}
 
   /** Returns the current size statistics, as reported by RocksDB. */
-  public Figures figures() {
-    replacing.readLock().lock();
+  public SizeStats sizeStats() {
+    handleLock.readLock().lock();
     try {
       RocksDB current = db();
-      return new Figures(
+      return new SizeStats(
           current.getLongProperty("rocksdb.live-sst-files-size"),
           current.getLongProperty("rocksdb.cur-size-all-mem-tables"),
           current.getLongProperty("rocksdb.estimate-num-keys"));
     } catch (RocksDBException e) {
       throw new StoreFailedException(directory, e);
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
   }
 
   /** Writes all changes atomically. Neither the set nor its contents may be modified afterwards. */
   public void write(WriteSet changes) {
     // Invalidate first: a reader that has seen one new row must not find an old one in the cache.
-    changes.forEach((key, value) -> recent.remove(this, key), key -> recent.remove(this, key));
+    changes.forEach((key, value) -> rowCache.remove(this, key), key -> rowCache.remove(this, key));
     writeThrough(changes);
     changes.forEach(
-        (key, value) -> recent.add(this, key, value), key -> recent.add(this, key, null));
+        (key, value) -> rowCache.add(this, key, value), key -> rowCache.add(this, key, null));
   }
 
   private void writeThrough(WriteSet changes) {
-    replacing.readLock().lock();
+    handleLock.readLock().lock();
     try (WriteBatch batch = new WriteBatch()) {
       changes.forEach(batch::put, batch::delete);
       db().write(writeOptions, batch);
     } catch (RocksDBException e) {
       throw new StoreFailedException(directory, e);
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
   }
 
   /** Starts a background flush of all writes so far. */
-  public void flushSoon() {
+  public void flushAsync() {
     flush(false);
   }
 
@@ -305,13 +305,13 @@ public final class StateStore implements View, AutoCloseable {
   }
 
   private void flush(boolean wait) {
-    replacing.readLock().lock();
+    handleLock.readLock().lock();
     try (FlushOptions how = new FlushOptions().setWaitForFlush(wait)) {
       db().flush(how);
     } catch (RocksDBException e) {
       throw new StoreFailedException(directory, e);
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
   }
 
@@ -322,15 +322,15 @@ public final class StateStore implements View, AutoCloseable {
    * @return the names of the files in it
    */
   public List<String> checkpoint(Path target) throws IOException {
-    replacing.readLock().lock();
+    handleLock.readLock().lock();
     try (Checkpoint checkpoint = Checkpoint.create(db())) {
       checkpoint.createCheckpoint(target.toString());
     } catch (RocksDBException e) {
       throw new IOException("cannot write the checkpoint " + target, e);
     } finally {
-      replacing.readLock().unlock();
+      handleLock.readLock().unlock();
     }
-    return Disk.list(target).stream().map(file -> file.getFileName().toString()).toList();
+    return DiskFiles.list(target).stream().map(file -> file.getFileName().toString()).toList();
   }
 
   /**
@@ -339,26 +339,26 @@ public final class StateStore implements View, AutoCloseable {
    * first and written last.
    */
   public void restore(Path checkpoint) throws IOException {
-    replacing.writeLock().lock();
+    handleLock.writeLock().lock();
     try {
       closeDb();
       Files.deleteIfExists(directory.resolve(CURRENT));
-      Disk.force(directory);
-      Disk.deleteFiles(directory);
-      for (Path file : Disk.list(checkpoint)) {
+      DiskFiles.force(directory);
+      DiskFiles.deleteFiles(directory);
+      for (Path file : DiskFiles.list(checkpoint)) {
         if (!file.endsWith(CURRENT)) {
-          take(file, directory.resolve(file.getFileName()));
+          linkOrCopy(file, directory.resolve(file.getFileName()));
         }
       }
       Path current = directory.resolve(CURRENT + ".new");
-      take(checkpoint.resolve(CURRENT), current);
-      Disk.force(directory);
+      linkOrCopy(checkpoint.resolve(CURRENT), current);
+      DiskFiles.force(directory);
       Files.move(current, directory.resolve(CURRENT), StandardCopyOption.ATOMIC_MOVE);
-      Disk.force(directory);
+      DiskFiles.force(directory);
       options = resources.options();
       db = openDb(directory, options);
     } finally {
-      replacing.writeLock().unlock();
+      handleLock.writeLock().unlock();
     }
   }
 
@@ -366,17 +366,17 @@ public final class StateStore implements View, AutoCloseable {
    * Hard-links SST files, which are immutable. Copies the other files, because opening the store
    * modifies them.
    */
-  private static void take(Path file, Path target) throws IOException {
+  private static void linkOrCopy(Path file, Path target) throws IOException {
     if (file.toString().endsWith(".sst")) {
       Files.createLink(target, file);
     } else {
       Files.copy(file, target);
     }
-    Disk.force(target);
+    DiskFiles.force(target);
   }
 
   private void closeDb() {
-    recent.removeAll(this);
+    rowCache.removeAll(this);
     if (db != null) {
       db.close();
       db = null;
@@ -386,14 +386,14 @@ public final class StateStore implements View, AutoCloseable {
 
   @Override
   public void close() {
-    replacing.writeLock().lock();
+    handleLock.writeLock().lock();
     try {
       closeDb();
       readOptions.close();
       writeOptions.close();
 
     } finally {
-      replacing.writeLock().unlock();
+      handleLock.writeLock().unlock();
     }
   }
 }

@@ -34,7 +34,7 @@ public final class StoreResources implements AutoCloseable {
 
   private final Cache blockCache;
   private final WriteBufferManager writeBuffers;
-  private final RecentRows recentRows = new RecentRows();
+  private final RowCache rowCache = new RowCache();
   private final BloomFilter bloomFilter = new BloomFilter(BLOOM_BITS_PER_KEY);
 
   /**
@@ -58,7 +58,7 @@ public final class StoreResources implements AutoCloseable {
       try {
         NativeLibraryLoader.getInstance().loadLibrary(unpacked.toString());
       } finally {
-        Disk.deleteTree(unpacked);
+        DiskFiles.deleteTree(unpacked);
       }
     } catch (IOException e) {
       throw new UncheckedIOException(
@@ -87,8 +87,8 @@ public final class StoreResources implements AutoCloseable {
     return options;
   }
 
-  RecentRows recentRows() {
-    return recentRows;
+  RowCache rowCache() {
+    return rowCache;
   }
 
   /**

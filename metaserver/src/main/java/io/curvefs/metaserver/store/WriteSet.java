@@ -14,32 +14,32 @@ import org.jspecify.annotations.Nullable;
  * An overlay of changes that are not in the store yet; reads see them. Not thread-safe. {@link
  * #rollback} undoes a failed step back to the last {@link #mark}.
  */
-public final class WriteSet implements View {
+public final class WriteSet implements RowView {
   private static final Comparator<byte[]> UNSIGNED = Arrays::compareUnsigned;
 
   /** Tombstone for a deleted row; compared by identity. */
   private static final byte[] DELETED = new byte[0];
 
-  private final View below;
+  private final RowView base;
 
   /** The new value of each changed key. */
   private final NavigableMap<byte[], byte[]> changes = new TreeMap<>(UNSIGNED);
 
   /** The value in {@link #changes} before each change since the mark; null if there was none. */
-  private final List<Undo> undo = new ArrayList<>();
+  private final List<UndoRecord> undo = new ArrayList<>();
 
   @SuppressWarnings("ArrayRecordComponent") // never compared
-  private record Undo(byte[] key, byte @Nullable [] before) {}
+  private record UndoRecord(byte[] key, byte @Nullable [] before) {}
 
-  public WriteSet(View below) {
-    this.below = below;
+  public WriteSet(RowView base) {
+    this.base = base;
   }
 
   @Override
   public byte @Nullable [] get(byte[] key) {
     byte[] changed = changes.get(key);
     if (changed == null) {
-      return below.get(key);
+      return base.get(key);
     }
     return changed == DELETED ? null : changed;
   }
@@ -48,10 +48,10 @@ public final class WriteSet implements View {
   public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
     NavigableMap<byte[], byte[]> changed = changedUnder(prefix, after);
     if (changed.isEmpty()) {
-      return below.scan(prefix, after, limit);
+      return base.scan(prefix, after, limit);
     }
     // Deletions hide stored rows, so fetch one extra row per change.
-    List<Row> stored = below.scan(prefix, after, limit + changed.size());
+    List<Row> stored = base.scan(prefix, after, limit + changed.size());
     NavigableMap<byte[], byte[]> merged = new TreeMap<>(UNSIGNED);
     for (Row row : stored) {
       merged.put(row.key(), row.value());
@@ -80,11 +80,11 @@ public final class WriteSet implements View {
 
   @Override
   public @Nullable Row lower(byte[] prefix, byte[] key) {
-    Row stored = below.lower(prefix, key);
+    Row stored = base.lower(prefix, key);
     Map.Entry<byte[], byte[]> change = changes.lowerEntry(key);
     // Step backwards through the changes and the stored rows together, so that no deleted row below
     // the result is visited.
-    while (change != null && Keys.startsWith(change.getKey(), prefix)) {
+    while (change != null && RowKeys.startsWith(change.getKey(), prefix)) {
       int order = stored == null ? 1 : UNSIGNED.compare(change.getKey(), stored.key());
       if (order < 0) {
         return stored;
@@ -93,7 +93,7 @@ public final class WriteSet implements View {
         return new Row(change.getKey(), change.getValue());
       }
       if (stored != null && order == 0) {
-        stored = below.lower(prefix, stored.key());
+        stored = base.lower(prefix, stored.key());
       }
       change = changes.lowerEntry(change.getKey());
     }
@@ -105,7 +105,7 @@ public final class WriteSet implements View {
         after == null ? changes.tailMap(prefix, true) : changes.tailMap(after, false);
     NavigableMap<byte[], byte[]> under = new TreeMap<>(UNSIGNED);
     for (Map.Entry<byte[], byte[]> change : tail.entrySet()) {
-      if (!Keys.startsWith(change.getKey(), prefix)) {
+      if (!RowKeys.startsWith(change.getKey(), prefix)) {
         break;
       }
       under.put(change.getKey(), change.getValue());
@@ -114,7 +114,7 @@ public final class WriteSet implements View {
   }
 
   public void put(byte[] key, byte[] value) {
-    undo.add(new Undo(key, changes.put(key, value)));
+    undo.add(new UndoRecord(key, changes.put(key, value)));
   }
 
   public void put(byte[] key, MessageLite.Builder value) {
@@ -122,7 +122,7 @@ public final class WriteSet implements View {
   }
 
   public void delete(byte[] key) {
-    undo.add(new Undo(key, changes.put(key, DELETED)));
+    undo.add(new UndoRecord(key, changes.put(key, DELETED)));
   }
 
   /** Sets a savepoint: later rollbacks keep all changes made so far. */
@@ -133,7 +133,7 @@ public final class WriteSet implements View {
   /** Undoes every change since the last {@link #mark}. */
   public void rollback() {
     for (int i = undo.size() - 1; i >= 0; i--) {
-      Undo change = undo.get(i);
+      UndoRecord change = undo.get(i);
       if (change.before == null) {
         changes.remove(change.key);
       } else {
@@ -144,7 +144,7 @@ public final class WriteSet implements View {
   }
 
   /** Visits every change in key order. */
-  public <E extends Exception> void forEach(Put<E> put, Delete<E> delete) throws E {
+  public <E extends Exception> void forEach(PutVisitor<E> put, DeleteVisitor<E> delete) throws E {
     for (Map.Entry<byte[], byte[]> change : changes.entrySet()) {
       if (change.getValue() == DELETED) {
         delete.accept(change.getKey());
@@ -155,12 +155,12 @@ public final class WriteSet implements View {
   }
 
   /** Receives a row's new value. */
-  public interface Put<E extends Exception> {
+  public interface PutVisitor<E extends Exception> {
     void accept(byte[] key, byte[] value) throws E;
   }
 
   /** Receives the key of a deleted row. */
-  public interface Delete<E extends Exception> {
+  public interface DeleteVisitor<E extends Exception> {
     void accept(byte[] key) throws E;
   }
 }

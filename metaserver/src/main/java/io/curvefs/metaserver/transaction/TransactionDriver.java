@@ -1,16 +1,16 @@
 package io.curvefs.metaserver.transaction;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.flow.ExponentialBackoff;
 import io.curvefs.id.GroupId;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.group.Placement;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
-import io.curvefs.metaserver.operation.Plan;
-import io.curvefs.metaserver.operation.Planner;
+import io.curvefs.metaserver.operation.MutationPlan;
+import io.curvefs.metaserver.operation.MutationPlanner;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FinishTransaction;
@@ -52,8 +52,8 @@ public final class TransactionDriver {
   private static final Effect LOCK =
       Effect.newBuilder().setHoldRenameLock(HoldRenameLock.getDefaultInstance()).build();
 
-  private final Placement placement;
-  private final GroupPort groups;
+  private final PartitionPlacement placement;
+  private final GroupLeaderClient groups;
   private final TransactionFinisher finisher;
   private final RandomGenerator random;
 
@@ -63,7 +63,10 @@ public final class TransactionDriver {
    * @param random adds jitter to the backoff of conflicting transactions
    */
   public TransactionDriver(
-      Placement placement, GroupPort groups, TransactionFinisher finisher, RandomGenerator random) {
+      PartitionPlacement placement,
+      GroupLeaderClient groups,
+      TransactionFinisher finisher,
+      RandomGenerator random) {
     this.placement = placement;
     this.groups = groups;
     this.finisher = finisher;
@@ -74,43 +77,44 @@ public final class TransactionDriver {
    * Executes a request, retrying on conflicts.
    *
    * @return the outcome of the decision entry
-   * @throws RefusedException with the operation's errno, or BUSY if the deadline expires first
+   * @throws StatusException with the operation's errno, or BUSY if the deadline expires first
    * @throws NotLeaderException if the home group's leader has changed; the outcome is then unknown
    */
   public Outcome run(
       DataGroup home,
-      Leadership leadership,
+      LeaderState leadership,
       MutateRequest request,
       RequestId requestId,
       Deadline deadline)
-      throws RefusedException, NotLeaderException {
+      throws StatusException, NotLeaderException {
     for (int attempt = 0; ; attempt++) {
-      Attempt transaction = new Attempt(home, leadership, request, requestId, deadline);
+      TransactionAttempt transaction =
+          new TransactionAttempt(home, leadership, request, requestId, deadline);
       Optional<Outcome> outcome = transaction.run();
       if (outcome.isPresent()) {
         return outcome.get();
       }
-      pause(attempt, deadline);
+      backOff(attempt, deadline);
     }
   }
 
-  private void pause(int attempt, Deadline deadline) throws RefusedException {
+  private void backOff(int attempt, Deadline deadline) throws StatusException {
     if (deadline.hasPassed()) {
-      throw new RefusedException(
-          Refusal.BUSY, "concurrent changes to the same directory entries are in progress");
+      throw new StatusException(
+          ErrorCode.BUSY, "concurrent changes to the same directory entries are in progress");
     }
     try {
       TimeUnit.MILLISECONDS.sleep(1 + random.nextInt((int) BACKOFF_MILLIS.delay(attempt)));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      throw new RefusedException(Refusal.BUSY, "the metaserver is stopping");
+      throw new StatusException(ErrorCode.BUSY, "the metaserver is stopping");
     }
   }
 
   /** One attempt, which runs as a separate transaction. */
-  private final class Attempt {
+  private final class TransactionAttempt {
     private final DataGroup home;
-    private final Leadership leadership;
+    private final LeaderState leadership;
     private final MutateRequest request;
     private final RequestId requestId;
     private final Deadline deadline;
@@ -120,9 +124,9 @@ public final class TransactionDriver {
     private int parts;
     private boolean renameLock;
 
-    Attempt(
+    TransactionAttempt(
         DataGroup home,
-        Leadership leadership,
+        LeaderState leadership,
         MutateRequest request,
         RequestId requestId,
         Deadline deadline) {
@@ -136,11 +140,11 @@ public final class TransactionDriver {
     }
 
     /** Returns empty after a conflict; the caller then retries. */
-    Optional<Outcome> run() throws RefusedException, NotLeaderException {
-      boolean open = false;
+    Optional<Outcome> run() throws StatusException, NotLeaderException {
+      boolean inDoubt = false;
       boolean committed = false;
       try {
-        Plan plan = plan();
+        MutationPlan plan = plan();
         if (plan.needsRenameLock()) {
           GroupId ofRoot = placement.groupOf(fileSystem, InodeId.ROOT.partition());
           if (prepare(ofRoot, List.of(LOCK)).getKind() != Outcome.Kind.APPLIED) {
@@ -157,13 +161,14 @@ public final class TransactionDriver {
             return Optional.empty();
           }
           if (ready.hasInode()) { // the participant has chosen the inode id
-            plan = plan.withChosen(placeholder(theirs.getValue()), ready.getInode());
+            plan = plan.withAllocatedInode(placeholder(theirs.getValue()), ready.getInode());
             ours = byGroup(plan).get(home.id());
           }
         }
-        open = true;
-        Outcome outcome = Waiting.answer(decide(plan, ours == null ? List.of() : ours));
-        open = false;
+        inDoubt = true;
+        Outcome outcome =
+            GroupResponseWaiter.awaitLocal(decide(plan, ours == null ? List.of() : ours));
+        inDoubt = false;
         committed = outcome.getKind() == Outcome.Kind.APPLIED;
         return switch (outcome.getKind()) {
           case CONFLICT, LOCKED -> Optional.empty();
@@ -171,15 +176,15 @@ public final class TransactionDriver {
         };
       } catch (CannotPlanYetException e) {
         return Optional.empty();
-      } catch (RefusedException e) {
-        open = false; // rejected before it reached the log
+      } catch (StatusException e) {
+        inDoubt = false; // rejected before it reached the log
         if (home.leadership() != leadership) {
           throw new NotLeaderException(null); // the new leader can execute it
         }
         throw e;
       } finally {
-        if (open) {
-          finisher.finishAsDecided(id, List.copyOf(prepared));
+        if (inDoubt) {
+          finisher.finishInDoubt(id, List.copyOf(prepared));
         } else {
           leadership.decided(id);
           finish(committed);
@@ -187,10 +192,10 @@ public final class TransactionDriver {
       }
     }
 
-    private Plan plan() throws RefusedException, CannotPlanYetException {
-      return Planner.plan(
+    private MutationPlan plan() throws StatusException, CannotPlanYetException {
+      return MutationPlanner.plan(
           request,
-          new ClusterSurroundings(
+          new CrossGroupPlanningContext(
               home,
               leadership,
               placement,
@@ -202,9 +207,9 @@ public final class TransactionDriver {
               renameLock));
     }
 
-    private Map<GroupId, List<Effect>> byGroup(Plan plan) throws RefusedException {
+    private Map<GroupId, List<Effect>> byGroup(MutationPlan plan) throws StatusException {
       Map<GroupId, List<Effect>> byGroup = new LinkedHashMap<>();
-      for (Plan.Step step : plan.steps()) {
+      for (MutationPlan.PartitionEffect step : plan.steps()) {
         byGroup
             .computeIfAbsent(
                 placement.groupOf(fileSystem, step.partition()), g -> new ArrayList<>())
@@ -213,7 +218,7 @@ public final class TransactionDriver {
       return byGroup;
     }
 
-    private Outcome prepare(GroupId group, List<Effect> effects) throws RefusedException {
+    private Outcome prepare(GroupId group, List<Effect> effects) throws StatusException {
       PrepareTransaction prepare =
           PrepareTransaction.newBuilder()
               .setId(id)
@@ -222,9 +227,10 @@ public final class TransactionDriver {
               .setPart(parts++)
               .build();
       prepared.add(group); // before sending: the group may prepare even if no response arrives
-      ParticipateRequest ask =
+      ParticipateRequest prepareRequest =
           ParticipateRequest.newBuilder().setTime(request.getTime()).setPrepare(prepare).build();
-      return Waiting.refusing(groups.ask(group, ask, deadline)).getOutcome();
+      return GroupResponseWaiter.awaitRemote(groups.send(group, prepareRequest, deadline))
+          .getOutcome();
     }
 
     private static long placeholder(List<Effect> effects) {
@@ -235,7 +241,7 @@ public final class TransactionDriver {
           .orElseThrow();
     }
 
-    private CompletableFuture<Outcome> decide(Plan plan, List<Effect> ours) {
+    private CompletableFuture<Outcome> decide(MutationPlan plan, List<Effect> ours) {
       Mutation.Builder mutation = TransactionDriver.mutation(plan, request, requestId, ours);
       mutation.setEra(placement.haveEras() ? leadership.era() : 0);
       if (!prepared.isEmpty()) {
@@ -258,7 +264,7 @@ public final class TransactionDriver {
 
   /** Builds the home group's log entry for a plan: its effects and the contents of the reply. */
   public static Mutation.Builder mutation(
-      Plan plan, MutateRequest request, RequestId requestId, List<Effect> effects) {
+      MutationPlan plan, MutateRequest request, RequestId requestId, List<Effect> effects) {
     Mutation.Builder mutation =
         Mutation.newBuilder()
             .setFileSystem(request.getTarget().getFileSystem())

@@ -1,12 +1,12 @@
 package io.curvefs.metaserver.transaction;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.group.DataGroup;
-import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.FinishTransaction;
 import io.curvefs.proto.ForgetTransactions;
@@ -16,7 +16,7 @@ import io.curvefs.proto.ParticipateReply.TransactionStatus;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.rpc.Deadline;
-import io.curvefs.rpc.RefusalReply;
+import io.curvefs.rpc.RpcErrors;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -38,13 +38,13 @@ public final class TransactionFinisher {
   private static final int RUNNING_PAUSE_MILLIS = 5;
   private static final int ROWS_PER_ROUND = 1000;
 
-  private final GroupPort groups;
+  private final GroupLeaderClient groups;
 
   /** Transactions that are currently being finished. */
   private final Set<TransactionId> finishing = ConcurrentHashMap.newKeySet();
 
   /** Prepared transactions with a status query to their home group in flight. */
-  private final Set<TransactionId> asking = ConcurrentHashMap.newKeySet();
+  private final Set<TransactionId> querying = ConcurrentHashMap.newKeySet();
 
   /**
    * Prepared transactions seen in the previous round, by group. They are old enough to be queried
@@ -52,7 +52,7 @@ public final class TransactionFinisher {
    */
   private final Map<GroupId, Set<TransactionId>> seenPrepared = new ConcurrentHashMap<>();
 
-  public TransactionFinisher(GroupPort groups) {
+  public TransactionFinisher(GroupLeaderClient groups) {
     this.groups = groups;
   }
 
@@ -60,7 +60,10 @@ public final class TransactionFinisher {
    * Notifies all participants asynchronously. {@link #resume} retries those that are unreachable.
    */
   void finish(
-      DataGroup home, Leadership leadership, FinishTransaction finish, List<GroupId> participants) {
+      DataGroup home,
+      LeaderState leadership,
+      FinishTransaction finish,
+      List<GroupId> participants) {
     if (!finishing.add(finish.getId())) {
       return;
     }
@@ -68,12 +71,12 @@ public final class TransactionFinisher {
     Deadline deadline = Deadline.in(FINISH_MAX);
     CompletableFuture.allOf(
             participants.stream()
-                .map(participant -> groups.ask(participant, request, deadline))
+                .map(participant -> groups.send(participant, request, deadline))
                 .toArray(CompletableFuture[]::new))
         .thenCompose(
-            told ->
+            notified ->
                 finish.getCommit()
-                    ? home.propose(leadership, forget(finish.getId()))
+                    ? home.propose(leadership, deleteDecisionEntry(finish.getId()))
                     : CompletableFuture.completedFuture(null))
         .whenComplete(
             (done, failure) -> {
@@ -89,23 +92,23 @@ public final class TransactionFinisher {
    * the log. The outcome is queried from the home group's next leader. {@link #resume} retries
    * participants that are unreachable.
    */
-  void finishAsDecided(TransactionId id, List<GroupId> participants) {
+  void finishInDoubt(TransactionId id, List<GroupId> participants) {
     if (!participants.isEmpty()) {
-      finishAsDecided(id, participants, Deadline.in(FINISH_MAX));
+      finishInDoubt(id, participants, Deadline.in(FINISH_MAX));
     }
   }
 
-  private void finishAsDecided(TransactionId id, List<GroupId> participants, Deadline deadline) {
+  private void finishInDoubt(TransactionId id, List<GroupId> participants, Deadline deadline) {
     status(id, deadline)
         .thenAccept(
             status -> {
               if (status == TransactionStatus.RUNNING && !deadline.hasPassed()) {
                 CompletableFuture.delayedExecutor(RUNNING_PAUSE_MILLIS, TimeUnit.MILLISECONDS)
-                    .execute(() -> finishAsDecided(id, participants, deadline));
-              } else if (isOver(status)) {
+                    .execute(() -> finishInDoubt(id, participants, deadline));
+              } else if (isDecided(status)) {
                 ParticipateRequest finish =
                     ParticipateRequest.newBuilder().setFinish(finish(id, status)).build();
-                participants.forEach(group -> groups.ask(group, finish, deadline));
+                participants.forEach(group -> groups.send(group, finish, deadline));
               }
             });
   }
@@ -113,14 +116,14 @@ public final class TransactionFinisher {
   /** Queries a transaction's status from its home group. */
   private CompletableFuture<TransactionStatus> status(TransactionId id, Deadline deadline) {
     return groups
-        .ask(
+        .send(
             new GroupId(id.getHomeGroup()),
             ParticipateRequest.newBuilder().setStatus(id).build(),
             deadline)
         .thenApply(ParticipateReply::getStatus);
   }
 
-  private static boolean isOver(TransactionStatus status) {
+  private static boolean isDecided(TransactionStatus status) {
     return status == TransactionStatus.COMMITTED || status == TransactionStatus.ABORTED;
   }
 
@@ -131,7 +134,7 @@ public final class TransactionFinisher {
         .build();
   }
 
-  private static LogEntry forget(TransactionId id) {
+  private static LogEntry deleteDecisionEntry(TransactionId id) {
     return LogEntry.newBuilder().setForget(ForgetTransactions.newBuilder().addIds(id)).build();
   }
 
@@ -139,9 +142,9 @@ public final class TransactionFinisher {
    * Resumes transactions that are decided but not finished. Called periodically on each group's
    * leader.
    */
-  public void resume(DataGroup group, Leadership leadership) {
-    for (Row row : group.rows().scan(Keys.decisions(), null, ROWS_PER_ROUND)) {
-      Decision decision = View.parse(row.value(), Decision.parser());
+  public void resume(DataGroup group, LeaderState leadership) {
+    for (Row row : group.rows().scan(RowKeys.decisions(), null, ROWS_PER_ROUND)) {
+      Decision decision = RowView.parse(row.value(), Decision.parser());
       finish(
           group,
           leadership,
@@ -154,22 +157,22 @@ public final class TransactionFinisher {
    * Resolves prepared transactions whose driver is gone. Called frequently on each group's leader;
    * the second call that finds a transaction prepared queries its home group.
    */
-  public void resolve(DataGroup group, Leadership leadership) {
+  public void resolve(DataGroup group, LeaderState leadership) {
     Set<TransactionId> now = leadership.prepared();
     Set<TransactionId> before = seenPrepared.put(group.id(), now);
     if (before != null) {
       now.stream()
-          .filter(id -> before.contains(id) && asking.add(id))
+          .filter(id -> before.contains(id) && querying.add(id))
           .forEach(id -> resolve(group, leadership, id));
     }
   }
 
   /** Commits or aborts a prepared transaction according to its home group's decision. */
-  private void resolve(DataGroup group, Leadership leadership, TransactionId id) {
+  private void resolve(DataGroup group, LeaderState leadership, TransactionId id) {
     status(id, Deadline.in(FINISH_MAX))
         .thenAccept(
             status -> {
-              if (isOver(status)) {
+              if (isDecided(status)) {
                 log.info("group {}: transaction {} was left prepared; {}", group.id(), id, status);
                 group.propose(
                     leadership, LogEntry.newBuilder().setFinish(finish(id, status)).build());
@@ -177,8 +180,8 @@ public final class TransactionFinisher {
             })
         .whenComplete(
             (done, failure) -> {
-              asking.remove(id);
-              if (failure != null && !(RefusalReply.unwrap(failure) instanceof RefusedException)) {
+              querying.remove(id);
+              if (failure != null && !(RpcErrors.unwrap(failure) instanceof StatusException)) {
                 log.warn("group {}: cannot resolve transaction {}", group.id(), id, failure);
               }
             });

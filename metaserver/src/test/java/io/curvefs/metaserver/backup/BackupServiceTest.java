@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.BackupDone;
@@ -78,7 +78,7 @@ class BackupServiceTest {
     BackupReply rows = ask(request(7).setRead(BackupRead.getDefaultInstance()));
     assertThat(rows.getLast()).isTrue();
     return rows.getRowsList().stream()
-        .anyMatch(row -> Arrays.equals(row.getKey().toByteArray(), Keys.session(session)));
+        .anyMatch(row -> Arrays.equals(row.getKey().toByteArray(), RowKeys.session(session)));
   }
 
   @Test

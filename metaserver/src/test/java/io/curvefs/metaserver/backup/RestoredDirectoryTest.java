@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.StateStore;
 import io.curvefs.metaserver.store.StoreResources;
-import io.curvefs.metaserver.store.View;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.GroupInfo;
@@ -35,7 +35,7 @@ class RestoredDirectoryTest {
         0,
         List.of(
             BackupRow.newBuilder()
-                .setKey(ByteString.copyFrom(Keys.group(1)))
+                .setKey(ByteString.copyFrom(RowKeys.group(1)))
                 .setValue(group.toByteString())
                 .build()));
     writer.end();
@@ -52,9 +52,9 @@ class RestoredDirectoryTest {
 
     try (StoreResources resources = new StoreResources(1 << 20, 1 << 20);
         StateStore store = StateStore.open(data.resolve("restored/0"), resources, damage -> {})) {
-      assertThat(store.scan(Keys.servers(), null, 9))
-          .extracting(row -> View.parse(row.value(), ServerInfo.parser()))
-          .allMatch(server -> server.getFeatures() == ServerFeatures.OURS)
+      assertThat(store.scan(RowKeys.servers(), null, 9))
+          .extracting(row -> RowView.parse(row.value(), ServerInfo.parser()))
+          .allMatch(server -> server.getFeatures() == ServerFeatures.CURRENT)
           .extracting(server -> server.getId() + "=" + server.getHost() + ":" + server.getPort())
           .containsExactly("1=one:6700", "2=two:6700", "3=three:6700");
     }

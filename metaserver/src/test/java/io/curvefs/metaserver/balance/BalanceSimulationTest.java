@@ -3,7 +3,7 @@ package io.curvefs.metaserver.balance;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.balance.ClusterPicture.Load;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ReplicaCost;
 import io.curvefs.metaserver.balance.SimulatedCluster.Policy;
 import io.curvefs.testing.TestSeed;
 import java.util.ArrayList;
@@ -42,7 +42,8 @@ class BalanceSimulationTest {
         double most = cluster.mostOperations() * 0.19 / cluster.heaviestGroup();
         cluster.change(
             load ->
-                new Load(Math.min(most, load.operationsPerSecond()), load.inodes(), load.bytes()));
+                new ReplicaCost(
+                    Math.min(most, load.operationsPerSecond()), load.inodes(), load.bytes()));
       }
       assertThat(cluster.heaviestGroup()).isLessThanOrEqualTo(0.2);
 
@@ -72,7 +73,8 @@ class BalanceSimulationTest {
       cluster.settle(ROUNDS_MAX);
       assertEven(cluster, seed);
 
-      List<Load> loads = cluster.groups().stream().map(ClusterPicture.Group::load).toList();
+      List<ReplicaCost> loads =
+          cluster.groups().stream().map(ClusterPlacementState.GroupView::load).toList();
       tremble(cluster, loads, 40, random); // some server may be close to a limit, once
       int before = cluster.steps();
       tremble(cluster, loads, 60, random);
@@ -82,14 +84,14 @@ class BalanceSimulationTest {
   }
 
   private static void tremble(
-      SimulatedCluster cluster, List<Load> loads, int rounds, Random random) {
+      SimulatedCluster cluster, List<ReplicaCost> loads, int rounds, Random random) {
     for (int round = 0; round < rounds; round++) {
-      Iterator<Load> next = loads.iterator();
+      Iterator<ReplicaCost> next = loads.iterator();
       cluster.change(
           any -> {
-            Load load = next.next();
+            ReplicaCost load = next.next();
             double operations = load.operationsPerSecond() * (0.98 + random.nextDouble() / 25);
-            return new Load(operations, load.inodes(), load.bytes());
+            return new ReplicaCost(operations, load.inodes(), load.bytes());
           });
       cluster.passRound();
     }
@@ -165,7 +167,8 @@ class BalanceSimulationTest {
   private static SimulatedCluster randomCluster(
       Policy policy, int seed, int servers, int groupsEach) {
     Random random = new Random(SEED_OFFSET + seed);
-    SimulatedCluster cluster = new SimulatedCluster(Limits.DEFAULT, policy, SEED_OFFSET + seed);
+    SimulatedCluster cluster =
+        new SimulatedCluster(BalanceThresholds.DEFAULT, policy, SEED_OFFSET + seed);
     int zones = Math.min(servers, List.of(1, 3, 4).get(random.nextInt(3)));
     List<List<ServerId>> byZone = new ArrayList<>();
     for (int i = 0; i < servers; i++) {
@@ -181,10 +184,10 @@ class BalanceSimulationTest {
   }
 
   /** Most groups have little to do, a few have much; what they hold has nothing to do with that. */
-  private static Load randomLoad(Random random) {
+  private static ReplicaCost randomLoad(Random random) {
     double operations = 500 * Math.exp(random.nextGaussian());
     long inodes = (long) (1e6 * Math.exp(random.nextGaussian()));
-    return new Load(operations, inodes, 600 * inodes);
+    return new ReplicaCost(operations, inodes, 600 * inodes);
   }
 
   private static List<ServerId> members(List<List<ServerId>> byZone, Random random) {

@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.balance.ClusterPicture.Group;
-import io.curvefs.metaserver.balance.ClusterPicture.Load;
-import io.curvefs.metaserver.balance.ClusterPicture.Server;
-import io.curvefs.metaserver.balance.Step.AddReplica;
-import io.curvefs.metaserver.balance.Step.MoveLeader;
-import io.curvefs.metaserver.balance.Step.MoveReplica;
-import io.curvefs.metaserver.balance.Step.RemoveReplica;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ReplicaCost;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
+import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.RemoveReplica;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -23,10 +23,10 @@ class BalancerTest {
   private static final Duration LONG = Duration.ofDays(1);
   private static final long DISK = 100L << 30;
 
-  private final List<Server> servers = new ArrayList<>();
-  private final List<Group> groups = new ArrayList<>();
-  private final List<Step> underWay = new ArrayList<>();
-  private Limits limits = Limits.DEFAULT;
+  private final List<ServerView> servers = new ArrayList<>();
+  private final List<GroupView> groups = new ArrayList<>();
+  private final List<RebalanceStep> underWay = new ArrayList<>();
+  private BalanceThresholds limits = BalanceThresholds.DEFAULT;
 
   @Test
   void one_server_that_leads_all_gives_leaders_to_the_others() {
@@ -92,7 +92,7 @@ class BalancerTest {
     groups.clear();
     servers(3);
     for (int i = 1; i <= 4; i++) {
-      groups.add(new Group(new GroupId(i), ids(1, 2, 3), id(1), Set.of(id(2)), load(100)));
+      groups.add(new GroupView(new GroupId(i), ids(1, 2, 3), id(1), Set.of(id(2)), load(100)));
     }
     assertThat(plan()).hasSize(1).allMatch(step -> ((MoveLeader) step).to().equals(id(3)));
   }
@@ -103,7 +103,7 @@ class BalancerTest {
     for (int i = 1; i <= 6; i++) {
       group(i, 100, 1, 2, 3);
     }
-    List<Step> first = plan();
+    List<RebalanceStep> first = plan();
     assertThat(first).hasSize(1);
 
     underWay.addAll(first);
@@ -151,7 +151,7 @@ class BalancerTest {
     servers(4);
     group(1, 100, 1, 2, 3);
     leave(1);
-    List<Step> first = plan();
+    List<RebalanceStep> first = plan();
     assertThat(first).hasSize(1).allMatch(step -> step instanceof MoveLeader);
 
     groups.set(0, groups.get(0).after(first.get(0)));
@@ -176,11 +176,12 @@ class BalancerTest {
   void a_server_cannot_leave_while_a_group_has_no_other_place() {
     servers(3);
     group(1, 100, 1, 2, 3);
-    assertThat(Balancer.withoutHome(picture(), limits, id(3))).containsExactly(new GroupId(1));
+    assertThat(Balancer.groupsWithoutReplacement(picture(), limits, id(3)))
+        .containsExactly(new GroupId(1));
 
     server(4, "", LONG, Duration.ZERO, false);
 
-    assertThat(Balancer.withoutHome(picture(), limits, id(3))).isEmpty();
+    assertThat(Balancer.groupsWithoutReplacement(picture(), limits, id(3))).isEmpty();
   }
 
   @Test
@@ -194,7 +195,7 @@ class BalancerTest {
     server(3, "", Duration.ZERO, Duration.ZERO, false);
 
     assertThat(plan()).hasSize(2).allMatch(step -> step instanceof AddReplica);
-    ClusterPicture grown = picture().after(Balancer.forecast(picture(), limits).steps());
+    ClusterPlacementState grown = picture().after(Balancer.forecast(picture(), limits).steps());
     assertThat(grown.groups()).allMatch(group -> group.members().size() == 3);
   }
 
@@ -208,7 +209,7 @@ class BalancerTest {
     leave(2);
     leave(3);
 
-    ClusterPicture later = picture().after(Balancer.forecast(picture(), limits).steps());
+    ClusterPlacementState later = picture().after(Balancer.forecast(picture(), limits).steps());
 
     assertThat(later.groups())
         .allSatisfy(
@@ -236,7 +237,9 @@ class BalancerTest {
     group(1, 100, 1, 2, 3, 4, 5);
     group(2, 100, 5, 4, 3, 2, 1);
     for (int replicas : new int[] {3, 1}) {
-      limits = Limits.DEFAULT.with(replicas, true, Limits.DEFAULT.lostAfter(), 0.85);
+      limits =
+          BalanceThresholds.DEFAULT.with(
+              replicas, true, BalanceThresholds.DEFAULT.lostAfter(), 0.85);
       assertThat(picture().after(Balancer.forecast(picture(), limits).steps()).groups())
           .allMatch(group -> group.members().size() == replicas)
           .allMatch(group -> group.members().contains(group.leader()));
@@ -265,7 +268,7 @@ class BalancerTest {
       group(i + 1, 100, 1 + i % 5, 1 + (i + 1) % 5, 1 + (i + 2) % 5);
     }
 
-    ClusterPicture later = picture().after(Balancer.forecast(picture(), limits).steps());
+    ClusterPlacementState later = picture().after(Balancer.forecast(picture(), limits).steps());
 
     assertThat(later.groups()).filteredOn(g -> g.members().contains(id(6))).hasSizeBetween(12, 16);
     assertThat(later.groups()).filteredOn(g -> id(6).equals(g.leader())).hasSizeBetween(4, 6);
@@ -277,7 +280,8 @@ class BalancerTest {
     for (int i = 1; i <= 4; i++) {
       long bytes = 2L << 30;
       groups.add(
-          new Group(new GroupId(i), ids(1, 2, 3), id(1), Set.of(), new Load(100, 1000, bytes)));
+          new GroupView(
+              new GroupId(i), ids(1, 2, 3), id(1), Set.of(), new ReplicaCost(100, 1000, bytes)));
     }
     servers.set(2, withFree(servers.get(2), DISK / 10));
 
@@ -316,16 +320,17 @@ class BalancerTest {
         .allMatch(step -> step instanceof MoveLeader);
   }
 
-  private ClusterPicture picture() {
-    return new ClusterPicture(servers, groups, underWay);
+  private ClusterPlacementState picture() {
+    return new ClusterPlacementState(servers, groups, underWay);
   }
 
-  private List<Step> plan() {
+  private List<RebalanceStep> plan() {
     return Balancer.plan(picture(), limits);
   }
 
-  private static Limits limits(int replicas) {
-    return Limits.DEFAULT.with(replicas, false, Limits.DEFAULT.lostAfter(), 0.85);
+  private static BalanceThresholds limits(int replicas) {
+    return BalanceThresholds.DEFAULT.with(
+        replicas, false, BalanceThresholds.DEFAULT.lostAfter(), 0.85);
   }
 
   private void servers(int count) {
@@ -333,11 +338,11 @@ class BalancerTest {
   }
 
   private void server(int id, String zone, Duration up, Duration silent, boolean leaving) {
-    servers.add(new Server(id(id), "host" + id, zone, leaving, up, silent, DISK, DISK / 2));
+    servers.add(new ServerView(id(id), "host" + id, zone, leaving, up, silent, DISK, DISK / 2));
   }
 
   private void silence(int id, Duration silent) {
-    Server server = servers.get(id - 1);
+    ServerView server = servers.get(id - 1);
     servers.remove(id - 1);
     server(id, server.zone(), LONG, silent, false);
     servers.add(id - 1, servers.remove(servers.size() - 1));
@@ -349,8 +354,8 @@ class BalancerTest {
     servers.add(id - 1, servers.remove(servers.size() - 1));
   }
 
-  private static Server withFree(Server server, long free) {
-    return new Server(
+  private static ServerView withFree(ServerView server, long free) {
+    return new ServerView(
         server.id(),
         server.host(),
         server.zone(),
@@ -364,12 +369,12 @@ class BalancerTest {
   /** The first member leads. */
   private void group(int id, double operationsPerSecond, Integer... members) {
     groups.add(
-        new Group(
+        new GroupView(
             new GroupId(id), ids(members), id(members[0]), Set.of(), load(operationsPerSecond)));
   }
 
-  private static Load load(double operationsPerSecond) {
-    return new Load(operationsPerSecond, 1000, 0);
+  private static ReplicaCost load(double operationsPerSecond) {
+    return new ReplicaCost(operationsPerSecond, 1000, 0);
   }
 
   private static ServerId id(int id) {

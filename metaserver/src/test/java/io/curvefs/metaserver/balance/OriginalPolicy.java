@@ -1,11 +1,11 @@
 package io.curvefs.metaserver.balance;
 
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.balance.ClusterPicture.Group;
-import io.curvefs.metaserver.balance.ClusterPicture.Server;
-import io.curvefs.metaserver.balance.Step.MoveLeader;
-import io.curvefs.metaserver.balance.Step.MoveReplica;
-import io.curvefs.metaserver.balance.Step.RemoveReplica;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.RemoveReplica;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -26,18 +26,18 @@ final class OriginalPolicy {
 
   private OriginalPolicy() {}
 
-  static List<Step> plan(ClusterPicture picture, Limits limits) {
-    Cluster cluster = new Cluster(picture, limits);
-    UnderWay underWay = new UnderWay(cluster, picture.underWay());
+  static List<RebalanceStep> plan(ClusterPlacementState picture, BalanceThresholds limits) {
+    BalanceModel cluster = new BalanceModel(picture, limits);
+    InFlightMoves underWay = new InFlightMoves(cluster, picture.inFlight());
     recover(cluster, underWay);
-    int begun = underWay.begun().size();
+    int begun = underWay.started().size();
     moveReplica(cluster, underWay, begun);
     moveLeader(cluster, underWay);
-    return List.copyOf(underWay.begun());
+    return List.copyOf(underWay.started());
   }
 
-  private static void recover(Cluster cluster, UnderWay underWay) {
-    for (Group group : cluster.groups()) {
+  private static void recover(BalanceModel cluster, InFlightMoves underWay) {
+    for (GroupView group : cluster.groups()) {
       List<ServerId> lost = group.members().stream().filter(cluster::isLost).toList();
       if (lost.isEmpty() || !cluster.hasMajority(group.members())) {
         continue;
@@ -53,24 +53,24 @@ final class OriginalPolicy {
               .map(member -> cluster.server(member).zone())
               .toList();
       cluster.servers().stream()
-          .filter(server -> cluster.answers(server.id()) && !server.leaving())
+          .filter(server -> cluster.isResponsive(server.id()) && !server.leaving())
           .filter(server -> !group.members().contains(server.id()))
           .filter(server -> !zones.contains(server.zone()))
           .filter(server -> !underWay.movesReplica(server.id()))
-          .max(Comparator.comparingLong(Server::diskFreeBytes))
+          .max(Comparator.comparingLong(ServerView::diskFreeBytes))
           .ifPresent(to -> underWay.begin(new MoveReplica(group.id(), from, to.id(), "offline")));
     }
   }
 
-  private static void moveReplica(Cluster cluster, UnderWay underWay, int begun) {
-    Map<String, List<Server>> zones =
+  private static void moveReplica(BalanceModel cluster, InFlightMoves underWay, int begun) {
+    Map<String, List<ServerView>> zones =
         cluster.servers().stream()
-            .filter(server -> cluster.isSettled(server.id()))
-            .collect(Collectors.groupingBy(Server::zone, TreeMap::new, Collectors.toList()));
-    for (List<Server> zone : zones.values()) {
-      List<Server> byDisk = new ArrayList<>(zone);
+            .filter(server -> cluster.isStable(server.id()))
+            .collect(Collectors.groupingBy(ServerView::zone, TreeMap::new, Collectors.toList()));
+    for (List<ServerView> zone : zones.values()) {
+      List<ServerView> byDisk = new ArrayList<>(zone);
       byDisk.sort(Comparator.comparingDouble(OriginalPolicy::used));
-      List<Server> byCount = new ArrayList<>(zone);
+      List<ServerView> byCount = new ArrayList<>(zone);
       byCount.sort(Comparator.comparingLong(server -> replicas(cluster, server)));
       int last = zone.size() - 1;
       if (used(byDisk.get(last)) - used(byDisk.get(0)) > DISK_DIFFERENCE_MAX) {
@@ -79,15 +79,16 @@ final class OriginalPolicy {
           && used(byCount.get(last)) >= used(byCount.get(0))) {
         moveAny(cluster, underWay, byCount.get(last), byCount.get(0));
       }
-      if (underWay.begun().size() > begun) {
+      if (underWay.started().size() > begun) {
         return;
       }
     }
   }
 
-  private static void moveAny(Cluster cluster, UnderWay underWay, Server from, Server to) {
+  private static void moveAny(
+      BalanceModel cluster, InFlightMoves underWay, ServerView from, ServerView to) {
     cluster.groups().stream()
-        .filter(group -> cluster.isWhole(group) && !underWay.changes(group.id()))
+        .filter(group -> cluster.isHealthy(group) && !underWay.isChanging(group.id()))
         .filter(group -> group.members().contains(from.id()))
         .filter(group -> !group.members().contains(to.id()))
         .findFirst()
@@ -95,10 +96,10 @@ final class OriginalPolicy {
             group -> underWay.begin(new MoveReplica(group.id(), from.id(), to.id(), "uneven")));
   }
 
-  private static void moveLeader(Cluster cluster, UnderWay underWay) {
+  private static void moveLeader(BalanceModel cluster, InFlightMoves underWay) {
     Map<ServerId, Double> surplus = new TreeMap<>(Comparator.comparingInt(ServerId::value));
-    for (Server server : cluster.servers()) {
-      if (cluster.isSettled(server.id())) {
+    for (ServerView server : cluster.servers()) {
+      if (cluster.isStable(server.id())) {
         double leaders =
             cluster.groups().stream().filter(g -> server.id().equals(g.leader())).count();
         double expected = (double) replicas(cluster, server) / cluster.limits().replicas();
@@ -108,12 +109,12 @@ final class OriginalPolicy {
     List<ServerId> most = new ArrayList<>(surplus.keySet());
     most.sort(Comparator.comparingDouble(surplus::get).reversed());
     for (ServerId from : most) {
-      for (Group group : cluster.groups()) {
-        if (from.equals(group.leader()) && !underWay.changes(group.id())) {
+      for (GroupView group : cluster.groups()) {
+        if (from.equals(group.leader()) && !underWay.isChanging(group.id())) {
           ServerId to =
               group.members().stream()
                   .filter(surplus::containsKey)
-                  .filter(member -> !group.behind().contains(member))
+                  .filter(member -> !group.lagging().contains(member))
                   .min(Comparator.comparingDouble(surplus::get))
                   .orElse(from);
           if (surplus.get(from) - surplus.get(to) > 1) {
@@ -125,11 +126,11 @@ final class OriginalPolicy {
     }
   }
 
-  private static double used(Server server) {
+  private static double used(ServerView server) {
     return (server.diskBytes() - server.diskFreeBytes()) / QUOTA_BYTES;
   }
 
-  private static long replicas(Cluster cluster, Server server) {
+  private static long replicas(BalanceModel cluster, ServerView server) {
     return cluster.groups().stream().filter(g -> g.members().contains(server.id())).count();
   }
 }

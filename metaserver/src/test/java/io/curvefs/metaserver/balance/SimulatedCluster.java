@@ -2,12 +2,12 @@ package io.curvefs.metaserver.balance;
 
 import io.curvefs.id.GroupId;
 import io.curvefs.id.ServerId;
-import io.curvefs.metaserver.balance.ClusterPicture.Group;
-import io.curvefs.metaserver.balance.ClusterPicture.Load;
-import io.curvefs.metaserver.balance.ClusterPicture.Server;
-import io.curvefs.metaserver.balance.Step.MoveLeader;
-import io.curvefs.metaserver.balance.Step.MoveReplica;
-import io.curvefs.metaserver.balance.Step.RemoveReplica;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ReplicaCost;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.RemoveReplica;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -32,7 +32,7 @@ final class SimulatedCluster {
   /** From a picture to the next steps. */
   @FunctionalInterface
   interface Policy {
-    List<Step> plan(ClusterPicture picture, Limits limits);
+    List<RebalanceStep> plan(ClusterPlacementState picture, BalanceThresholds limits);
   }
 
   private static final class Machine {
@@ -51,19 +51,19 @@ final class SimulatedCluster {
     }
   }
 
-  private record Begun(Step step, int endsAt) {}
+  private record Begun(RebalanceStep step, int endsAt) {}
 
-  private final Limits limits;
+  private final BalanceThresholds limits;
   private final Policy policy;
   private final Random random;
   private final Map<ServerId, Machine> machines = new LinkedHashMap<>();
-  private final Map<GroupId, Group> groups = new LinkedHashMap<>();
+  private final Map<GroupId, GroupView> groups = new LinkedHashMap<>();
   private final List<Begun> underWay = new ArrayList<>();
   private int now = 100_000;
   private int lastServer;
   private int stepCount;
 
-  SimulatedCluster(Limits limits, Policy policy, long seed) {
+  SimulatedCluster(BalanceThresholds limits, Policy policy, long seed) {
     this.limits = limits;
     this.policy = policy;
     this.random = new Random(seed);
@@ -80,16 +80,16 @@ final class SimulatedCluster {
     return machine(id).zone;
   }
 
-  void form(Load load, List<ServerId> members) {
+  void form(ReplicaCost load, List<ServerId> members) {
     GroupId id = new GroupId(groups.size() + 1);
-    groups.put(id, new Group(id, members, members.get(0), Set.of(), load));
+    groups.put(id, new GroupView(id, members, members.get(0), Set.of(), load));
   }
 
   /** Changes what all groups have to do. */
-  void change(UnaryOperator<Load> load) {
+  void change(UnaryOperator<ReplicaCost> load) {
     groups.replaceAll(
         (id, old) ->
-            new Group(id, old.members(), old.leader(), old.behind(), load.apply(old.load())));
+            new GroupView(id, old.members(), old.leader(), old.lagging(), load.apply(old.load())));
   }
 
   void stop(ServerId id) {
@@ -116,7 +116,7 @@ final class SimulatedCluster {
     return List.copyOf(machines.keySet());
   }
 
-  List<Group> groups() {
+  List<GroupView> groups() {
     return List.copyOf(groups.values());
   }
 
@@ -129,7 +129,7 @@ final class SimulatedCluster {
     return machines.get(id);
   }
 
-  private Group group(GroupId id) {
+  private GroupView group(GroupId id) {
     return groups.get(id);
   }
 
@@ -141,7 +141,7 @@ final class SimulatedCluster {
     return isUp(id) && now - machine(id).changedAt >= CATCH_UP_SECONDS;
   }
 
-  private boolean hasMajority(Group group) {
+  private boolean hasMajority(GroupView group) {
     return group.members().stream().filter(this::isUp).count() > group.members().size() / 2;
   }
 
@@ -170,9 +170,9 @@ final class SimulatedCluster {
           return begun.endsAt() <= now;
         });
     groups.replaceAll((id, group) -> elect(group));
-    ClusterPicture picture = picture();
-    List<Step> steps = policy.plan(picture, limits);
-    for (Step step : steps) {
+    ClusterPlacementState picture = picture();
+    List<RebalanceStep> steps = policy.plan(picture, limits);
+    for (RebalanceStep step : steps) {
       check(step);
       stepCount++;
       int rounds = step instanceof MoveLeader ? 1 : MOVE_ROUNDS;
@@ -181,12 +181,12 @@ final class SimulatedCluster {
     return !steps.isEmpty();
   }
 
-  ClusterPicture picture() {
+  ClusterPlacementState picture() {
     Map<ServerId, Long> bytes = new LinkedHashMap<>();
-    for (Group group : groups.values()) {
+    for (GroupView group : groups.values()) {
       group.members().forEach(m -> bytes.merge(m, group.load().bytes(), Long::sum));
     }
-    return new ClusterPicture(
+    return new ClusterPlacementState(
         machines.values().stream()
             .map(machine -> server(machine, DISK - bytes.getOrDefault(machine.id, 0L)))
             .toList(),
@@ -194,9 +194,9 @@ final class SimulatedCluster {
         underWay.stream().map(Begun::step).toList());
   }
 
-  private Server server(Machine machine, long free) {
+  private ServerView server(Machine machine, long free) {
     Duration since = Duration.ofSeconds(now - machine.changedAt);
-    return new Server(
+    return new ServerView(
         machine.id,
         machine.host,
         machine.zone,
@@ -207,17 +207,17 @@ final class SimulatedCluster {
         free);
   }
 
-  private void finish(Step step) {
-    Group group = group(step.group());
+  private void finish(RebalanceStep step) {
+    GroupView group = group(step.group());
     ServerId to = to(step);
     if (hasMajority(group) && (to == null || isUp(to))) {
-      Group after = group.after(step);
+      GroupView after = group.after(step);
       groups.put(group.id(), after);
       require(hasMajority(after), "no majority after", step);
     }
   }
 
-  private Group elect(Group group) {
+  private GroupView elect(GroupView group) {
     Set<ServerId> behind = new HashSet<>(group.members());
     behind.removeIf(this::isCurrent);
     ServerId leader = group.leader();
@@ -225,18 +225,18 @@ final class SimulatedCluster {
       List<ServerId> able = group.members().stream().filter(this::isCurrent).toList();
       leader = able.isEmpty() || !hasMajority(group) ? null : able.get(random.nextInt(able.size()));
     }
-    return new Group(group.id(), group.members(), leader, behind, group.load());
+    return new GroupView(group.id(), group.members(), leader, behind, group.load());
   }
 
-  private static ServerId to(Step step) {
+  private static ServerId to(RebalanceStep step) {
     return step instanceof MoveLeader move
         ? move.to()
         : step instanceof MoveReplica move
             ? move.to()
-            : step instanceof Step.AddReplica add ? add.to() : null;
+            : step instanceof RebalanceStep.AddReplica add ? add.to() : null;
   }
 
-  private static ServerId from(Step step) {
+  private static ServerId from(RebalanceStep step) {
     return step instanceof MoveLeader move
         ? move.from()
         : step instanceof MoveReplica move
@@ -245,8 +245,8 @@ final class SimulatedCluster {
   }
 
   /** What no policy may ask for, whatever it is good for. */
-  private void check(Step step) {
-    Group group = group(step.group());
+  private void check(RebalanceStep step) {
+    GroupView group = group(step.group());
     ServerId from = from(step);
     ServerId to = to(step);
     require(!step.reason().isEmpty(), "no reason", step);
@@ -279,7 +279,7 @@ final class SimulatedCluster {
     }
   }
 
-  private void require(boolean isSo, String problem, Step step) {
+  private void require(boolean isSo, String problem, RebalanceStep step) {
     if (!isSo) {
       throw new AssertionError(problem + ": " + step + " of " + group(step.group()));
     }
@@ -315,14 +315,14 @@ final class SimulatedCluster {
   double leaderRatio() {
     Map<ServerId, Double> led = new LinkedHashMap<>();
     machines.values().stream().filter(m -> m.up && !m.leaving).forEach(m -> led.put(m.id, 0.0));
-    for (Group group : groups.values()) {
+    for (GroupView group : groups.values()) {
       led.computeIfPresent(group.leader(), (id, sum) -> sum + operations(group));
     }
     double sum = led.values().stream().mapToDouble(load -> load).sum();
     return led.values().stream().mapToDouble(load -> load).max().orElse(0) * led.size() / sum;
   }
 
-  private double operations(Group group) {
+  private double operations(GroupView group) {
     return Math.max(group.load().operationsPerSecond(), limits.idleOperationsPerSecond());
   }
 }

@@ -3,8 +3,8 @@ package io.curvefs.metaserver.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
@@ -92,19 +92,19 @@ class BalanceJobsTest {
         host.startGroup(
             new GroupId(0), directory, List.of(address), new CoordinatorReplica(), kind -> {});
     coordinator = new Coordinator(WallClock.SYSTEM, nanoTime::get);
-    coordinator.host(raft);
+    coordinator.attachReplica(raft);
     ScheduledExecutorService idle = Executors.newSingleThreadScheduledExecutor();
-    ReplicaMoves moves =
-        new ReplicaMoves(coordinator, this::steer, server -> null, nanoTime::get, idle);
+    ReplicaMover moves =
+        new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, idle);
     jobs =
         new BalanceJobs(
             coordinator,
             this::steer,
             moves,
-            new LeavingServers(coordinator, moves),
+            new ServerDrainer(coordinator, moves),
             WallClock.SYSTEM,
             thread);
-    while (coordinator.reign() == null) {
+    while (coordinator.leaderTerm() == null) {
       LockSupport.parkNanos(100_000);
     }
     FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");
@@ -114,7 +114,7 @@ class BalanceJobsTest {
     }
     change(CoordinatorChange.newBuilder().setFormCluster(form));
     for (int id = 1; id <= SERVERS; id++) {
-      register(id, ServerFeatures.OURS);
+      register(id, ServerFeatures.CURRENT);
     }
   }
 
@@ -127,7 +127,7 @@ class BalanceJobsTest {
 
   private void change(CoordinatorChange.Builder change) throws Exception {
     coordinator
-        .propose(Objects.requireNonNull(coordinator.reign()), change)
+        .propose(Objects.requireNonNull(coordinator.leaderTerm()), change)
         .get(60, TimeUnit.SECONDS);
   }
 
@@ -148,7 +148,7 @@ class BalanceJobsTest {
     asked.add(group.value());
     if (unmovable.contains(group.value())) {
       return CompletableFuture.failedFuture(
-          new RefusedException(Refusal.WRONG_STATE, "it is catching up"));
+          new StatusException(ErrorCode.WRONG_STATE, "it is catching up"));
     }
     leaders.put(group.value(), request.getLead().getId());
     return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
@@ -169,7 +169,7 @@ class BalanceJobsTest {
   private void report() throws Exception {
     for (int id = 1; id <= SERVERS; id++) {
       int reporter = id;
-      Objects.requireNonNull(coordinator.reign())
+      Objects.requireNonNull(coordinator.leaderTerm())
           .reports()
           .add(
               ServerBeatRequest.newBuilder()
@@ -201,14 +201,14 @@ class BalanceJobsTest {
   }
 
   private BalanceReply ask(BalanceRequest.Builder request) throws Exception {
-    return jobs.handle(Objects.requireNonNull(coordinator.reign()), request.build())
+    return jobs.handle(Objects.requireNonNull(coordinator.leaderTerm()), request.build())
         .get(60, TimeUnit.SECONDS)
         .getBalance();
   }
 
   private BalanceLimits limits(BalanceLimits.Builder wanted) throws Exception {
-    return new ClusterLimits(coordinator)
-        .handle(Objects.requireNonNull(coordinator.reign()), wanted.build())
+    return new BalanceLimitsHandler(coordinator)
+        .handle(Objects.requireNonNull(coordinator.leaderTerm()), wanted.build())
         .get(60, TimeUnit.SECONDS)
         .getBalanceLimits();
   }
@@ -297,7 +297,7 @@ class BalanceJobsTest {
 
   @Test
   void each_server_is_told_of_with_how_long_it_is_up_or_silent() throws Exception {
-    register(4, ServerFeatures.OURS); // without groups, and never heard of
+    register(4, ServerFeatures.CURRENT); // without groups, and never heard of
     pass(MINUTE);
     nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(2));
     List<ServerBalance> servers = ask(BalanceRequest.Kind.SHOW).getServersList();

@@ -3,8 +3,8 @@ package io.curvefs.metaserver.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
@@ -65,8 +65,8 @@ class ClusterCareTest {
   private RaftHost host;
   private RaftGroup<CoordinatorOutcome> raft;
   private Coordinator coordinator;
-  private ReplicaMoves moves;
-  private LeavingServers leaving;
+  private ReplicaMover moves;
+  private ServerDrainer leaving;
   private BalanceJobs jobs;
 
   /** Those that report. */
@@ -95,11 +95,11 @@ class ClusterCareTest {
         host.startGroup(
             new GroupId(0), directory, List.of(address), new CoordinatorReplica(), kind -> {});
     coordinator = new Coordinator(WallClock.SYSTEM, nanoTime::get);
-    coordinator.host(raft);
-    moves = new ReplicaMoves(coordinator, this::steer, server -> null, nanoTime::get, movesThread);
-    leaving = new LeavingServers(coordinator, moves);
+    coordinator.attachReplica(raft);
+    moves = new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, movesThread);
+    leaving = new ServerDrainer(coordinator, moves);
     jobs = new BalanceJobs(coordinator, this::steer, moves, leaving, WallClock.SYSTEM, thread);
-    while (coordinator.reign() == null) {
+    while (coordinator.leaderTerm() == null) {
       LockSupport.parkNanos(100_000);
     }
   }
@@ -133,7 +133,7 @@ class ClusterCareTest {
 
   private void change(CoordinatorChange.Builder change) throws Exception {
     coordinator
-        .propose(Objects.requireNonNull(coordinator.reign()), change)
+        .propose(Objects.requireNonNull(coordinator.leaderTerm()), change)
         .get(60, TimeUnit.SECONDS);
   }
 
@@ -142,7 +142,7 @@ class ClusterCareTest {
         .setId(id)
         .setHost("host" + id)
         .setPort(6700)
-        .setFeatures(ServerFeatures.OURS)
+        .setFeatures(ServerFeatures.CURRENT)
         .build();
   }
 
@@ -153,7 +153,7 @@ class ClusterCareTest {
       if (isPartitioned) {
         failedTransfers++;
         return CompletableFuture.failedFuture(
-            new RefusedException(Refusal.WRONG_STATE, "no route to the follower"));
+            new StatusException(ErrorCode.WRONG_STATE, "no route to the follower"));
       }
       leaders.put(group.value(), request.getLead().getId());
       return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
@@ -193,7 +193,7 @@ class ClusterCareTest {
               .setLeader(leader(tables, group) == id)
               .setLastIndex(100));
     }
-    coordinator.reign().reports().add(beat.build());
+    coordinator.leaderTerm().reports().add(beat.build());
   }
 
   private int leader(CoordinatorTables tables, int group) {
@@ -209,7 +209,7 @@ class ClusterCareTest {
 
   private EmptyServerReply empty(EmptyServerRequest.Builder request) throws Exception {
     return leaving
-        .handle(Objects.requireNonNull(coordinator.reign()), request.build())
+        .handle(Objects.requireNonNull(coordinator.leaderTerm()), request.build())
         .get(60, TimeUnit.SECONDS)
         .getEmptied();
   }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.GroupId;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CloseSessionRequest;
@@ -47,7 +47,7 @@ abstract class CoordinatorFixture {
   LoneGroup group;
   Coordinator coordinator;
   FileSystemJobs fileSystems;
-  private SessionJobs sessions;
+  private SessionExpiryJob sessions;
   private CoordinatorService service;
 
   /** Groups without a quorum. */
@@ -84,7 +84,7 @@ abstract class CoordinatorFixture {
         }
 
         @Override
-        public ObjectStoreConfig recognise(FileSystem fileSystem, ObjectStoreConfig next)
+        public ObjectStoreConfig verifyNewLocation(FileSystem fileSystem, ObjectStoreConfig next)
             throws IOException {
           if (next.getEndpoint().equals("http://other")) {
             throw new IOException("nothing of it there");
@@ -101,7 +101,7 @@ abstract class CoordinatorFixture {
         }
 
         @Override
-        public boolean deleteSome(FileSystem fileSystem) throws IOException {
+        public boolean deleteBatch(FileSystem fileSystem) throws IOException {
           awaitAnswer();
           if (brokenBuckets.contains(fileSystem.getName())) {
             throw new IOException("no such bucket");
@@ -115,7 +115,7 @@ abstract class CoordinatorFixture {
       GroupId group, ParticipateRequest request, Deadline deadline) {
     if (brokenGroups.contains(group.value())) {
       return CompletableFuture.failedFuture(
-          new RefusedException(Refusal.UNREACHABLE, "group " + group + " has no leader"));
+          new StatusException(ErrorCode.UNREACHABLE, "group " + group + " has no leader"));
     }
     if (request.hasExpireSession() && group.value() == 2) {
       heard.add(request.getExpireSession().getSession());
@@ -141,19 +141,19 @@ abstract class CoordinatorFixture {
             WallClock.SYSTEM,
             Executors.newSingleThreadScheduledExecutor());
     sessions =
-        new SessionJobs(
+        new SessionExpiryJob(
             coordinator, this::ask, WallClock.SYSTEM, Executors.newSingleThreadScheduledExecutor());
-    Steering steering =
+    GroupAdminClient steering =
         (group, request, deadline) ->
             CompletableFuture.failedFuture(new AssertionError("nothing is to be moved"));
-    ReplicaMoves moves =
-        new ReplicaMoves(
+    ReplicaMover moves =
+        new ReplicaMover(
             coordinator,
             steering,
             server -> null,
             System::nanoTime,
             Executors.newSingleThreadScheduledExecutor());
-    LeavingServers leaving = new LeavingServers(coordinator, moves);
+    ServerDrainer leaving = new ServerDrainer(coordinator, moves);
     BalanceJobs balance =
         new BalanceJobs(
             coordinator,
@@ -167,7 +167,7 @@ abstract class CoordinatorFixture {
             coordinator, fileSystems, sessions, balance, moves, leaving, () -> null);
     fileSystems.start();
     sessions.start();
-    until(() -> coordinator.reign() != null && coordinator.tables().isFormed());
+    until(() -> coordinator.leaderTerm() != null && coordinator.tables().isFormed());
   }
 
   @AfterEach

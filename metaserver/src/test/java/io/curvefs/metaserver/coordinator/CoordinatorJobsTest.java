@@ -48,7 +48,7 @@ class CoordinatorJobsTest extends CoordinatorFixture {
     create("a");
     int session = open("a");
     epochOfBeat(session);
-    Objects.requireNonNull(coordinator.reign()).leases().end(new SessionId(session));
+    Objects.requireNonNull(coordinator.leaderTerm()).leases().end(new SessionId(session));
 
     assertThatThrownBy(() -> epochOfBeat(session)).hasMessageContaining("has expired");
   }
@@ -57,7 +57,7 @@ class CoordinatorJobsTest extends CoordinatorFixture {
   void a_request_that_comes_again_while_a_bucket_hangs_waits_for_the_first() throws Exception {
     bucketsAnswer = new CountDownLatch(1);
     CreateFsRequest request = CreateFsRequest.newBuilder().setName("a").setUuid("a").build();
-    Coordinator.Reign reign = Objects.requireNonNull(coordinator.reign());
+    Coordinator.LeaderTerm reign = Objects.requireNonNull(coordinator.leaderTerm());
     List<CompletableFuture<CoordinateReply>> copies =
         Stream.generate(() -> fileSystems.create(reign, request)).limit(20).toList();
     bucketsAnswer.countDown();

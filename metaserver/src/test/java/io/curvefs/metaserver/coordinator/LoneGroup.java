@@ -29,7 +29,7 @@ final class LoneGroup implements AutoCloseable {
     raft =
         host.startGroup(
             new GroupId(0), directory, List.of(address), new CoordinatorReplica(), kind -> {});
-    coordinator.host(raft);
+    coordinator.attachReplica(raft);
   }
 
   @Override

@@ -3,8 +3,8 @@ package io.curvefs.metaserver.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.metaserver.balance.ClusterPicture;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.metaserver.balance.ClusterPlacementState;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.CoordinatorChange;
@@ -101,21 +101,21 @@ class MembershipChangesTest {
     register(server(1, "").toBuilder().setZone("rack-1").build());
     register(server(1, "").toBuilder().setZone("rack-2").build()); // started anew
     assertThat(new ServerReports(() -> 0).picture(tables, List.of()).servers())
-        .extracting(ClusterPicture.Server::zone)
+        .extracting(ClusterPlacementState.ServerView::zone)
         .containsExactly("rack-2");
   }
 
   @Test
   void who_was_removed_does_not_come_back_by_a_beat() throws Exception {
     join(server(4, "a"));
-    Membership.requireMember(tables, server(4, "a"));
+    MembershipRequestHandler.requireMember(tables, server(4, "a"));
     remove(4);
     register(server(4, "a")); // its beat was read before
     assertThat(tables.server(4)).isNull();
-    assertThatThrownBy(() -> Membership.requireMember(tables, server(4, "a")))
+    assertThatThrownBy(() -> MembershipRequestHandler.requireMember(tables, server(4, "a")))
         .hasMessageContaining("was removed")
         .extracting("refusal")
-        .isEqualTo(Refusal.NO_MEMBER);
-    Membership.requireMember(tables, server(1, ""));
+        .isEqualTo(ErrorCode.NO_MEMBER);
+    MembershipRequestHandler.requireMember(tables, server(1, ""));
   }
 }

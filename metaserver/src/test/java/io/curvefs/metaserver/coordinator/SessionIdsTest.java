@@ -2,7 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.CoordinatorChange;
@@ -64,7 +64,7 @@ class SessionIdsTest {
     form(1);
     WriteSet active = new WriteSet(rows);
     active.put(
-        Keys.fileSystem(1),
+        RowKeys.fileSystem(1),
         FileSystem.newBuilder().setId(1).setState(FileSystem.State.ACTIVE).build().toByteArray());
     rows.write(active);
     assertThat(open(0)).as("a leader of an earlier release").isEqualTo(1);

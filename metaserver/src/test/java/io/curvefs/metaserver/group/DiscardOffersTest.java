@@ -26,7 +26,7 @@ class DiscardOffersTest {
   }
 
   private List<Discard> hand(SessionId session) {
-    return offers.hand(FILE_SYSTEM, session, 10);
+    return offers.handOut(FILE_SYSTEM, session, 10);
   }
 
   private void pass(int seconds) {
@@ -59,7 +59,7 @@ class DiscardOffersTest {
     assertThat(mayRelease()).isFalse();
     for (int seconds = 0; seconds < 180; seconds += 15) {
       assertThat(mayRelease()).as("after %d s", seconds).isFalse();
-      assertThat(offers.hand(FILE_SYSTEM, ONE, 0)).isEmpty();
+      assertThat(offers.handOut(FILE_SYSTEM, ONE, 0)).isEmpty();
       pass(15);
     }
     pass(1);
@@ -83,10 +83,10 @@ class DiscardOffersTest {
     mayRelease();
     hand(ONE);
     pass(29);
-    offers.unused(FILE_SYSTEM, QUARANTINE);
+    offers.onUnmounted(FILE_SYSTEM, QUARANTINE);
     assertThat(hand(OTHER)).as("somebody may still be discarding it").isEmpty();
     pass(2);
-    offers.unused(FILE_SYSTEM, QUARANTINE);
+    offers.onUnmounted(FILE_SYSTEM, QUARANTINE);
     pass(3600);
     assertThat(mayRelease()).isFalse();
     assertThat(hand(OTHER)).hasSize(1);

@@ -3,11 +3,11 @@ package io.curvefs.metaserver.group;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.LeaseTable;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.Effect;
@@ -51,7 +51,9 @@ class LeasesAndTransactionsTest {
     group = local.group();
     leases = local.leadership().leases();
     long lease = leases.renew(SESSION).lease();
-    assertThat(leases.lease(lease, leases.reading(), LocalGroup.FILE_SYSTEM, List.of(InodeId.ROOT)))
+    assertThat(
+            leases.lease(
+                lease, leases.readTimestamp(), LocalGroup.FILE_SYSTEM, List.of(InodeId.ROOT)))
         .isEmpty();
   }
 
@@ -91,13 +93,13 @@ class LeasesAndTransactionsTest {
     assertThat(kind(decide())).isEqualTo(Outcome.Kind.CONFLICT);
     assertThat(group.raft().position().lastIndex()).as("nothing is locked").isEqualTo(index);
 
-    LeaseTable.Forget forget = leases.toForget(SESSION);
+    LeaseTable.PendingRecalls forget = leases.pendingRecalls(SESSION);
     assertThat(forget.inodes()).containsExactly(InodeId.ROOT);
-    leases.forgotten(SESSION, forget.number());
+    leases.acknowledgeRecall(SESSION, forget.number());
     assertThat(
             leases.lease(
                 leases.renew(SESSION).lease(),
-                leases.reading(),
+                leases.readTimestamp(),
                 LocalGroup.FILE_SYSTEM,
                 List.of(InodeId.ROOT)))
         .as("who comes back finds it free")
@@ -111,25 +113,25 @@ class LeasesAndTransactionsTest {
   @Test
   void a_committed_transaction_is_leased_at_once_but_not_to_an_earlier_read() throws Exception {
     CompletableFuture<Outcome> prepared = prepare();
-    leases.forgotten(SESSION, leases.toForget(SESSION).number());
+    leases.acknowledgeRecall(SESSION, leases.pendingRecalls(SESSION).number());
     assertThat(kind(prepared)).isEqualTo(Outcome.Kind.APPLIED);
-    long earlier = leases.reading();
+    long earlier = leases.readTimestamp();
     local.apply(
         LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID).setCommit(true)));
 
     long lease = leases.renew(SESSION).lease();
     List<InodeId> root = List.of(InodeId.ROOT);
     assertThat(leases.lease(lease, earlier, LocalGroup.FILE_SYSTEM, root)).isEqualTo(root);
-    assertThat(leases.lease(lease, leases.reading(), LocalGroup.FILE_SYSTEM, root)).isEmpty();
+    assertThat(leases.lease(lease, leases.readTimestamp(), LocalGroup.FILE_SYSTEM, root)).isEmpty();
   }
 
   @Test
   void what_was_to_be_prepared_when_the_transaction_ended_locks_nothing() throws Exception {
     CompletableFuture<Outcome> late = prepare();
     local.apply(LogEntry.newBuilder().setFinish(FinishTransaction.newBuilder().setId(ID)));
-    leases.forgotten(SESSION, leases.toForget(SESSION).number());
+    leases.acknowledgeRecall(SESSION, leases.pendingRecalls(SESSION).number());
     assertThat(kind(late)).isEqualTo(Outcome.Kind.CONFLICT);
-    assertThat(group.rows().scan(Keys.prepared(), null, 1)).isEmpty();
+    assertThat(group.rows().scan(RowKeys.prepared(), null, 1)).isEmpty();
   }
 
   @Test
@@ -137,6 +139,6 @@ class LeasesAndTransactionsTest {
     CompletableFuture<Outcome> decision = decide();
     group.raft().close();
     assertThatThrownBy(() -> decision.get(30, TimeUnit.SECONDS))
-        .hasCauseInstanceOf(RefusedException.class);
+        .hasCauseInstanceOf(StatusException.class);
   }
 }

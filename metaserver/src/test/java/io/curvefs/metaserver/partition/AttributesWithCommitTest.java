@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
@@ -60,7 +60,8 @@ class AttributesWithCommitTest {
         }) {
       assertThatThrownBy(() -> commit(wrong))
           .isInstanceOfSatisfying(
-              RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.BAD_REQUEST));
+              StatusException.class,
+              e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.BAD_REQUEST));
     }
   }
 }

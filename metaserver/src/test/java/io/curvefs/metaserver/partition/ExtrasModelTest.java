@@ -5,11 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.posix.Acl;
 import io.curvefs.posix.LockList;
@@ -53,7 +53,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /**
  * Random operations on quotas, promised space, shared objects, ACLs and locks, compared with a
  * model. Recounts lag behind, and quotas change between the plan of a request and its entry. What
- * names are refused with is for {@link NamespaceModelTest}.
+ * names are refused with is for {@link NamespaceRowsModelTest}.
  */
 class ExtrasModelTest {
   private static final int STEPS = 400;
@@ -117,7 +117,7 @@ class ExtrasModelTest {
     assertThat(machine.replay().dump()).isEqualTo(machine.rows.dump());
   }
 
-  private void step() throws RefusedException {
+  private void step() throws StatusException {
     machine.session = pick(sessions);
     machine.hasTrash = random.nextBoolean();
     machine.mayBeOpen = random.nextInt(4) == 0;
@@ -168,7 +168,7 @@ class ExtrasModelTest {
     return outcome;
   }
 
-  private Outcome executeLate(MutateRequest.Builder request) throws RefusedException {
+  private Outcome executeLate(MutateRequest.Builder request) throws StatusException {
     LogEntry.Builder entry = machine.plan(request);
     if (random.nextInt(4) == 0) {
       setQuota();
@@ -179,7 +179,7 @@ class ExtrasModelTest {
     return apply(entry);
   }
 
-  private void create() throws RefusedException {
+  private void create() throws StatusException {
     Node parent = anyDirectory();
     boolean isFile = random.nextInt(5) < 3;
     int mode = random.nextInt(01000);
@@ -196,12 +196,12 @@ class ExtrasModelTest {
     Acl inherited = parent.defaultAcl;
     node.file = isFile ? new FileModel(machine, node.id) : null;
     node.mode = mode & (inherited == null ? ~umask : inherited.permissions());
-    node.acl = inherited == null || inherited.isPlain() ? null : inherited;
+    node.acl = inherited == null || inherited.isMinimal() ? null : inherited;
     node.defaultAcl = isFile ? null : inherited;
     names.add(new Name(parent, create.getName(), node));
   }
 
-  private void remove(Name name) throws RefusedException {
+  private void remove(Name name) throws StatusException {
     if (names.stream().anyMatch(child -> child.parent == name.node)) {
       return;
     }
@@ -230,7 +230,7 @@ class ExtrasModelTest {
         .setNewName(to.text);
   }
 
-  private void rename(Name from) throws RefusedException {
+  private void rename(Name from) throws StatusException {
     Name other = pick(names);
     boolean replaces =
         from.node != other.node
@@ -247,7 +247,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void exchange(Name one, Name other) throws RefusedException {
+  private void exchange(Name one, Name other) throws StatusException {
     if (!isBelow(one.node, other.parent) && !isBelow(other.node, one.parent)) {
       executeLate(MutateRequest.newBuilder().setExchange(renaming(one, other)));
       int otherAt = names.indexOf(other);
@@ -256,7 +256,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void linkOrRestore(Node file) throws RefusedException {
+  private void linkOrRestore(Node file) throws StatusException {
     Node parent = anyDirectory();
     if (!trash.isEmpty()) {
       Name last = trash.remove(random.nextInt(trash.size()));
@@ -277,7 +277,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void setQuota() throws RefusedException {
+  private void setQuota() throws StatusException {
     List<Node> limited = nodes(node -> node.quota != null);
     Node directory = limited.size() > random.nextInt(4) ? pick(limited) : anyDirectory();
     SetQuota.Builder set = SetQuota.newBuilder().setDirectory(directory.id);
@@ -292,12 +292,12 @@ class ExtrasModelTest {
 
   /** Half of what a leader does for one directory: it reads it, or hands its trees down. */
   private void recount() {
-    List<View.Row> rows = machine.rows.scan(Keys.recounts(FILE_SYSTEM), null, ALL);
+    List<RowView.Row> rows = machine.rows.scan(RowKeys.recounts(FILE_SYSTEM), null, ALL);
     if (recounting != null) {
       apply(LogEntry.newBuilder().setMutation(recounting));
       recounting = null;
     } else if (!rows.isEmpty()) {
-      Recount recount = View.parse(pick(rows).value(), Recount.parser());
+      Recount recount = RowView.parse(pick(rows).value(), Recount.parser());
       InodeId id = new InodeId(recount.getDirectory());
       recounting = Mutation.newBuilder().setFileSystem(FILE_SYSTEM);
       for (DirectoryEntry entry : machine.namespace().list(id, ByteString.EMPTY, ALL)) {
@@ -313,7 +313,7 @@ class ExtrasModelTest {
     }
   }
 
-  private void setRights(Node node) throws RefusedException {
+  private void setRights(Node node) throws StatusException {
     int mode = random.nextInt(01000);
     Acl acl = random.nextInt(4) == 0 ? null : pick(ACLS).withMode(mode);
     ByteString bytes = acl == null ? ByteString.EMPTY : acl.bytes();
@@ -323,13 +323,13 @@ class ExtrasModelTest {
       node.defaultAcl = acl;
     } else {
       set.setAcl(bytes);
-      node.acl = acl == null || acl.isPlain() ? null : acl;
+      node.acl = acl == null || acl.isMinimal() ? null : acl;
       node.mode = acl == null ? node.mode : mode;
     }
     apply(machine.plan(MutateRequest.newBuilder().setSetRights(set)));
   }
 
-  private void lock(Node file) throws RefusedException {
+  private void lock(Node file) throws StatusException {
     int first = random.nextInt(10);
     FileLock lock =
         FileLock.newBuilder()
@@ -350,11 +350,11 @@ class ExtrasModelTest {
     } else {
       assertThatThrownBy(() -> machine.plan(request))
           .isInstanceOfSatisfying(
-              RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.EAGAIN));
+              StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EAGAIN));
     }
   }
 
-  private void changeSessions() throws RefusedException {
+  private void changeSessions() throws StatusException {
     if (sessions.size() < 3) {
       int session = Machine.SESSION + machine.log.size();
       apply(LogEntry.newBuilder().setAdmitSession(AdmitSession.newBuilder().setSession(session)));
@@ -392,8 +392,8 @@ class ExtrasModelTest {
   private void compareGarbage() {
     BlockSet needed = new BlockSet();
     nodes(node -> node.file != null).forEach(node -> needed.addAll(node.file.objects()));
-    for (View.Row row : machine.rows.scan(Keys.garbage(FILE_SYSTEM), null, ALL)) {
-      Garbage garbage = View.parse(row.value(), Garbage.parser());
+    for (RowView.Row row : machine.rows.scan(RowKeys.garbage(FILE_SYSTEM), null, ALL)) {
+      Garbage garbage = RowView.parse(row.value(), Garbage.parser());
       BlockSet deleted = new BlockSet();
       garbage.getSlicesList().forEach(deleted::add);
       if (garbage.getShared()) {
@@ -403,7 +403,7 @@ class ExtrasModelTest {
                 .addAllSlices(garbage.getSlicesList())
                 .build();
         BlockSet used = new BlockSet();
-        SharedSlices.answer(machine.rows, ask).getUsedList().forEach(used::add);
+        SharedSliceIndex.findReferenced(machine.rows, ask).getUsedList().forEach(used::add);
         deleted.removeAll(used);
       }
       List<Slice> all = deleted.toSlices();
@@ -413,7 +413,7 @@ class ExtrasModelTest {
   }
 
   /** Files that have had several names are removed first: where they count, history decides. */
-  private void compareQuotas() throws RefusedException {
+  private void compareQuotas() throws StatusException {
     machine.session = sessions.get(0);
     for (Name name : List.copyOf(names)) {
       if (linked.contains(name.node.id)) {
@@ -421,7 +421,7 @@ class ExtrasModelTest {
       }
     }
     for (int steps = 0;
-        recounting != null || !machine.rows.scan(Keys.recounts(FILE_SYSTEM), null, 1).isEmpty();
+        recounting != null || !machine.rows.scan(RowKeys.recounts(FILE_SYSTEM), null, 1).isEmpty();
         steps++) {
       assertThat(steps).as("steps of recounts").isLessThan(ALL);
       recount();

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.partition;
 import static io.curvefs.metaserver.partition.Machine.FILE_SYSTEM;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
@@ -17,8 +17,8 @@ import io.curvefs.proto.Promise;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.slice.BlockSet;
-import io.curvefs.slice.Layout;
-import io.curvefs.slice.Overlay;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
@@ -31,7 +31,7 @@ import java.util.stream.IntStream;
  */
 final class FileModel {
   private static final int CELLS_PER_CHUNK = 8;
-  private static final int CELL_BYTES = Layout.CHUNK_BYTES / CELLS_PER_CHUNK;
+  private static final int CELL_BYTES = ChunkLayout.CHUNK_BYTES / CELLS_PER_CHUNK;
   private static final int CHUNKS = 3;
   private static final int CELLS = CHUNKS * CELLS_PER_CHUNK;
 
@@ -61,11 +61,11 @@ final class FileModel {
     return machine.namespace().inode(new InodeId(id));
   }
 
-  private void execute(MutateRequest.Builder request) throws RefusedException {
+  private void execute(MutateRequest.Builder request) throws StatusException {
     assertThat(machine.execute(request).getKind()).isEqualTo(Outcome.Kind.APPLIED);
   }
 
-  void change(Random random) throws RefusedException {
+  void change(Random random) throws StatusException {
     int first = random.nextInt(CELLS);
     int endInChunk = first + 1 + random.nextInt(CELLS_PER_CHUNK - first % CELLS_PER_CHUNK);
     switch (random.nextInt(8)) {
@@ -91,10 +91,10 @@ final class FileModel {
   /**
    * @param slice 0: a hole
    */
-  private void write(int first, int end, long slice) throws RefusedException {
+  private void write(int first, int end, long slice) throws StatusException {
     Extent.Builder extent =
         Extent.newBuilder()
-            .setChunkOffset(Layout.chunkOffset(bytes(first)))
+            .setChunkOffset(ChunkLayout.chunkOffset(bytes(first)))
             .setLength((end - first) * CELL_BYTES);
     CommitExtents.Builder commit = CommitExtents.newBuilder().setInode(id).setLength(bytes(end));
     commit
@@ -106,7 +106,7 @@ final class FileModel {
     length = Math.max(length, end);
   }
 
-  private void promise(int first, int end, Promise.Kind kind) throws RefusedException {
+  private void promise(int first, int end, Promise.Kind kind) throws StatusException {
     FileSpan.Builder span = FileSpan.newBuilder().setBegin(bytes(first)).setEnd(bytes(end));
     execute(
         MutateRequest.newBuilder()
@@ -118,7 +118,7 @@ final class FileModel {
   }
 
   /** Frees one chunk at once, and leaves the others for later. */
-  private void truncate(int cells) throws RefusedException {
+  private void truncate(int cells) throws StatusException {
     LogEntry.Builder entry =
         machine.plan(
             MutateRequest.newBuilder()
@@ -133,7 +133,7 @@ final class FileModel {
   }
 
   /** Takes what another file has behind the end of this one, as copy_file_range(2) does. */
-  void takeFrom(FileModel original) throws RefusedException {
+  void takeFrom(FileModel original) throws StatusException {
     if (original.length <= length) {
       return;
     }
@@ -143,13 +143,15 @@ final class FileModel {
                 ShareChunks.newBuilder().setInode(original.id).addAllIndexes(List.of(0, 1, 2))));
     CommitExtents.Builder commit =
         CommitExtents.newBuilder().setInode(id).setLength(bytes(original.length)).setShared(true);
-    for (Namespace.IndexedChunk row :
+    for (NamespaceRows.IndexedChunk row :
         machine.namespace().chunksFrom(original.inode(), length / CELLS_PER_CHUNK, CHUNKS)) {
       int from = Math.max(0, length - row.index() * CELLS_PER_CHUNK) * CELL_BYTES;
       commit
           .addChunksBuilder()
           .setIndex(row.index())
-          .addAllExtents(Overlay.of(row.chunk().getExtentsList()).pieces(from, Layout.CHUNK_BYTES));
+          .addAllExtents(
+              ExtentOverlay.of(row.chunk().getExtentsList())
+                  .extentsIn(from, ChunkLayout.CHUNK_BYTES));
     }
     execute(MutateRequest.newBuilder().setCommit(commit));
     System.arraycopy(original.slices, length, slices, length, CELLS - length);
@@ -159,8 +161,8 @@ final class FileModel {
   void compare() {
     Inode inode = inode();
     long[] shown = new long[CELLS];
-    for (Namespace.IndexedChunk row : machine.namespace().chunksFrom(inode, 0, CHUNKS)) {
-      for (Extent piece : Overlay.of(row.chunk().getExtentsList()).flattened()) {
+    for (NamespaceRows.IndexedChunk row : machine.namespace().chunksFrom(inode, 0, CHUNKS)) {
+      for (Extent piece : ExtentOverlay.of(row.chunk().getExtentsList()).flattened()) {
         int first = row.index() * CELLS_PER_CHUNK + piece.getChunkOffset() / CELL_BYTES;
         Arrays.fill(shown, first, first + piece.getLength() / CELL_BYTES, piece.getSlice());
       }

@@ -3,17 +3,17 @@ package io.curvefs.metaserver.partition;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.operation.CannotPlanYetException;
-import io.curvefs.metaserver.operation.Plan;
-import io.curvefs.metaserver.operation.Planner;
+import io.curvefs.metaserver.operation.MutationPlan;
+import io.curvefs.metaserver.operation.MutationPlanner;
+import io.curvefs.metaserver.operation.PlanningContext;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
-import io.curvefs.metaserver.operation.Surroundings;
-import io.curvefs.metaserver.space.FreeSpace;
-import io.curvefs.metaserver.space.Pool;
-import io.curvefs.metaserver.space.Want;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.space.AllocationRequest;
+import io.curvefs.metaserver.space.FreeBlockAllocator;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.AdmitSession;
@@ -52,7 +52,7 @@ final class Machine {
   static final int SESSION = 7;
 
   /** Prefix of all names. */
-  private static final byte[] DENTRIES = Arrays.copyOf(Keys.dentries(FILE_SYSTEM, 0), 1 + 4);
+  private static final byte[] DENTRIES = Arrays.copyOf(RowKeys.dentries(FILE_SYSTEM, 0), 1 + 4);
 
   final MemoryRows rows = new MemoryRows();
   final List<LogEntry> log = new ArrayList<>();
@@ -75,7 +75,7 @@ final class Machine {
   VolumeStorage volumes;
 
   /** What is dealt out to those who reserve. */
-  FreeSpace free = new FreeSpace(rows);
+  FreeBlockAllocator free = new FreeBlockAllocator(rows);
 
   Machine(int partitions) {
     this.partitions = partitions;
@@ -120,11 +120,11 @@ final class Machine {
         key -> {
           ByteBuffer parts = ByteBuffer.wrap(key);
           boolean isOfInode =
-              Stream.of(Keys.inodes(FILE_SYSTEM), Keys.chunks(FILE_SYSTEM), DENTRIES)
-                  .anyMatch(table -> Keys.startsWith(key, table));
+              Stream.of(RowKeys.inodes(FILE_SYSTEM), RowKeys.chunks(FILE_SYSTEM), DENTRIES)
+                  .anyMatch(table -> RowKeys.startsWith(key, table));
           if (isOfInode) {
             InodeId inode = new InodeId(parts.getLong(1 + 4));
-            boolean wasThere = before.get(Keys.inode(FILE_SYSTEM, inode.value())) != null;
+            boolean wasThere = before.get(RowKeys.inode(FILE_SYSTEM, inode.value())) != null;
             assertThat(!wasThere || named.contains(inode))
                 .as("inode %s, changed by %s", inode, entry)
                 .isTrue();
@@ -151,21 +151,21 @@ final class Machine {
   }
 
   /** Plans and applies a request as a new one. */
-  Outcome execute(MutateRequest.Builder request) throws RefusedException {
+  Outcome execute(MutateRequest.Builder request) throws StatusException {
     return apply(plan(request));
   }
 
   /** Plans a request as a new one. */
-  LogEntry.Builder plan(MutateRequest.Builder request) throws RefusedException {
+  LogEntry.Builder plan(MutateRequest.Builder request) throws StatusException {
     now++;
     return plan(request, ++sequence);
   }
 
-  LogEntry.Builder plan(MutateRequest.Builder request, long number) throws RefusedException {
+  LogEntry.Builder plan(MutateRequest.Builder request, long number) throws StatusException {
     request.getTargetBuilder().setSession(session);
-    Plan plan;
+    MutationPlan plan;
     try {
-      plan = Planner.plan(request.setTime(time()).build(), new All());
+      plan = MutationPlanner.plan(request.setTime(time()).build(), new All());
     } catch (CannotPlanYetException e) {
       throw new AssertionError(e);
     }
@@ -174,7 +174,7 @@ final class Machine {
             .setFileSystem(FILE_SYSTEM)
             .setEra(era)
             .setRequest(RequestId.newBuilder().setSession(session).setSequence(number));
-    for (Plan.Step step : plan.steps()) {
+    for (MutationPlan.PartitionEffect step : plan.steps()) {
       Effect.Builder effect = step.effect().toBuilder();
       if (effect.hasChangeLinks()) {
         effect.getChangeLinksBuilder().setMayBeOpen(mayBeOpen);
@@ -192,12 +192,12 @@ final class Machine {
     return LogEntry.newBuilder().setTime(time()).setMutation(mutation);
   }
 
-  Namespace namespace() {
-    return new Namespace(rows, FILE_SYSTEM);
+  NamespaceRows namespace() {
+    return new NamespaceRows(rows, FILE_SYSTEM);
   }
 
   /** Sees everything, as if all partitions were in one group. */
-  private final class All implements Surroundings {
+  private final class All implements PlanningContext {
     @Override
     public Inode inode(InodeId id) {
       return namespace().inode(id);
@@ -254,8 +254,8 @@ final class Machine {
     }
 
     @Override
-    public boolean mayRepeat(Inode file, CommitExtents commit) {
-      return namespace().mayRepeat(file, commit);
+    public boolean isSafeToRetry(Inode file, CommitExtents commit) {
+      return namespace().isSafeToRetry(file, commit);
     }
 
     @Override
@@ -264,9 +264,9 @@ final class Machine {
     }
 
     @Override
-    public List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, Want want)
+    public List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, AllocationRequest want)
         throws CannotPlanYetException {
-      List<BlockRange> taken = free.take(new Pool(FILE_SYSTEM, poolSet, volumes), want);
+      List<BlockRange> taken = free.allocate(new VolumePool(FILE_SYSTEM, poolSet, volumes), want);
       if (taken.isEmpty()) {
         throw new ShortOfSpaceException(poolSet, want.blocksMin());
       }

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.ChangeLinks;
@@ -136,7 +136,7 @@ class PartitionReplicaTest {
             .setExpireSession(ExpireSession.newBuilder().setSession(Machine.SESSION)));
 
     assertThat(machine.apply(late).getKind()).isEqualTo(Outcome.Kind.UNKNOWN_SESSION);
-    assertThat(machine.rows.scan(Keys.slots(Machine.SESSION), null, 10)).isEmpty();
+    assertThat(machine.rows.scan(RowKeys.slots(Machine.SESSION), null, 10)).isEmpty();
   }
 
   @Test
@@ -150,7 +150,7 @@ class PartitionReplicaTest {
             .setAdmitSession(AdmitSession.newBuilder().setSession(Machine.SESSION)));
 
     assertThat(machine.apply(late).getKind()).isEqualTo(Outcome.Kind.UNKNOWN_SESSION);
-    assertThat(Slots.isAdmitted(machine.rows, Machine.SESSION)).isFalse();
+    assertThat(ReplyCache.isAdmitted(machine.rows, Machine.SESSION)).isFalse();
   }
 
   @Test
@@ -360,7 +360,7 @@ class PartitionReplicaTest {
     assertThat(marks(file)).containsExactly(12L);
     assertThatThrownBy(() -> commit(file, 6, staged(1, 1, 2)))
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.CHANGED));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.CHANGED));
     assertThat(machine.apply(late).getKind())
         .as("planned before, applied after")
         .isEqualTo(Outcome.Kind.CONFLICT);
@@ -412,7 +412,7 @@ class PartitionReplicaTest {
     machine.apply(LogEntry.newBuilder().setReclaimOrphans(reclaim));
     machine.apply(LogEntry.newBuilder().setReclaimOrphans(reclaim)); // arrives twice
     assertThat(inode(file)).isNull();
-    assertThat(machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 10)).hasSize(1);
+    assertThat(machine.rows.scan(RowKeys.garbage(Machine.FILE_SYSTEM), null, 10)).hasSize(1);
     Invariants.check(Machine.FILE_SYSTEM, List.of(machine.rows));
   }
 
@@ -426,8 +426,8 @@ class PartitionReplicaTest {
             .setSetAttributes(SetAttributes.newBuilder().setInode(file).setLength(50)));
 
     Garbage garbage =
-        View.parse(
-            machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 10).get(0).value(),
+        RowView.parse(
+            machine.rows.scan(RowKeys.garbage(Machine.FILE_SYSTEM), null, 10).get(0).value(),
             Garbage.parser());
     assertThat(garbage.getSlicesList()).hasSize(1);
     assertThat(garbage.getSlices(0).getId()).isEqualTo(6);
@@ -468,16 +468,16 @@ class PartitionReplicaTest {
   @Test
   void an_inode_has_room_for_as_many_xattrs_as_a_listing_shows() throws Exception {
     long file = created("f", FileType.REGULAR);
-    for (int i = 0; i < Namespace.XATTRS_MAX; i++) {
+    for (int i = 0; i < NamespaceRows.XATTRS_MAX; i++) {
       machine.execute(MutateRequest.newBuilder().setSetXattr(xattr(file, i)));
     }
 
     assertThatThrownBy(
             () ->
                 machine.execute(
-                    MutateRequest.newBuilder().setSetXattr(xattr(file, Namespace.XATTRS_MAX))))
+                    MutateRequest.newBuilder().setSetXattr(xattr(file, NamespaceRows.XATTRS_MAX))))
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.ENOSPC));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOSPC));
     machine.execute(MutateRequest.newBuilder().setSetXattr(xattr(file, 0))); // there already
   }
 
@@ -485,14 +485,14 @@ class PartitionReplicaTest {
   void an_inode_with_too_many_xattrs_leaves_none_behind() throws Exception {
     long file = created("f", FileType.REGULAR);
     Mutation.Builder many = Mutation.newBuilder().setFileSystem(Machine.FILE_SYSTEM);
-    for (int i = 0; i < 2 * Namespace.XATTRS_MAX + 1; i++) {
+    for (int i = 0; i < 2 * NamespaceRows.XATTRS_MAX + 1; i++) {
       many.addEffects(Effect.newBuilder().setSetXattr(xattr(file, i)));
     }
     machine.apply(LogEntry.newBuilder().setMutation(many));
     machine.execute(
         MutateRequest.newBuilder().setUnlink(Unlink.newBuilder().setParent(1).setName(bytes("f"))));
 
-    assertThat(machine.rows.scan(Keys.xattrs(Machine.FILE_SYSTEM, file), null, 10)).isEmpty();
+    assertThat(machine.rows.scan(RowKeys.xattrs(Machine.FILE_SYSTEM, file), null, 10)).isEmpty();
   }
 
   @Test
@@ -583,7 +583,7 @@ class PartitionReplicaTest {
     finish(true);
 
     assertThat(inode(50)).isNull();
-    assertThat(machine.rows.scan(Keys.prepared(), null, 10)).isEmpty();
+    assertThat(machine.rows.scan(RowKeys.prepared(), null, 10)).isEmpty();
     assertThat(prepare(2, inode(51, 1))).isEqualTo(Outcome.Kind.CONFLICT);
   }
 }

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.BlockCount;
@@ -26,7 +26,7 @@ class SpaceAuditTest {
   @BeforeEach
   void fill() {
     put(
-        Keys.heldBlockGroup(FS, GROUP),
+        RowKeys.heldBlockGroup(FS, GROUP),
         HeldBlockGroup.newBuilder()
             .setBlocks(100)
             .setUsed(12)
@@ -35,10 +35,10 @@ class SpaceAuditTest {
             .toByteArray());
     setBits(12);
     put(
-        Keys.inode(FS, 7),
+        RowKeys.inode(FS, 7),
         Inode.newBuilder().setId(7).setAllocated(10 * 4096).build().toByteArray());
     putChunk(7, GROUP, 10);
-    put(Keys.reservation(FS, 3, GROUP + 10), count(2));
+    put(RowKeys.reservation(FS, 3, GROUP + 10), count(2));
   }
 
   private void put(byte[] key, byte[] value) {
@@ -49,13 +49,13 @@ class SpaceAuditTest {
 
   private void setBits(int count) {
     byte[] segment = new byte[Bitmap.SEGMENT_BYTES];
-    assertThat(Bitmap.over(segment).set(0, count)).isEqualTo(Bitmap.DONE);
-    put(Keys.bitmapSegment(FS, GROUP), segment);
+    assertThat(Bitmap.wrapSegment(segment).set(0, count)).isEqualTo(Bitmap.DONE);
+    put(RowKeys.bitmapSegment(FS, GROUP), segment);
   }
 
   private void putChunk(long inode, long address, int count) {
     put(
-        Keys.chunk(FS, inode, 0),
+        RowKeys.chunk(FS, inode, 0),
         Chunk.newBuilder()
             .addBlocks(BlockExtent.newBuilder().setAddress(address).setCount(count))
             .build()
@@ -94,7 +94,7 @@ class SpaceAuditTest {
 
   @Test
   void a_block_of_a_file_that_is_reserved_as_well_is_doubly_owned() {
-    put(Keys.reservation(FS, 4, GROUP + 8), count(2));
+    put(RowKeys.reservation(FS, 4, GROUP + 8), count(2));
 
     assertThat(check().getDoublyOwned()).isEqualTo(2);
     assertThat(check().getProblemsList())
@@ -113,7 +113,7 @@ class SpaceAuditTest {
   @Test
   void chunks_of_an_inode_that_does_not_exist_are_leaked() {
     WriteSet changes = new WriteSet(rows);
-    changes.delete(Keys.inode(FS, 7));
+    changes.delete(RowKeys.inode(FS, 7));
     rows.write(changes);
 
     assertThat(check().getLeaked()).isEqualTo(10);
@@ -123,14 +123,14 @@ class SpaceAuditTest {
   @Test
   void wrong_counters_are_named() {
     put(
-        Keys.heldBlockGroup(FS, GROUP),
+        RowKeys.heldBlockGroup(FS, GROUP),
         HeldBlockGroup.newBuilder()
             .setBlocks(100)
             .setUsed(12)
             .setReserved(3)
             .build()
             .toByteArray());
-    put(Keys.inode(FS, 7), Inode.newBuilder().setId(7).setAllocated(5).build().toByteArray());
+    put(RowKeys.inode(FS, 7), Inode.newBuilder().setId(7).setAllocated(5).build().toByteArray());
 
     assertThat(check().getProblemsList()).hasSize(2);
   }

@@ -6,8 +6,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.BlockExtent;
@@ -145,19 +145,19 @@ class SpaceEffectsTest {
   }
 
   private List<byte[]> quarantineKeys() {
-    return machine.rows.scan(Keys.quarantine(Machine.FILE_SYSTEM), null, 1000).stream()
+    return machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 1000).stream()
         .map(Row::key)
         .toList();
   }
 
   private List<BlockRange> quarantined() {
-    return machine.rows.scan(Keys.quarantine(Machine.FILE_SYSTEM), null, 1000).stream()
+    return machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 1000).stream()
         .map(SpaceRows::blocksOf)
         .toList();
   }
 
   private List<BlockRange> reserved() {
-    return machine.rows.scan(Keys.reservations(Machine.FILE_SYSTEM), null, 1000).stream()
+    return machine.rows.scan(RowKeys.reservations(Machine.FILE_SYSTEM), null, 1000).stream()
         .map(SpaceRows::blocksOf)
         .toList();
   }
@@ -358,21 +358,21 @@ class SpaceEffectsTest {
 
     FreeChunks first =
         FreeChunks.newBuilder()
-            .addChunkKeys(ByteString.copyFrom(Keys.chunk(Machine.FILE_SYSTEM, FILE, 0)))
+            .addChunkKeys(ByteString.copyFrom(RowKeys.chunk(Machine.FILE_SYSTEM, FILE, 0)))
             .build();
     machine.apply(LogEntry.newBuilder().setFreeChunks(first));
     machine.apply(LogEntry.newBuilder().setFreeChunks(first));
     assertThat(quarantined()).containsExactly(new BlockRange(GROUP, 10));
     Invariants.checkSpace(Machine.FILE_SYSTEM, machine.rows);
 
-    byte[] garbage = machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 1).get(0).key();
+    byte[] garbage = machine.rows.scan(RowKeys.garbage(Machine.FILE_SYSTEM), null, 1).get(0).key();
     machine.apply(
         LogEntry.newBuilder()
             .setFreeChunks(
                 FreeChunks.newBuilder()
-                    .addChunkKeys(ByteString.copyFrom(Keys.chunk(Machine.FILE_SYSTEM, FILE, 1)))
+                    .addChunkKeys(ByteString.copyFrom(RowKeys.chunk(Machine.FILE_SYSTEM, FILE, 1)))
                     .addGarbageKeys(ByteString.copyFrom(garbage))));
-    assertThat(machine.rows.scan(Keys.garbage(), null, 1)).isEmpty();
+    assertThat(machine.rows.scan(RowKeys.garbage(), null, 1)).isEmpty();
     assertThat(group().getQuarantined()).isEqualTo(20);
   }
 
@@ -384,7 +384,7 @@ class SpaceEffectsTest {
     apply(Machine.SESSION, behind);
     apply(Machine.SESSION, unlink());
 
-    assertThat(machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 2)).hasSize(1);
+    assertThat(machine.rows.scan(RowKeys.garbage(Machine.FILE_SYSTEM), null, 2)).hasSize(1);
   }
 
   @Test

@@ -5,9 +5,9 @@ import static io.curvefs.metaserver.partition.SpaceMessages.extent;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Chunk;
@@ -119,14 +119,14 @@ abstract class SpaceModel {
   void compare() {
     Map<Long, String> found = new HashMap<>();
     Map<Long, Long> allocated = new HashMap<>();
-    for (Row row : machine.rows.scan(Keys.chunks(Machine.FILE_SYSTEM), null, 10_000)) {
-      long inode = Keys.inodeOf(row.key());
-      int index = Keys.chunkIndexOf(row.key());
+    for (Row row : machine.rows.scan(RowKeys.chunks(Machine.FILE_SYSTEM), null, 10_000)) {
+      long inode = RowKeys.inodeOf(row.key());
+      int index = RowKeys.chunkIndexOf(row.key());
       boolean isSeen =
           files.containsKey(inode)
               && machine.namespace().chunk(machine.namespace().inode(new InodeId(inode)), index)
                   != null;
-      for (BlockExtent extent : View.parse(row.value(), Chunk.parser()).getBlocksList()) {
+      for (BlockExtent extent : RowView.parse(row.value(), Chunk.parser()).getBlocksList()) {
         allocated.merge(inode, (long) extent.getCount(), Long::sum);
         for (int i = 0; i < extent.getCount(); i++) {
           long block = extent.getAddress() + i;
@@ -140,12 +140,12 @@ abstract class SpaceModel {
         }
       }
     }
-    for (Row row : machine.rows.scan(Keys.reservations(), null, 10_000)) {
+    for (Row row : machine.rows.scan(RowKeys.reservations(), null, 10_000)) {
       for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {
-        found.put(block, "session " + Keys.sessionOfReservation(row.key()));
+        found.put(block, "session " + RowKeys.sessionOfReservation(row.key()));
       }
     }
-    for (Row row : machine.rows.scan(Keys.quarantine(Machine.FILE_SYSTEM), null, 10_000)) {
+    for (Row row : machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 10_000)) {
       for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {
         found.put(block, "rests");
       }

@@ -7,8 +7,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View.Row;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.BlockGroup;
@@ -228,15 +228,16 @@ class SpaceModelTest extends SpaceModel {
     if (outcome.getKind() == Outcome.Kind.APPLIED) {
       return true;
     }
-    assertThat(machine.namespace().inode(new InodeId(inode)).getCutsCount()).isEqualTo(Cuts.MAX);
+    assertThat(machine.namespace().inode(new InodeId(inode)).getCutsCount())
+        .isEqualTo(PendingTruncations.MAX);
     return false;
   }
 
   /** Goes on with what was cut off one file; returns whether there was one. */
   private boolean freeCut() {
-    List<Row> cut = machine.rows.scan(Keys.cutFiles(), null, 100);
+    List<Row> cut = machine.rows.scan(RowKeys.pendingTruncations(), null, 100);
     if (!cut.isEmpty()) {
-      long inode = Keys.inodeOf(cut.get(random.nextInt(cut.size())).key());
+      long inode = RowKeys.inodeOf(cut.get(random.nextInt(cut.size())).key());
       machine.apply(SpaceMessages.freeCut(inode, 1));
     }
     return !cut.isEmpty();
@@ -295,17 +296,17 @@ class SpaceModelTest extends SpaceModel {
 
   /** One chunk, and what says that the file is garbage if it was the last one. */
   private void free() {
-    List<Row> garbage = machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 100);
+    List<Row> garbage = machine.rows.scan(RowKeys.garbage(Machine.FILE_SYSTEM), null, 100);
     if (garbage.isEmpty()) {
       return;
     }
     byte[] key = garbage.get(random.nextInt(garbage.size())).key();
-    long inode = Keys.inodeOf(key);
-    List<Row> chunks = machine.rows.scan(Keys.chunks(Machine.FILE_SYSTEM, inode), null, 2);
+    long inode = RowKeys.inodeOf(key);
+    List<Row> chunks = machine.rows.scan(RowKeys.chunks(Machine.FILE_SYSTEM, inode), null, 2);
     FreeChunks.Builder free = FreeChunks.newBuilder();
     if (!chunks.isEmpty()) {
       free.addChunkKeys(ByteString.copyFrom(chunks.get(0).key()));
-      int index = Keys.chunkIndexOf(chunks.get(0).key());
+      int index = RowKeys.chunkIndexOf(chunks.get(0).key());
       takeOut(deleted.get(inode), (long) index * CHUNK_BLOCKS, (index + 1L) * CHUNK_BLOCKS);
     }
     if (chunks.size() < 2) {
@@ -319,7 +320,7 @@ class SpaceModelTest extends SpaceModel {
   private void release() {
     ReleaseQuarantine.Builder release =
         ReleaseQuarantine.newBuilder().setFileSystem(Machine.FILE_SYSTEM);
-    for (Row row : machine.rows.scan(Keys.quarantine(Machine.FILE_SYSTEM), null, 100)) {
+    for (Row row : machine.rows.scan(RowKeys.quarantine(Machine.FILE_SYSTEM), null, 100)) {
       if (random.nextBoolean()) {
         release.addKeys(ByteString.copyFrom(row.key()));
         for (long block : blocks(BlockRanges.message(SpaceRows.blocksOf(row)))) {

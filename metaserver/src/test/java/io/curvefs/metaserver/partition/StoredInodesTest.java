@@ -2,8 +2,8 @@ package io.curvefs.metaserver.partition;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.testing.TestSeed;
@@ -19,8 +19,8 @@ class StoredInodesTest {
   private int gets;
   private int scans;
 
-  private final View counted =
-      new View() {
+  private final RowView counted =
+      new RowView() {
         @Override
         public byte[] get(byte[] key) {
           gets++;
@@ -41,7 +41,7 @@ class StoredInodesTest {
 
   private void store(LongStream ids) {
     WriteSet written = new WriteSet(rows);
-    ids.forEach(id -> written.put(Keys.inode(FILE_SYSTEM, id), Long.toString(id).getBytes()));
+    ids.forEach(id -> written.put(RowKeys.inode(FILE_SYSTEM, id), Long.toString(id).getBytes()));
     rows.write(written);
   }
 
@@ -49,7 +49,7 @@ class StoredInodesTest {
   void files_that_were_made_together_are_read_in_one_go() {
     store(LongStream.range(1, 500));
     long[] ids = LongStream.range(100, 300).map(id -> 399 - id).toArray();
-    StoredInodes found = StoredInodes.read(counted, FILE_SYSTEM, ids);
+    InodeBatchReader found = InodeBatchReader.read(counted, FILE_SYSTEM, ids);
     assertThat(found.get(100)).isEqualTo("100".getBytes());
     assertThat(found.get(299)).isEqualTo("299".getBytes());
     assertThat(scans).as("by 256 numbers").isEqualTo(2);
@@ -64,11 +64,11 @@ class StoredInodesTest {
       int odds = 1 + random.nextInt(5);
       store(LongStream.range(1, range).filter(id -> random.nextInt(odds) == 0));
       long[] ids = random.longs(random.nextInt(300), 1, range + 1).toArray();
-      StoredInodes found = StoredInodes.read(counted, FILE_SYSTEM, ids);
+      InodeBatchReader found = InodeBatchReader.read(counted, FILE_SYSTEM, ids);
       for (long id : ids) {
         assertThat(found.get(id))
             .as("inode %d, seed %d", id, seed)
-            .isEqualTo(rows.get(Keys.inode(FILE_SYSTEM, id)));
+            .isEqualTo(rows.get(RowKeys.inode(FILE_SYSTEM, id)));
       }
     }
   }

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
@@ -35,7 +35,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.proto.Unlink;
-import io.curvefs.slice.Layout;
+import io.curvefs.slice.ChunkLayout;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -62,7 +62,7 @@ class TrashTableTest {
     return ByteString.copyFromUtf8(text);
   }
 
-  private long create(long parent, String name, FileType type) throws RefusedException {
+  private long create(long parent, String name, FileType type) throws StatusException {
     return machine
         .execute(
             MutateRequest.newBuilder()
@@ -77,25 +77,25 @@ class TrashTableTest {
         .getId();
   }
 
-  private void unlink(long parent, String name) throws RefusedException {
+  private void unlink(long parent, String name) throws StatusException {
     machine.execute(
         MutateRequest.newBuilder()
             .setUnlink(Unlink.newBuilder().setParent(parent).setName(bytes(name))));
   }
 
-  private void removeDir(String name) throws RefusedException {
+  private void removeDir(String name) throws StatusException {
     machine.execute(
         MutateRequest.newBuilder()
             .setRemoveDir(RemoveDir.newBuilder().setParent(ROOT).setName(bytes(name))));
   }
 
-  private void restore(long parent, long inode) throws RefusedException {
+  private void restore(long parent, long inode) throws StatusException {
     machine.execute(
         MutateRequest.newBuilder()
             .setRestore(Restore.newBuilder().setParent(parent).addInodes(inode)));
   }
 
-  private Outcome.Kind empty(long until, long inode) throws RefusedException {
+  private Outcome.Kind empty(long until, long inode) throws StatusException {
     return machine
         .execute(
             MutateRequest.newBuilder()
@@ -108,20 +108,20 @@ class TrashTableTest {
   }
 
   private long garbage() {
-    return machine.rows.scan(Keys.garbage(Machine.FILE_SYSTEM), null, 10).size();
+    return machine.rows.scan(RowKeys.garbage(Machine.FILE_SYSTEM), null, 10).size();
   }
 
-  private void write(long file) throws RefusedException {
+  private void write(long file) throws StatusException {
     write(file, 0);
   }
 
-  private void write(long file, int chunk) throws RefusedException {
+  private void write(long file, int chunk) throws StatusException {
     machine.execute(
         MutateRequest.newBuilder()
             .setCommit(
                 CommitExtents.newBuilder()
                     .setInode(file)
-                    .setLength(chunk * Layout.CHUNK_BYTES + 100)
+                    .setLength(chunk * ChunkLayout.CHUNK_BYTES + 100)
                     .addChunks(
                         ChunkExtents.newBuilder()
                             .setIndex(chunk)
@@ -164,7 +164,7 @@ class TrashTableTest {
     assertThat(inode(file)).as("in the trash it is no orphan").isNotNull();
 
     assertThat(empty(EVER, file)).isEqualTo(Outcome.Kind.APPLIED);
-    assertThat(machine.rows.get(Keys.orphan(Machine.FILE_SYSTEM, file))).isNotNull();
+    assertThat(machine.rows.get(RowKeys.orphan(Machine.FILE_SYSTEM, file))).isNotNull();
     machine.reclaim(List.of(file));
     assertThat(inode(file)).isNull();
     assertThat(garbage()).isEqualTo(1);
@@ -264,7 +264,7 @@ class TrashTableTest {
         .isEqualTo(Outcome.Kind.CONFLICT);
     assertThatThrownBy(() -> create(directory, "x", FileType.REGULAR))
         .isInstanceOfSatisfying(
-            RefusedException.class, e -> assertThat(e.refusal()).isEqualTo(Refusal.ESTALE));
+            StatusException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ESTALE));
   }
 
   private ReadReply list(ListTrash.Builder list, int limit) {
@@ -309,7 +309,7 @@ class TrashTableTest {
         LogEntry.newBuilder()
             .setDropFileSystem(DropFileSystem.newBuilder().setFileSystem(Machine.FILE_SYSTEM)));
 
-    assertThat(machine.rows.scan(Keys.trashedNames(Machine.FILE_SYSTEM), null, 1)).isEmpty();
-    assertThat(machine.rows.scan(Keys.trashedTimes(Machine.FILE_SYSTEM), null, 1)).isEmpty();
+    assertThat(machine.rows.scan(RowKeys.trashedNames(Machine.FILE_SYSTEM), null, 1)).isEmpty();
+    assertThat(machine.rows.scan(RowKeys.trashedTimes(Machine.FILE_SYSTEM), null, 1)).isEmpty();
   }
 }

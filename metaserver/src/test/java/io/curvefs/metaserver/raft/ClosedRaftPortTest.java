@@ -9,11 +9,11 @@ import com.alipay.sofa.jraft.rpc.RpcRequests;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import io.curvefs.access.ClusterKey;
-import io.curvefs.access.Tls;
+import io.curvefs.access.TlsContext;
 import io.curvefs.metaserver.store.StoreResources;
 import io.curvefs.proto.Closure;
 import io.curvefs.rpc.HostPort;
-import io.curvefs.rpc.PeerGuard;
+import io.curvefs.rpc.RaftPeerAuthenticator;
 import io.curvefs.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -43,13 +43,13 @@ class ClosedRaftPortTest {
 
   @BeforeEach
   void start() throws IOException {
-    Tls tls = Tls.of(KEY);
+    TlsContext tls = TlsContext.of(KEY);
     host =
         new RaftHost(
             address,
             address,
             new RaftAddresses(),
-            new PeerGuard(closure::get, () -> tls),
+            new RaftPeerAuthenticator(closure::get, () -> tls),
             "test",
             directory,
             resources,
@@ -88,10 +88,11 @@ class ClosedRaftPortTest {
     return message.build();
   }
 
-  private RpcClient client(Closure own, Tls tls) {
+  private RpcClient client(Closure own, TlsContext tls) {
     RpcClient client = new AddressedRpcFactory().createRpcClient(null);
     client.init(
-        new AddressedRpcFactory.Options(new RaftAddresses(), new PeerGuard(() -> own, () -> tls)));
+        new AddressedRpcFactory.AddressedNodeOptions(
+            new RaftAddresses(), new RaftPeerAuthenticator(() -> own, () -> tls)));
     clients.add(client);
     return client;
   }
@@ -112,17 +113,18 @@ class ClosedRaftPortTest {
 
   @Test
   void only_who_has_the_key_is_answered() throws Exception {
-    RpcClient member = client(Closure.CLOSURE_CLOSED, Tls.of(KEY));
+    RpcClient member = client(Closure.CLOSURE_CLOSED, TlsContext.of(KEY));
     Map<String, RpcClient> strangers =
         Map.of(
-            "without TLS", client(Closure.CLOSURE_OPEN, Tls.withoutKey()),
-            "without a certificate", client(Closure.CLOSURE_CLOSED, Tls.withoutKey()),
+            "without TLS", client(Closure.CLOSURE_OPEN, TlsContext.withoutKey()),
+            "without a certificate", client(Closure.CLOSURE_CLOSED, TlsContext.withoutKey()),
             "of another cluster",
-                client(Closure.CLOSURE_CLOSED, Tls.of(ClusterKey.generate(new SecureRandom()))),
+                client(
+                    Closure.CLOSURE_CLOSED, TlsContext.of(ClusterKey.generate(new SecureRandom()))),
             "with the certificate, but not its key",
                 client(
                     Closure.CLOSURE_CLOSED,
-                    Tls.of(
+                    TlsContext.of(
                         new ClusterKey(
                             ClusterKey.generate(new SecureRandom()).material().toBuilder()
                                 .setCertificate(KEY.material().getCertificate())
@@ -142,8 +144,8 @@ class ClosedRaftPortTest {
   void both_ways_work_until_it_is_closed_and_then_an_earlier_connection_gets_nothing_more()
       throws Exception {
     closure.set(Closure.CLOSURE_KEYED);
-    RpcClient plain = client(Closure.CLOSURE_KEYED, Tls.of(KEY));
-    RpcClient secure = client(Closure.CLOSURE_CLOSING, Tls.of(KEY));
+    RpcClient plain = client(Closure.CLOSURE_KEYED, TlsContext.of(KEY));
+    RpcClient secure = client(Closure.CLOSURE_CLOSING, TlsContext.of(KEY));
     assertThat(isAnswered(plain, ping())).isTrue();
     assertThat(isAnswered(secure, ping())).isTrue();
 

@@ -21,12 +21,12 @@ class CopyRateTest {
   private long now = -SECOND; // the monotonic clock may begin anywhere
   private long waited;
 
-  private CopyRate rate(long bytesPerSecond) {
-    return new CopyRate(bytesPerSecond, () -> now, nanos -> waited = nanos);
+  private SnapshotRateLimiter rate(long bytesPerSecond) {
+    return new SnapshotRateLimiter(bytesPerSecond, () -> now, nanos -> waited = nanos);
   }
 
   /** How many bytes each of some copies gets, that ask for a piece again and again. */
-  private long[] copy(CopyRate rate, int copies, int seconds) {
+  private long[] copy(SnapshotRateLimiter rate, int copies, int seconds) {
     long[] bytes = new long[copies];
     long[] asks = new long[copies];
     Arrays.fill(asks, now);
@@ -63,7 +63,7 @@ class CopyRateTest {
 
   @Test
   void a_copy_under_way_follows_another_rate() {
-    CopyRate rate = rate(MIB);
+    SnapshotRateLimiter rate = rate(MIB);
     assertThat(copy(rate, 1, 10)[0]).isCloseTo(10 * MIB, withinPercentage(5));
     rate.set(100 * MIB);
     assertThat(copy(rate, 1, 10)[0]).isCloseTo(1000 * MIB, withinPercentage(2));
@@ -74,7 +74,7 @@ class CopyRateTest {
 
   @Test
   void an_idle_time_is_no_credit() {
-    CopyRate rate = rate(100 * MIB);
+    SnapshotRateLimiter rate = rate(100 * MIB);
     now += 3600 * SECOND;
     assertThat(copy(rate, 1, 1)[0]).isLessThan(110 * MIB);
   }

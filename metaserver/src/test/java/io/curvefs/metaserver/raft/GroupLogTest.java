@@ -37,17 +37,18 @@ class GroupLogTest {
     resources.close();
   }
 
-  private static GroupLog log(LogStore store, int number) throws IOException {
+  private static GroupLog log(SharedRaftLogStore store, int number) throws IOException {
     return log(store, number, several -> {});
   }
 
-  private static GroupLog log(LogStore store, int number, GroupLog.Members members)
+  private static GroupLog log(
+      SharedRaftLogStore store, int number, GroupLog.MembershipListener members)
       throws IOException {
     return new GroupLog(
         store,
         number,
         kind -> {},
-        new LogWatch(() -> 0, why -> {}).watch("", () -> false),
+        new LogWriteWatchdog(() -> 0, why -> {}).watch("", () -> false),
         members);
   }
 
@@ -55,11 +56,11 @@ class GroupLogTest {
   @CsvSource({"false, 3", "true, 4"})
   void logs_that_earlier_versions_are_to_refuse_have_another_version_and_open(
       boolean isClosed, int version) throws Exception {
-    try (LogStore store = LogStore.open(directory)) {
-      store.refuseEarlierVersions(isClosed);
-      store.refuseEarlierVersions(false);
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+      store.preventDowngrade(isClosed);
+      store.preventDowngrade(false);
     }
-    LogStore.open(directory).close();
+    SharedRaftLogStore.open(directory).close();
 
     try (Options options = new Options();
         RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
@@ -69,8 +70,8 @@ class GroupLogTest {
 
   @Test
   void a_log_tells_whether_its_group_has_several_members() throws Exception {
-    try (LogStore store = LogStore.open(directory)) {
-      int number = store.create(new LogHead(new GroupId(1), 1));
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+      int number = store.create(new LogHeader(new GroupId(1), 1));
       List<Boolean> told = new ArrayList<>();
       GroupLog log = log(store, number, told::add);
       log.appendEntry(LogEntries.members(1, 1, 5));
@@ -90,8 +91,8 @@ class GroupLogTest {
     long term = 1;
     final List<LogEntry> entries = new ArrayList<>();
 
-    Modelled(LogStore store, int group) throws IOException {
-      number = store.create(new LogHead(new GroupId(group), 1));
+    Modelled(SharedRaftLogStore store, int group) throws IOException {
+      number = store.create(new LogHeader(new GroupId(group), 1));
       log = log(store, number);
     }
 
@@ -156,7 +157,7 @@ class GroupLogTest {
 
   @Test
   void logs_in_one_store_hold_what_a_list_holds_also_when_it_is_opened_again() throws Exception {
-    LogStore store = LogStore.open(directory);
+    SharedRaftLogStore store = SharedRaftLogStore.open(directory);
     try {
       List<Modelled> logs = new ArrayList<>();
       for (int group = 0; group < GROUPS; group++) {
@@ -167,7 +168,7 @@ class GroupLogTest {
         one.change();
         if (random.nextInt(50) == 0) {
           store.close();
-          store = LogStore.open(directory);
+          store = SharedRaftLogStore.open(directory);
           for (Modelled each : logs) {
             each.log = log(store, each.number);
             each.check();
@@ -185,9 +186,9 @@ class GroupLogTest {
   /** Version 2 of the raft logs. What it says opens in every later version. */
   @Test
   void the_layout_is_frozen() throws Exception {
-    try (LogStore store = LogStore.open(directory)) {
-      store.create(new LogHead(new GroupId(0), 1));
-      GroupLog log = log(store, store.create(new LogHead(new GroupId(7), 1)));
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+      store.create(new LogHeader(new GroupId(0), 1));
+      GroupLog log = log(store, store.create(new LogHeader(new GroupId(7), 1)));
       log.appendEntries(
           List.of(
               LogEntries.data(1, 1, (byte) 1),
@@ -212,7 +213,7 @@ class GroupLogTest {
             "00000002030000000000000002 bbd201000000080310031802220e3132372e302e302e313a36373031"
                 + "320038cd8895dcba9989c2eb01",
             "00000002030000000000000003 bbd20100000008021003180332016638e5fec38fc5818cd113");
-    assertThat(LogLink.content(17))
+    assertThat(RaftLogLinkFile.content(17))
         .isEqualTo("log 17 of the raft logs of all groups, which a newer curvefs keeps\n");
   }
 }

@@ -4,14 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.store.Replica;
+import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.StoreFailedException;
 import io.curvefs.metaserver.store.StoreResources;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.rpc.HostPort;
 import io.curvefs.rpc.NotLeaderException;
-import io.curvefs.rpc.PeerGuard;
+import io.curvefs.rpc.RaftPeerAuthenticator;
 import io.curvefs.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -53,7 +53,7 @@ class RaftGroupTest {
   private final List<Server> servers = new ArrayList<>();
 
   /** Adds up the numbers of its entries: shows any that is lost or applied twice. */
-  private static final Replica<Long> ADDER =
+  private static final LogEntryApplier<Long> ADDER =
       (entry, index, rows) -> {
         byte[] stored = rows.get(SUM);
         long sum =
@@ -100,7 +100,7 @@ class RaftGroupTest {
               address,
               listen,
               addresses,
-              PeerGuard.OPEN,
+              RaftPeerAuthenticator.OPEN,
               "test",
               logs,
               resources,
@@ -330,7 +330,7 @@ class RaftGroupTest {
   void a_follower_that_was_wiped_gets_the_leaders_snapshot() throws Exception {
     List<HostPort> members = start(3);
     Server follower = wipeFollower();
-    servers.forEach(server -> server.host.limitCopies(1 << 20));
+    servers.forEach(server -> server.host.limitSnapshotRate(1 << 20));
     follower.start(members);
     awaitSum(follower, 50 * 51 / 2 + 2);
   }
@@ -421,7 +421,7 @@ class RaftGroupTest {
   /** To the first member that takes it. */
   private static CompletableFuture<Boolean> giveWay(Server leader, List<Server> others) {
     for (Server other : others) {
-      if (other != leader && leader.group.handOver(other.address).join()) {
+      if (other != leader && leader.group.transferLeadership(other.address).join()) {
         break;
       }
     }
@@ -526,7 +526,7 @@ class RaftGroupTest {
     first.group.propose(add(1), first.term.get()).get(60, TimeUnit.SECONDS);
     Server second = servers.stream().filter(other -> other != first).findFirst().orElseThrow();
 
-    assertThat(first.group.handOver(second.address).get(60, TimeUnit.SECONDS)).isTrue();
+    assertThat(first.group.transferLeadership(second.address).get(60, TimeUnit.SECONDS)).isTrue();
     assertThat(first.term).hasValue(-1);
     while (second.term.get() < 0) {
       LockSupport.parkNanos(100_000);
@@ -547,7 +547,7 @@ class RaftGroupTest {
     long term = leader.term.get();
     int begun = leader.begun.get();
 
-    assertThat(leader.group.handOver(gone.address).get(60, TimeUnit.SECONDS)).isFalse();
+    assertThat(leader.group.transferLeadership(gone.address).get(60, TimeUnit.SECONDS)).isFalse();
     assertThat(leader.term).hasValue(term);
     assertThat(leader.begun).hasValue(begun);
     assertThat(leader.group.propose(add(2), term).get(60, TimeUnit.SECONDS)).isEqualTo(3);

@@ -2,11 +2,11 @@ package io.curvefs.metaserver.reclaim;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.error.Refusal;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.partition.Namespace;
-import io.curvefs.metaserver.session.OpenTable;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.session.OpenFileTable;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
 import io.curvefs.proto.BlockExtent;
@@ -66,7 +66,7 @@ class BlockMovesTest extends SpaceFixture {
   }
 
   private Inode inode(long id) {
-    return new Namespace(local.group().rows(), LocalGroup.FILE_SYSTEM).inode(new InodeId(id));
+    return new NamespaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).inode(new InodeId(id));
   }
 
   @Test
@@ -86,7 +86,7 @@ class BlockMovesTest extends SpaceFixture {
                 .build());
     assertThat(usage().getQuarantined()).isEqualTo(200);
     assertThat(
-            new Namespace(local.group().rows(), LocalGroup.FILE_SYSTEM)
+            new NamespaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM)
                 .chunk(inode(file), 0)
                 .getBlocksList())
         .containsExactly(
@@ -103,11 +103,12 @@ class BlockMovesTest extends SpaceFixture {
     long file = fragmented();
     long version = inode(file).getDataVersion();
     BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    OpenTable.File opened = new OpenTable.File(LocalGroup.FILE_SYSTEM, new InodeId(file));
+    OpenFileTable.FileKey opened =
+        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
     long index = index();
-    assertRefused(Refusal.EBUSY, () -> reserveToMove(file, 200, 1));
-    assertRefused(Refusal.EBUSY, () -> commit(move(file, version, 0, to)));
+    assertRefused(ErrorCode.EBUSY, () -> reserveToMove(file, 200, 1));
+    assertRefused(ErrorCode.EBUSY, () -> commit(move(file, version, 0, to)));
     assertThat(index()).isEqualTo(index);
 
     local.leadership().opens().close(opened, new SessionId(SESSION), 1);
@@ -121,7 +122,8 @@ class BlockMovesTest extends SpaceFixture {
   void who_opens_a_file_between_plan_and_entry_keeps_it_where_it_is() throws Exception {
     long file = fragmented();
     BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    OpenTable.File opened = new OpenTable.File(LocalGroup.FILE_SYSTEM, new InodeId(file));
+    OpenFileTable.FileKey opened =
+        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
     Mutation.Builder planned =
         Mutation.newBuilder()
@@ -145,10 +147,10 @@ class BlockMovesTest extends SpaceFixture {
     long file = fragmented();
     long version = inode(file).getDataVersion();
     BlockRange to = reserveToMove(file, 200, 1).getReserved(0);
-    assertRefused(Refusal.CHANGED, () -> commit(move(file, version - 1, 0, to)));
-    assertRefused(Refusal.BAD_REQUEST, () -> commit(move(file, version, 1, to)));
-    assertRefused(Refusal.BAD_REQUEST, () -> commit(move(file, version, 0, to).clearBasedOn()));
-    assertRefused(Refusal.BAD_REQUEST, () -> commit(move(file, version, 0, to).setLength(1)));
+    assertRefused(ErrorCode.CHANGED, () -> commit(move(file, version - 1, 0, to)));
+    assertRefused(ErrorCode.BAD_REQUEST, () -> commit(move(file, version, 1, to)));
+    assertRefused(ErrorCode.BAD_REQUEST, () -> commit(move(file, version, 0, to).clearBasedOn()));
+    assertRefused(ErrorCode.BAD_REQUEST, () -> commit(move(file, version, 0, to).setLength(1)));
     assertThat(inode(file).getDataVersion()).isEqualTo(version);
   }
 
@@ -163,8 +165,8 @@ class BlockMovesTest extends SpaceFixture {
       giveBack(List.of(range(first + i * 200L, 100))); // free: five pieces of 100
     }
     long index = index();
-    assertRefused(Refusal.SPACE_RESTS, () -> reserveToMove(file, 150, 1));
-    assertRefused(Refusal.SPACE_RESTS, () -> reserveToMove(file, 250, 2));
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserveToMove(file, 150, 1));
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserveToMove(file, 250, 2));
     assertThat(index()).isEqualTo(index);
     assertThat(free()).isEqualTo(500);
     assertThat(reserveToMove(file, 150, 2).getReservedList()).hasSize(2);
@@ -175,7 +177,7 @@ class BlockMovesTest extends SpaceFixture {
   void block_groups_are_got_once_for_a_long_range_and_not_all_of_them() throws Exception {
     use(new MemoryBlockGroups(1000, 100));
     long file = create("f");
-    assertRefused(Refusal.ENOSPC, () -> reserveToMove(file, 101, 1));
+    assertRefused(ErrorCode.ENOSPC, () -> reserveToMove(file, 101, 1));
     assertThat(coordinator.questions).isEqualTo(1);
     assertThat(reserveToMove(file, 100, 1).getReservedList()).hasSize(1);
   }

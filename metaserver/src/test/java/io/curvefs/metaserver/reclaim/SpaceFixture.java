@@ -4,22 +4,22 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.group.Placement;
+import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.service.NamespaceService;
-import io.curvefs.metaserver.space.Pool;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.supply.BlockGroupSource;
-import io.curvefs.metaserver.supply.Loans;
-import io.curvefs.metaserver.supply.SpaceSupply;
+import io.curvefs.metaserver.supply.SpaceAcquirer;
+import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
 import io.curvefs.metaserver.testing.NoLenders;
 import io.curvefs.metaserver.testing.OneGroup;
-import io.curvefs.metaserver.transaction.GroupPort;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.proto.AssignBlockGroups;
@@ -64,7 +64,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** A raft group with a file system on volumes, and a client of it. */
 abstract class SpaceFixture {
   static final String POOL_SET = "fast";
-  static final Pool POOL = new Pool(LocalGroup.FILE_SYSTEM, POOL_SET);
+  static final VolumePool POOL = new VolumePool(LocalGroup.FILE_SYSTEM, POOL_SET);
   static final int SESSION = 5;
   static final int REST_SECONDS = 30;
   static final long FIRST = MemoryBlockGroups.FIRST;
@@ -84,12 +84,12 @@ abstract class SpaceFixture {
   MemoryBlockGroups coordinator = new MemoryBlockGroups(4, GROUP_BLOCKS);
   private NamespaceService service;
   private long nanos;
-  private final RestedBlocks rested = new RestedBlocks(() -> nanos);
+  private final QuarantineReleaser rested = new QuarantineReleaser(() -> nanos);
   final ExecutorService threads = Executors.newFixedThreadPool(2);
   private final ScheduledExecutorService timer = Executors.newScheduledThreadPool(1);
   long sequence;
 
-  private static final Placement PLACEMENT = new OneGroup(VOLUMES);
+  private static final PartitionPlacement PLACEMENT = new OneGroup(VOLUMES);
 
   @BeforeEach
   void start() throws Exception {
@@ -99,9 +99,9 @@ abstract class SpaceFixture {
 
   void use(MemoryBlockGroups other) {
     coordinator = other;
-    GroupPort nobody =
+    GroupLeaderClient nobody =
         (group, request, deadline) ->
-            CompletableFuture.failedFuture(new RefusedException(Refusal.UNREACHABLE, "nobody"));
+            CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE, "nobody"));
     service =
         new NamespaceService(
             PLACEMENT,
@@ -111,7 +111,8 @@ abstract class SpaceFixture {
             threads,
             threads,
             threads,
-            new SpaceSupply(coordinator, new Loans(new NoLenders(), () -> nanos), () -> nanos),
+            new SpaceAcquirer(
+                coordinator, new SpaceBorrower(new NoLenders(), () -> nanos), () -> nanos),
             timer);
   }
 
@@ -201,7 +202,7 @@ abstract class SpaceFixture {
   }
 
   void releaseRested() throws Exception {
-    rested.note(local.group(), local.leadership());
+    rested.sampleAppliedIndex(local.group(), local.leadership());
     rested.release(local.group(), local.leadership(), FILE_SYSTEM);
     local.discardRested();
     while (rested.release(local.group(), local.leadership(), FILE_SYSTEM)) {
@@ -214,7 +215,7 @@ abstract class SpaceFixture {
   }
 
   long index() {
-    return ByteBuffer.wrap(local.group().rows().get(Keys.appliedIndex())).getLong();
+    return ByteBuffer.wrap(local.group().rows().get(RowKeys.appliedIndex())).getLong();
   }
 
   long free() {
@@ -225,11 +226,12 @@ abstract class SpaceFixture {
     return read(ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance())).getSpace(0);
   }
 
-  static void assertRefused(Refusal refusal, Work work) {
+  static void assertRefused(ErrorCode refusal, Work work) {
     assertThatThrownBy(work::run)
         .isInstanceOf(ExecutionException.class)
-        .hasCauseInstanceOf(RefusedException.class)
-        .satisfies(e -> assertThat(((RefusedException) e.getCause()).refusal()).isEqualTo(refusal));
+        .hasCauseInstanceOf(StatusException.class)
+        .satisfies(
+            e -> assertThat(((StatusException) e.getCause()).errorCode()).isEqualTo(refusal));
   }
 
   interface Work {

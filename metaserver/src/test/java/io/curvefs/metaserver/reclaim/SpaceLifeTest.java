@@ -3,17 +3,17 @@ package io.curvefs.metaserver.reclaim;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.partition.SpaceRows;
-import io.curvefs.metaserver.session.OpenTable;
-import io.curvefs.metaserver.space.FreeSpace;
-import io.curvefs.metaserver.space.Pool;
-import io.curvefs.metaserver.space.Want;
-import io.curvefs.metaserver.supply.BlockGroupKeeper;
-import io.curvefs.metaserver.supply.Lending;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.space.AllocationRequest;
+import io.curvefs.metaserver.space.FreeBlockAllocator;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.supply.BlockGroupReconciler;
+import io.curvefs.metaserver.supply.SpaceLender;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
 import io.curvefs.proto.AskLoan;
@@ -59,7 +59,7 @@ class SpaceLifeTest extends SpaceFixture {
   }
 
   private void freeDeleted() throws Exception {
-    DeletedBlocks deleted = new DeletedBlocks();
+    DeletedFileReclaimer deleted = new DeletedFileReclaimer();
     while (deleted.free(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)) {
       // more steps
     }
@@ -130,14 +130,14 @@ class SpaceLifeTest extends SpaceFixture {
   @Test
   void nothing_is_known_to_be_free_once_the_term_is_over() throws Exception {
     reserve(create("f"), 1, 1);
-    Leadership before = local.leadership();
+    LeaderState before = local.leadership();
     assertThat(before.space().free(POOL)).isPositive();
     local.restart();
     assertThat(before.space().free(POOL)).isZero();
 
     AskLoan ask =
         AskLoan.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setPoolSet(POOL_SET).build();
-    assertThat(Lending.lend(local.group(), before, ask, threads))
+    assertThat(SpaceLender.lend(local.group(), before, ask, threads))
         .failsWithin(Duration.ofSeconds(10))
         .withThrowableThat()
         .withCauseInstanceOf(NotLeaderException.class);
@@ -170,11 +170,11 @@ class SpaceLifeTest extends SpaceFixture {
     long file = create("f");
     List<BlockRange> blocks = reserve(file, 100, 100).getReservedList();
     giveBack(blocks);
-    assertRefused(Refusal.NOT_RESERVED, () -> commit(file, blocks));
+    assertRefused(ErrorCode.NOT_RESERVED, () -> commit(file, blocks));
 
     List<BlockRange> others = reserve(file, 100, 100).getReservedList();
     local.expire(SESSION);
-    assertRefused(Refusal.SESSION_EXPIRED, () -> commit(file, others));
+    assertRefused(ErrorCode.SESSION_EXPIRED, () -> commit(file, others));
     assertThat(usage().getQuarantined()).isEqualTo(100);
   }
 
@@ -182,13 +182,13 @@ class SpaceLifeTest extends SpaceFixture {
   void malformed_requests_are_refused() throws Exception {
     long file = create("f");
     List<BlockRange> blocks = reserve(file, 100, 100).getReservedList();
-    assertRefused(Refusal.BAD_REQUEST, () -> commit(file, List.of(blocks.get(0), blocks.get(0))));
-    assertRefused(Refusal.BAD_REQUEST, () -> reserve(file, 1, 2));
+    assertRefused(ErrorCode.BAD_REQUEST, () -> commit(file, List.of(blocks.get(0), blocks.get(0))));
+    assertRefused(ErrorCode.BAD_REQUEST, () -> reserve(file, 1, 2));
     assertRefused(
-        Refusal.BAD_REQUEST,
+        ErrorCode.BAD_REQUEST,
         () -> commit(file, List.of(BlockRange.newBuilder().setAddress(5).setCount(1).build())));
-    assertRefused(Refusal.EINVAL, () -> reserve(InodeId.ROOT.value(), 1, 1));
-    assertRefused(Refusal.ENOENT, () -> reserve(999, 1, 1));
+    assertRefused(ErrorCode.EINVAL, () -> reserve(InodeId.ROOT.value(), 1, 1));
+    assertRefused(ErrorCode.ENOENT, () -> reserve(999, 1, 1));
   }
 
   @Test
@@ -202,14 +202,14 @@ class SpaceLifeTest extends SpaceFixture {
       all.addAll(more.getReservedList());
     }
     // Who has reserved them may give some back.
-    assertRefused(Refusal.SPACE_RESTS, () -> reserve(file, 1, 1));
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(file, 1, 1));
     commit(file, all);
-    assertRefused(Refusal.ENOSPC, () -> reserve(file, 1, 1));
+    assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1));
     unlink("f");
     long other = create("g");
-    assertRefused(Refusal.SPACE_RESTS, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(other, 1, 1));
     freeDeleted();
-    assertRefused(Refusal.SPACE_RESTS, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(other, 1, 1));
     releaseRested();
     pass(60);
     releaseRested();
@@ -222,9 +222,10 @@ class SpaceLifeTest extends SpaceFixture {
     long file = create("f");
     commit(file, reserve(file, 999, 999).getReservedList());
     // Free in the rows, and not here yet.
-    assertThat(local.leadership().space().take(POOL, new Want(1, 1, 0, 1, false))).hasSize(1);
-    assertRefused(Refusal.SPACE_RESTS, () -> reserve(file, 1, 1));
-    assertRefused(Refusal.ENOSPC, () -> reserve(file, 2, 2));
+    assertThat(local.leadership().space().allocate(POOL, new AllocationRequest(1, 1, 0, 1, false)))
+        .hasSize(1);
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(file, 1, 1));
+    assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 2, 2));
   }
 
   @Test
@@ -233,13 +234,14 @@ class SpaceLifeTest extends SpaceFixture {
     long file = create("f");
     long other = create("g");
     commit(file, reserve(file, 1000, 1000).getReservedList());
-    OpenTable.File opened = new OpenTable.File(LocalGroup.FILE_SYSTEM, new InodeId(file));
+    OpenFileTable.FileKey opened =
+        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(file));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
-    assertRefused(Refusal.ENOSPC, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.ENOSPC, () -> reserve(other, 1, 1));
     unlink("f");
-    assertRefused(Refusal.SPACE_HELD_OPEN, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.SPACE_HELD_OPEN, () -> reserve(other, 1, 1));
     local.leadership().opens().close(opened, new SessionId(SESSION), 1);
-    assertRefused(Refusal.SPACE_RESTS, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(other, 1, 1));
   }
 
   /** The group holds some blocks of the second volume. */
@@ -264,19 +266,20 @@ class SpaceLifeTest extends SpaceFixture {
     Reserve.Builder reserve =
         Reserve.newBuilder().setInode(slow).setBlocks(500).setBlocksMin(500).setPoolSet("slow");
     commit(slow, mutate(MutateRequest.newBuilder().setReserve(reserve)).getReservedList());
-    OpenTable.File opened = new OpenTable.File(LocalGroup.FILE_SYSTEM, new InodeId(slow));
+    OpenFileTable.FileKey opened =
+        new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(slow));
     local.leadership().opens().open(opened, new SessionId(SESSION), 1);
     unlink("slow");
-    assertRefused(Refusal.ENOSPC, () -> reserve(file, 1, 1)); // it is held open
+    assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // it is held open
     local.leadership().opens().close(opened, new SessionId(SESSION), 1);
-    assertRefused(Refusal.ENOSPC, () -> reserve(file, 1, 1)); // its end is near
-    new OrphanReclaim().reclaim(local.group(), local.leadership());
-    assertRefused(Refusal.ENOSPC, () -> reserve(file, 1, 1)); // it is garbage
+    assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // its end is near
+    new OrphanReclaimer().reclaim(local.group(), local.leadership());
+    assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // it is garbage
     reserve.setInode(file);
     assertRefused(
-        Refusal.SPACE_RESTS, () -> mutate(MutateRequest.newBuilder().setReserve(reserve)));
+        ErrorCode.SPACE_RESTS, () -> mutate(MutateRequest.newBuilder().setReserve(reserve)));
     freeDeleted();
-    assertRefused(Refusal.ENOSPC, () -> reserve(file, 1, 1)); // its blocks rest
+    assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // its blocks rest
   }
 
   private List<BlockRange> reserveOn(long inode, int blocks, int blocksMin, Integer... volumes)
@@ -298,7 +301,7 @@ class SpaceLifeTest extends SpaceFixture {
     holdSecond(POOL_SET, 500);
     long file = create("f");
     commit(file, reserveOn(file, 500, 500, 2));
-    assertRefused(Refusal.ENOSPC, () -> reserveOn(file, 1, 1, 2));
+    assertRefused(ErrorCode.ENOSPC, () -> reserveOn(file, 1, 1, 2));
     assertThat(coordinator.given).as("of the first volume").isEmpty();
 
     long other = create("g");
@@ -306,8 +309,8 @@ class SpaceLifeTest extends SpaceFixture {
     assertThat(first).containsExactly(range(FIRST, 1000));
     commit(other, first);
     unlink("f");
-    assertRefused(Refusal.ENOSPC, () -> reserveOn(other, 1, 1, 1));
-    assertRefused(Refusal.SPACE_RESTS, () -> reserveOn(other, 1, 1, 1, 2));
+    assertRefused(ErrorCode.ENOSPC, () -> reserveOn(other, 1, 1, 1));
+    assertRefused(ErrorCode.SPACE_RESTS, () -> reserveOn(other, 1, 1, 1, 2));
   }
 
   @Test
@@ -329,11 +332,11 @@ class SpaceLifeTest extends SpaceFixture {
     holdSecond(POOL_SET, 500);
     long file = create("f");
     reserveOn(file, 1, 1, 1); // so that the first volume has much more
-    FreeSpace space = local.leadership().space();
-    Pool second = new Pool(LocalGroup.FILE_SYSTEM, POOL_SET, VolumeSet.of(List.of(2)));
+    FreeBlockAllocator space = local.leadership().space();
+    VolumePool second = new VolumePool(LocalGroup.FILE_SYSTEM, POOL_SET, VolumeSet.of(List.of(2)));
     space.setExhausted(second, true);
     assertThat(space.isScarce(second, 1)).isFalse();
-    assertThat(space.take(second, new Want(480, 480, 0, 1, true))).hasSize(1);
+    assertThat(space.allocate(second, new AllocationRequest(480, 480, 0, 1, true))).hasSize(1);
     assertThat(space.isScarce(second, 1)).isTrue();
   }
 
@@ -353,7 +356,7 @@ class SpaceLifeTest extends SpaceFixture {
   void a_coordinator_that_does_not_answer_is_no_reason_for_enospc() throws Exception {
     long file = create("f");
     coordinator.silent = true;
-    assertRefused(Refusal.UNREACHABLE, () -> reserve(file, 1, 1));
+    assertRefused(ErrorCode.UNREACHABLE, () -> reserve(file, 1, 1));
     coordinator.silent = false;
     assertThat(count(reserve(file, 1, 1).getReservedList())).isEqualTo(1);
   }
@@ -362,7 +365,7 @@ class SpaceLifeTest extends SpaceFixture {
   void what_was_given_and_is_not_held_is_taken_again_by_the_next_leader() throws Exception {
     long file = create("f");
     reserve(file, 10, 10);
-    BlockGroupKeeper keeper = new BlockGroupKeeper(coordinator);
+    BlockGroupReconciler keeper = new BlockGroupReconciler(coordinator);
     coordinator.assign(AssignBlockGroups.newBuilder().setPoolSet(POOL_SET).setCount(1).build());
     long lost = coordinator.given.lastKey();
     long number = coordinator.given.get(lost).getGiven();
@@ -378,7 +381,7 @@ class SpaceLifeTest extends SpaceFixture {
 
   @Test
   void empty_block_groups_go_back_but_for_a_spare_one() throws Exception {
-    BlockGroupKeeper keeper = new BlockGroupKeeper(coordinator);
+    BlockGroupReconciler keeper = new BlockGroupReconciler(coordinator);
     long file = create("f");
     List<BlockRange> blocks = reserve(file, 3 * GROUP_BLOCKS, 3 * GROUP_BLOCKS).getReservedList();
     int most = coordinator.given.size();
@@ -387,14 +390,14 @@ class SpaceLifeTest extends SpaceFixture {
     for (int round = 0; round < 2; round++) {
       assertThat(coordinator.given).hasSize(most);
       keeper
-          .giveBack(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)
+          .releaseEmpty(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)
           .get(60, TimeUnit.SECONDS);
     }
 
     assertThat(coordinator.given).hasSize(2);
     assertThat(free()).isEqualTo(2 * GROUP_BLOCKS - 1);
     assertThat(new SpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).heldBlockGroups())
-        .extracting(SpaceRows.Held::address)
+        .extracting(SpaceRows.HeldBlockGroupRow::address)
         .containsExactlyElementsOf(coordinator.given.keySet());
   }
 
@@ -402,26 +405,26 @@ class SpaceLifeTest extends SpaceFixture {
   void a_block_group_that_grows_on_its_way_back_is_held_only_if_it_is_given() throws Exception {
     use(new MemoryBlockGroups(4, 30_000));
     SlowList slow = new SlowList();
-    BlockGroupKeeper keeper = new BlockGroupKeeper(slow);
+    BlockGroupReconciler keeper = new BlockGroupReconciler(slow);
     long file = create("f");
     List<BlockRange> blocks = reserve(file, 90_000, 90_000).getReservedList();
     giveBack(blocks);
     reserve(file, 1, 1);
     keeper
-        .giveBack(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)
+        .releaseEmpty(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)
         .get(60, TimeUnit.SECONDS);
     coordinator.expand(GROUP_BLOCKS);
     CompletableFuture<Void> compared =
         keeper.reconcile(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM);
     CompletableFuture<Void> gone =
-        keeper.giveBack(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM);
+        keeper.releaseEmpty(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM);
     slow.list.complete(new ArrayList<>(coordinator.given.values()));
     gone.get(60, TimeUnit.SECONDS);
     compared.get(60, TimeUnit.SECONDS);
 
     assertThat(new SpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).heldBlockGroups())
         .isNotEmpty()
-        .extracting(SpaceRows.Held::address)
+        .extracting(SpaceRows.HeldBlockGroupRow::address)
         .isSubsetOf(coordinator.given.keySet());
   }
 

@@ -3,8 +3,8 @@ package io.curvefs.metaserver.reclaim;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Namespace;
-import io.curvefs.metaserver.space.Pool;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.BlockExtent;
@@ -40,7 +40,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(120)
 class TrashExpiryTest {
   private static final String POOL_SET = "fast";
-  private static final Pool POOL = new Pool(LocalGroup.FILE_SYSTEM, POOL_SET);
+  private static final VolumePool POOL = new VolumePool(LocalGroup.FILE_SYSTEM, POOL_SET);
   private static final int KEPT_SECONDS = 3600;
   private static final int DAY = 24 * 3600;
   private static final FileSystem FILE_SYSTEM =
@@ -93,7 +93,7 @@ class TrashExpiryTest {
 
   /** Those that are in the trash. */
   private List<Long> kept(long first, long end) {
-    Namespace namespace = new Namespace(local.group().rows(), LocalGroup.FILE_SYSTEM);
+    NamespaceRows namespace = new NamespaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM);
     return LongStream.range(first, end)
         .filter(id -> namespace.inode(new InodeId(id)).hasTrashed())
         .boxed()
@@ -209,7 +209,7 @@ class TrashExpiryTest {
   }
 
   private void makeRoom() throws Exception {
-    expiry.makeRoom(local.group(), local.leadership(), FILE_SYSTEM);
+    expiry.purgeForSpace(local.group(), local.leadership(), FILE_SYSTEM);
   }
 
   @Test
@@ -219,22 +219,22 @@ class TrashExpiryTest {
     makeRoom();
     assertThat(kept(100, 100 + all)).as("nobody needs any").hasSize(all);
 
-    local.leadership().space().wantOfTrash(POOL, 1);
+    local.leadership().space().requestTrashPurge(POOL, 1);
     local
         .leadership()
         .space()
-        .wantOfTrash(new Pool(LocalGroup.FILE_SYSTEM, "another"), Integer.MAX_VALUE);
+        .requestTrashPurge(new VolumePool(LocalGroup.FILE_SYSTEM, "another"), Integer.MAX_VALUE);
     makeRoom();
     int gone = (int) (GIB / VolumeLayout.BLOCK_BYTES / VolumeLayout.GROUP_BLOCKS);
     assertThat(kept(100, 100 + all))
         .containsExactlyElementsOf(LongStream.range(100 + gone, 100 + all).boxed().toList());
     assertThat(kept(10, 10 + all)).as("what has no blocks").hasSize(all);
 
-    local.leadership().space().wantOfTrash(POOL, 1);
+    local.leadership().space().requestTrashPurge(POOL, 1);
     makeRoom();
     assertThat(kept(100, 100 + all)).as("those just gone come free first").hasSize(all - gone);
     nanos += TimeUnit.SECONDS.toNanos(10);
-    local.leadership().space().wantOfTrash(POOL, (gone + 1) * VolumeLayout.GROUP_BLOCKS);
+    local.leadership().space().requestTrashPurge(POOL, (gone + 1) * VolumeLayout.GROUP_BLOCKS);
     makeRoom();
     assertThat(kept(100, 100 + all)).hasSize(all - 2 * gone - 1);
   }
@@ -244,12 +244,12 @@ class TrashExpiryTest {
     int all = 20;
     fill(all);
     int gone = (int) (GIB / VolumeLayout.BLOCK_BYTES / VolumeLayout.GROUP_BLOCKS);
-    Pool first = new Pool(LocalGroup.FILE_SYSTEM, POOL_SET, VolumeSet.of(List.of(1)));
-    Pool both = new Pool(LocalGroup.FILE_SYSTEM, POOL_SET, VolumeSet.of(List.of(1, 2)));
+    VolumePool first = new VolumePool(LocalGroup.FILE_SYSTEM, POOL_SET, VolumeSet.of(List.of(1)));
+    VolumePool both = new VolumePool(LocalGroup.FILE_SYSTEM, POOL_SET, VolumeSet.of(List.of(1, 2)));
     for (int round = 1; round <= 2; round++) {
       for (int i = 0; i < 2; i++) {
-        local.leadership().space().wantOfTrash(first, 1);
-        local.leadership().space().wantOfTrash(both, 2);
+        local.leadership().space().requestTrashPurge(first, 1);
+        local.leadership().space().requestTrashPurge(both, 2);
         makeRoom();
         assertThat(kept(100, 100 + all)).hasSize(all - round * gone);
       }

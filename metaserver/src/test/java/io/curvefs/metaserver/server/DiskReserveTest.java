@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Unlink;
@@ -22,16 +22,16 @@ class DiskReserveTest {
 
   @Test
   void of_the_last_gibibyte_only_what_makes_room_takes_any() {
-    reserve.look();
+    reserve.refresh();
     assertThatCode(() -> reserve.require(CREATE)).doesNotThrowAnyException();
     free--;
-    reserve.look();
+    reserve.refresh();
     assertThat(
-            catchThrowableOfType(RefusedException.class, () -> reserve.require(CREATE)).refusal())
-        .isEqualTo(Refusal.ENOSPC);
+            catchThrowableOfType(StatusException.class, () -> reserve.require(CREATE)).errorCode())
+        .isEqualTo(ErrorCode.ENOSPC);
     assertThatCode(() -> reserve.require(UNLINK)).doesNotThrowAnyException();
     free++;
-    reserve.look();
+    reserve.refresh();
     assertThatCode(() -> reserve.require(CREATE)).doesNotThrowAnyException();
   }
 }

@@ -41,7 +41,7 @@ class KnownServersTest {
                 RaftSettings.DEFAULT,
                 AccessConfig.OPEN));
     opened.joined("cluster");
-    opened.used();
+    opened.markUsed();
     return opened;
   }
 
@@ -59,7 +59,7 @@ class KnownServersTest {
   }
 
   private static HostPort whereSecondIs(KnownServers servers) {
-    return LeaderClient.address(servers.named(new HostPort("old", 6701)).orElseThrow());
+    return LeaderClient.address(servers.byRaftName(new HostPort("old", 6701)).orElseThrow());
   }
 
   private static void tell(KnownServers servers, HostPort second) {
@@ -75,7 +75,7 @@ class KnownServersTest {
       throws IOException {
     try (DataDirectory data = open(OLD)) {
       KnownServers servers = servers(data);
-      servers.heard(second(NEW));
+      servers.recordSelfReport(second(NEW));
       tell(servers, OLD);
       assertThat(whereSecondIs(servers)).isEqualTo(NEW);
       tell(servers, NEW);

@@ -190,7 +190,7 @@ class MembersTest {
     String cluster = routing(1).getClusterUuid();
     stop(1);
     try (DataDirectory data = DataDirectory.open(alone())) {
-      data.used(); // as a file system would do
+      data.markUsed(); // as a file system would do
     }
 
     addresses.put(1, free());

@@ -137,7 +137,7 @@ class MetaServerTest {
     MetaServerConfig config = alone(1);
     try (DataDirectory data = DataDirectory.open(config)) {
       data.joined("some");
-      data.used();
+      data.markUsed();
     }
     assertThatThrownBy(() -> DataDirectory.open(alone(2))).hasMessageContaining("pass --id 1");
     DataDirectory.open(config).close();
@@ -150,7 +150,7 @@ class MetaServerTest {
     try (DataDirectory data = DataDirectory.open(alone(1))) {
       assertThat(interrupted.getParent()).doesNotExist();
       Files.createDirectories(data.group(new GroupId(4)).resolve("log"));
-      data.forget(new GroupId(4));
+      data.deleteGroup(new GroupId(4));
     }
     assertThat(directory.resolve("groups")).isEmptyDirectory();
   }
@@ -162,9 +162,10 @@ class MetaServerTest {
     try (DataDirectory data = DataDirectory.open(alone(1));
         RpcClient rpc = new RpcClient(1)) {
       LeaderClient leaders = new LeaderClient(rpc, group -> dead, timer);
-      Rejoining rejoining = new Rejoining(ServerInfo::getDefaultInstance, data, rpc, leaders);
+      EmptyReplicaGuard rejoining =
+          new EmptyReplicaGuard(ServerInfo::getDefaultInstance, data, rpc, leaders);
       assertThat(rejoining.mayStart(new GroupId(4), dead)).as("the disk may be new").isFalse();
-      data.hosts(3);
+      data.markHostedUpTo(3);
       assertThat(rejoining.mayStart(new GroupId(4), dead)).isTrue();
       assertThat(data.isNew(new GroupId(3))).isFalse();
     } finally {

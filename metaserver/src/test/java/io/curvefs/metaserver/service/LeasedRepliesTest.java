@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.partition.NamespaceRows;
 import io.curvefs.metaserver.session.LeaseTable;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.Dentry;
@@ -32,14 +32,14 @@ class LeasedRepliesTest {
     for (int i = 10; i < 50; i++) {
       Dentry dentry = Dentry.newBuilder().setChild(i).setType(FileType.REGULAR).build();
       Inode inode = Inode.newBuilder().setId(i).setNlink(i == 18 ? 0 : 1).build();
-      written.put(Keys.dentry(FILE_SYSTEM, 1, ("f" + i).getBytes()), dentry.toByteArray());
-      written.put(Keys.inode(FILE_SYSTEM, i), inode.toByteArray());
+      written.put(RowKeys.dentry(FILE_SYSTEM, 1, ("f" + i).getBytes()), dentry.toByteArray());
+      written.put(RowKeys.inode(FILE_SYSTEM, i), inode.toByteArray());
     }
     rows.write(written);
     ReadReply page =
         ReadReply.newBuilder()
             .addAllEntries(
-                new Namespace(rows, FILE_SYSTEM).list(InodeId.ROOT, ByteString.EMPTY, 100))
+                new NamespaceRows(rows, FILE_SYSTEM).list(InodeId.ROOT, ByteString.EMPTY, 100))
             .build();
     now += LeaseTable.LEASE.toNanos();
     long lease = leases.renew(new SessionId(5)).lease();
@@ -55,6 +55,6 @@ class LeasedRepliesTest {
             .setTarget(Target.newBuilder().setFileSystem(FILE_SYSTEM))
             .setLease(lease)
             .build();
-    return LeasedReplies.lease(leases, request, leases.reading(), page);
+    return ReadLeaseGranter.lease(leases, request, leases.readTimestamp(), page);
   }
 }

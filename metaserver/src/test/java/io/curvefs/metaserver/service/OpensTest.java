@@ -4,19 +4,19 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.group.Placement;
-import io.curvefs.metaserver.session.OpenTable;
-import io.curvefs.metaserver.supply.Loans;
-import io.curvefs.metaserver.supply.SpaceSupply;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.supply.SpaceAcquirer;
+import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
 import io.curvefs.metaserver.testing.NoLenders;
 import io.curvefs.metaserver.testing.OneGroup;
-import io.curvefs.metaserver.transaction.GroupPort;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.proto.Create;
@@ -53,7 +53,7 @@ class OpensTest {
           .setGroup(1)
           .setSession(SESSION.value())
           .build();
-  private static final Placement PLACEMENT = new OneGroup(null);
+  private static final PartitionPlacement PLACEMENT = new OneGroup(null);
 
   @TempDir Path directory;
   private LocalGroup local;
@@ -63,9 +63,9 @@ class OpensTest {
   @BeforeEach
   void start() throws Exception {
     local = new LocalGroup(directory);
-    GroupPort nobody =
+    GroupLeaderClient nobody =
         (group, request, deadline) ->
-            CompletableFuture.failedFuture(new RefusedException(Refusal.UNREACHABLE, "nobody"));
+            CompletableFuture.failedFuture(new StatusException(ErrorCode.UNREACHABLE, "nobody"));
     service =
         new NamespaceService(
             PLACEMENT,
@@ -75,9 +75,9 @@ class OpensTest {
             timer,
             timer,
             timer,
-            new SpaceSupply(
+            new SpaceAcquirer(
                 new MemoryBlockGroups(0, 1),
-                new Loans(new NoLenders(), System::nanoTime),
+                new SpaceBorrower(new NoLenders(), System::nanoTime),
                 System::nanoTime),
             timer);
   }
@@ -111,29 +111,29 @@ class OpensTest {
       created = new InodeId(copy.get(60, TimeUnit.SECONDS).getInode().getId());
     }
 
-    OpenTable opens = local.leadership().opens();
-    assertThat(opens.isOpenBy(new OpenTable.File(LocalGroup.FILE_SYSTEM, created), SESSION))
+    OpenFileTable opens = local.leadership().opens();
+    assertThat(opens.isOpenBy(new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, created), SESSION))
         .isTrue();
     assertThat(opens.size()).isEqualTo(1);
   }
 
   @Test
   void a_session_hears_that_a_file_it_holds_could_not_be_noted() throws Exception {
-    OpenTable opens = local.leadership().opens();
-    OpenTable.File file = new OpenTable.File(LocalGroup.FILE_SYSTEM, new InodeId(7));
+    OpenFileTable opens = local.leadership().opens();
+    OpenFileTable.FileKey file = new OpenFileTable.FileKey(LocalGroup.FILE_SYSTEM, new InodeId(7));
     KeepOpenRequest.Builder held =
         KeepOpenRequest.newBuilder()
             .setTarget(TARGET)
             .addOpened(OpenInode.newBuilder().setInode(7).setNumber(1));
-    opens.shut(file);
+    opens.tryBlockOpens(file);
     for (boolean whole : new boolean[] {false, true}) {
       assertThatThrownBy(() -> keepOpen(held.setWhole(whole)))
           .satisfies(
               failure ->
-                  assertThat(((RefusedException) failure.getCause()).refusal())
-                      .isEqualTo(Refusal.BUSY));
+                  assertThat(((StatusException) failure.getCause()).errorCode())
+                      .isEqualTo(ErrorCode.BUSY));
     }
-    opens.unshut(file);
+    opens.unblockOpens(file);
     keepOpen(held);
 
     assertThat(opens.isOpenBy(file, SESSION)).isTrue();

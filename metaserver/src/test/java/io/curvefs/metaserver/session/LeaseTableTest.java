@@ -30,10 +30,10 @@ class LeaseTableTest {
 
   /** Inodes of which the session may not rely on what it is told now. */
   private List<InodeId> refused(SessionId session, List<InodeId> inodes) {
-    return leases.lease(leases.renew(session).lease(), leases.reading(), FILE_SYSTEM, inodes);
+    return leases.lease(leases.renew(session).lease(), leases.readTimestamp(), FILE_SYSTEM, inodes);
   }
 
-  private LeaseTable.Change change(InodeId inode) {
+  private LeaseTable.InodeChange change(InodeId inode) {
     return leases.begin(FILE_SYSTEM, List.of(inode));
   }
 
@@ -41,27 +41,27 @@ class LeaseTableTest {
   void a_change_waits_until_all_who_rely_on_the_inode_have_forgotten_it() {
     assertThat(refused(ONE, List.of(FILE))).isEmpty();
     assertThat(refused(OTHER, List.of(FILE))).isEmpty();
-    LeaseTable.Change change = change(FILE);
-    assertThat(change.free()).isNotDone();
+    LeaseTable.InodeChange change = change(FILE);
+    assertThat(change.recalled()).isNotDone();
 
-    LeaseTable.Forget forget = leases.toForget(ONE);
+    LeaseTable.PendingRecalls forget = leases.pendingRecalls(ONE);
     assertThat(forget.inodes()).containsExactly(FILE);
-    leases.forgotten(ONE, forget.number());
-    assertThat(change.free()).isNotDone();
-    leases.forgotten(OTHER, leases.toForget(OTHER).number());
-    assertThat(change.free()).isDone();
+    leases.acknowledgeRecall(ONE, forget.number());
+    assertThat(change.recalled()).isNotDone();
+    leases.acknowledgeRecall(OTHER, leases.pendingRecalls(OTHER).number());
+    assertThat(change.recalled()).isDone();
     change.end();
-    assertThat(change(FILE).free()).as("nobody relies on it any more").isDone();
+    assertThat(change(FILE).recalled()).as("nobody relies on it any more").isDone();
   }
 
   @Test
   void nobody_is_leased_what_changes_or_has_just_changed() {
-    LeaseTable.Change change = change(FILE);
-    now += RecentChanges.PAUSE.multipliedBy(2).toNanos();
+    LeaseTable.InodeChange change = change(FILE);
+    now += RecentInodeChanges.LEASE_COOLDOWN.multipliedBy(2).toNanos();
     assertThat(refused(ONE, List.of(FILE))).as("it changes").containsExactly(FILE);
-    long reading = leases.reading();
+    long reading = leases.readTimestamp();
     change.end();
-    now += RecentChanges.PAUSE.toNanos() + 1;
+    now += RecentInodeChanges.LEASE_COOLDOWN.toNanos() + 1;
     assertThat(leases.lease(leases.renew(ONE).lease(), reading, FILE_SYSTEM, List.of(FILE)))
         .as("it was read before")
         .containsExactly(FILE);
@@ -72,15 +72,15 @@ class LeaseTableTest {
   void a_lease_that_has_run_out_holds_nobody_up_and_counts_no_more() {
     refused(ONE, List.of(FILE));
     long lease = leases.renew(ONE).lease();
-    LeaseTable.Change change = change(FILE);
-    assertThat(change.nanosMax()).isEqualTo(LeaseTable.LEASE.toNanos());
+    LeaseTable.InodeChange change = change(FILE);
+    assertThat(change.maxWaitNanos()).isEqualTo(LeaseTable.LEASE.toNanos());
     assertThat(leases.renew(ONE).renewed()).as("before it has forgotten").isFalse();
-    now += change.nanosMax() - 1;
+    now += change.maxWaitNanos() - 1;
     leases.expire();
-    assertThat(change.free()).isNotDone();
+    assertThat(change.recalled()).isNotDone();
     now++;
     leases.expire();
-    assertThat(change.free()).isDone();
+    assertThat(change.recalled()).isDone();
     assertThat(silent).containsExactly(ONE);
     assertThat(leases.renew(ONE).lease()).isGreaterThan(lease);
   }
@@ -88,12 +88,12 @@ class LeaseTableTest {
   @Test
   void a_next_leader_changes_nothing_before_all_have_reported_or_their_leases_have_run_out() {
     LeaseTable next = table(List.of(ONE, OTHER));
-    LeaseTable.Change change = next.begin(FILE_SYSTEM, List.of(FILE));
-    assertThat(next.begin(FILE_SYSTEM, List.of()).free()).as("nobody can rely on it").isDone();
+    LeaseTable.InodeChange change = next.begin(FILE_SYSTEM, List.of(FILE));
+    assertThat(next.begin(FILE_SYSTEM, List.of()).recalled()).as("nobody can rely on it").isDone();
     next.reported(ONE);
-    assertThat(change.free()).isNotDone();
-    next.forget(OTHER);
-    assertThat(change.free()).isDone();
+    assertThat(change.recalled()).isNotDone();
+    next.removeSession(OTHER);
+    assertThat(change.recalled()).isDone();
 
     LeaseTable known = table(List.of(ONE, OTHER));
     known.settle(Set.of(ONE));
@@ -102,10 +102,10 @@ class LeaseTableTest {
     assertThat(known.isSettled()).as("neither of them is left").isTrue();
 
     LeaseTable silentOnes = table(List.of(ONE));
-    LeaseTable.Change late = silentOnes.begin(FILE_SYSTEM, List.of(FILE));
-    now += late.nanosMax();
+    LeaseTable.InodeChange late = silentOnes.begin(FILE_SYSTEM, List.of(FILE));
+    now += late.maxWaitNanos();
     silentOnes.expire();
-    assertThat(late.free()).isDone();
+    assertThat(late.recalled()).isDone();
   }
 
   @Test
@@ -114,12 +114,12 @@ class LeaseTableTest {
     assertThat(refused(ONE, files)).isEmpty();
     int waited = 0;
     for (InodeId file : files) {
-      LeaseTable.Change change = change(file);
-      if (!change.free().isDone()) {
+      LeaseTable.InodeChange change = change(file);
+      if (!change.recalled().isDone()) {
         waited++;
-        leases.forgotten(ONE, leases.toForget(ONE).number());
+        leases.acknowledgeRecall(ONE, leases.pendingRecalls(ONE).number());
       }
-      assertThat(change.free()).isDone();
+      assertThat(change.recalled()).isDone();
       change.end();
     }
     assertThat(waited).isEqualTo(3);
@@ -129,16 +129,17 @@ class LeaseTableTest {
   void a_session_that_alone_relies_on_an_inode_changes_it_without_being_asked() {
     assertThat(refused(ONE, List.of(FILE))).isEmpty();
     long lease = leases.renew(ONE).lease();
-    LeaseTable.Change own = leases.begin(FILE_SYSTEM, List.of(FILE), ONE);
-    assertThat(own.free()).isDone();
-    assertThat(own.end(lease)).isEqualTo(new LeaseTable.Told(List.of(FILE), lease, List.of()));
-    assertThat(change(FILE).free()).as("it is asked when another changes it").isNotDone();
+    LeaseTable.InodeChange own = leases.begin(FILE_SYSTEM, List.of(FILE), ONE);
+    assertThat(own.recalled()).isDone();
+    assertThat(own.end(lease))
+        .isEqualTo(new LeaseTable.ChangeLeaseInfo(List.of(FILE), lease, List.of()));
+    assertThat(change(FILE).recalled()).as("it is asked when another changes it").isNotDone();
   }
 
   @Test
   void what_another_has_changed_is_not_leased_to_who_read_it_before_and_changes_it_too() {
     long lease = leases.renew(ONE).lease();
-    long reading = leases.reading();
+    long reading = leases.readTimestamp();
     change(FILE).end();
     now++;
     leases.begin(FILE_SYSTEM, List.of(FILE), ONE).end();
@@ -153,9 +154,9 @@ class LeaseTableTest {
     InodeId late = new InodeId(1L << 30);
     assertThat(refused(ONE, List.of(late))).containsExactly(late);
 
-    LeaseTable.Forget forget = leases.toForget(ONE);
+    LeaseTable.PendingRecalls forget = leases.pendingRecalls(ONE);
     assertThat(forget.inodes()).containsExactly(files.get(0));
-    leases.forgotten(ONE, forget.number());
+    leases.acknowledgeRecall(ONE, forget.number());
     assertThat(refused(ONE, List.of(late))).isEmpty();
   }
 }

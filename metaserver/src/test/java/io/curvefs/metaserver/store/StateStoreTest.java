@@ -159,7 +159,7 @@ class StateStoreTest {
   void frozen_rows_stay_as_they_were() throws IOException {
     try (StateStore store = open(directory.resolve("state"))) {
       put(store, OLD);
-      try (StateStore.FrozenRows frozen = store.freeze()) {
+      try (StateStore.RowSnapshot frozen = store.snapshot()) {
         put(store, NEW);
 
         assertThat(frozen.get(KEY)).isEqualTo(OLD);
@@ -174,7 +174,7 @@ class StateStoreTest {
   void frozen_rows_of_a_store_that_was_restored_are_refused() throws IOException {
     try (StateStore store = open(directory.resolve("state"))) {
       put(store, OLD);
-      try (StateStore.FrozenRows frozen = store.freeze()) {
+      try (StateStore.RowSnapshot frozen = store.snapshot()) {
         store.restore(checkpoint(NEW));
 
         assertThatThrownBy(() -> frozen.get(KEY)).isInstanceOf(IllegalStateException.class);
@@ -232,8 +232,8 @@ class StateStoreTest {
     }
     try (StateStore store = open(state);
         RocksDB any = RocksDB.open(directory.resolve("any").toString())) {
-      assertThat(store.ofWriter().get(KEY)).isEqualTo(OLD);
-      assertThat(store.ofWriter().get(absent)).isNull();
+      assertThat(store.writerView().get(KEY)).isEqualTo(OLD);
+      assertThat(store.writerView().get(absent)).isNull();
       WriteSet changes = new WriteSet(store);
       changes.put(deleted, NEW);
       changes.delete(deleted);
@@ -283,7 +283,7 @@ class StateStoreTest {
       for (int i = 1; i <= last; i++) {
         write(store, remembered, longer, i);
         written.set(i);
-        assertThat(number(store.ofWriter().get(remembered))).isEqualTo(i);
+        assertThat(number(store.writerView().get(remembered))).isEqualTo(i);
       }
       for (Future<?> reader : reading) {
         reader.get(60, TimeUnit.SECONDS);

@@ -73,19 +73,19 @@ class WriteSetTest {
     return both;
   }
 
-  private static String lower(View view, byte[] prefix, byte[] bound) {
-    View.Row row = view.lower(prefix, bound);
+  private static String lower(RowView view, byte[] prefix, byte[] bound) {
+    RowView.Row row = view.lower(prefix, bound);
     return row == null ? null : Arrays.toString(row.key()) + Arrays.toString(row.value());
   }
 
   private static String lower(NavigableMap<byte[], byte[]> model, byte[] prefix, byte[] bound) {
     Map.Entry<byte[], byte[]> row = model.lowerEntry(bound);
-    return row == null || !Keys.startsWith(row.getKey(), prefix)
+    return row == null || !RowKeys.startsWith(row.getKey(), prefix)
         ? null
         : Arrays.toString(row.getKey()) + Arrays.toString(row.getValue());
   }
 
-  private static List<String> scan(View view, byte[] prefix, byte[] after, int limit) {
+  private static List<String> scan(RowView view, byte[] prefix, byte[] after, int limit) {
     return view.scan(prefix, after, limit).stream()
         .map(row -> Arrays.toString(row.key()) + Arrays.toString(row.value()))
         .toList();
@@ -97,7 +97,7 @@ class WriteSetTest {
     model.forEach(
         (key, value) -> {
           boolean behind = after == null || Arrays.compareUnsigned(key, after) > 0;
-          if (behind && Keys.startsWith(key, prefix) && found.size() < limit) {
+          if (behind && RowKeys.startsWith(key, prefix) && found.size() < limit) {
             found.add(Arrays.toString(key) + Arrays.toString(value));
           }
         });

@@ -3,12 +3,12 @@ package io.curvefs.metaserver.supply;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.error.RefusedException;
-import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.error.StatusException;
+import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.partition.BlockRanges;
 import io.curvefs.metaserver.partition.SpaceRows;
 import io.curvefs.metaserver.testing.LocalGroup;
-import io.curvefs.metaserver.transaction.Participant;
+import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.LogEntry;
@@ -25,12 +25,12 @@ import org.junit.jupiter.api.Timeout;
 
 /** Loans whose messages are lost, or come late. */
 @Timeout(120)
-class LostLoansTest extends LoansFixture {
+class LostLoansTest extends SpaceBorrowerFixture {
   /** Group 2 lends blocks to group 1, which does not hear of it. */
   private void loseLoan(int blocks) throws Exception {
     LocalGroup lender = groups.get(2);
     get(
-        Participant.handle(
+        ParticipantRequestHandler.handle(
             lender.group(),
             ParticipateRequest.newBuilder()
                 .setTime(WallClock.SYSTEM.now())
@@ -65,7 +65,7 @@ class LostLoansTest extends LoansFixture {
   void a_former_leader_returns_nothing_that_the_next_may_have_borrowed() throws Exception {
     loseLoan(50);
     LocalGroup local = groups.get(1);
-    Leadership former = local.leadership();
+    LeaderState former = local.leadership();
     local.restart();
     assertThatThrownBy(() -> get(loans.reconcile(local.group(), former, LocalGroup.FILE_SYSTEM)))
         .hasCauseInstanceOf(NotLeaderException.class);
@@ -76,10 +76,10 @@ class LostLoansTest extends LoansFixture {
   void a_late_copy_of_an_end_ends_no_later_loan() throws Exception {
     reserve(1, BLOCKS);
     reserve(1, 1);
-    SpaceRows.Lent first = rows(2).lentTo(1);
+    SpaceRows.LentBlocks first = rows(2).lentTo(1);
     giveBack(1);
     reserve(1, 60);
-    SpaceRows.Lent second = rows(2).lentTo(1);
+    SpaceRows.LentBlocks second = rows(2).lentTo(1);
     assertThat(second.lastNumber()).isGreaterThan(first.lastNumber());
     EndLoans.Builder late =
         EndLoans.newBuilder()
@@ -137,7 +137,7 @@ class LostLoansTest extends LoansFixture {
           }
         }
       } catch (ExecutionException e) {
-        assertThat(e).as("seed %d, step %d", seed, step).hasCauseInstanceOf(RefusedException.class);
+        assertThat(e).as("seed %d, step %d", seed, step).hasCauseInstanceOf(StatusException.class);
       }
       checkRows();
     }

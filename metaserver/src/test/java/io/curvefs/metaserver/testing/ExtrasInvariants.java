@@ -3,8 +3,8 @@ package io.curvefs.metaserver.testing;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Extent;
@@ -16,8 +16,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.BlockSet;
-import io.curvefs.slice.Layout;
-import io.curvefs.slice.Overlay;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -31,7 +31,7 @@ import java.util.stream.Stream;
  * The part of {@link Invariants} about quotas, promised space, shared objects and locks, in one
  * group.
  */
-record ExtrasInvariants(int fileSystem, View view) {
+record ExtrasInvariants(int fileSystem, RowView view) {
   /** What a file counts for its partition and its quotas. */
   static long charge(Inode inode) {
     return inode.getType() != FileType.REGULAR
@@ -46,8 +46,8 @@ record ExtrasInvariants(int fileSystem, View view) {
    */
   void check(Map<Long, Inode> all, Set<Long> linked) {
     List<Inode> own =
-        rows(Keys.inodes(fileSystem)).stream()
-            .map(row -> all.get(Keys.inodeOf(row.key())))
+        rows(RowKeys.inodes(fileSystem)).stream()
+            .map(row -> all.get(RowKeys.inodeOf(row.key())))
             .toList();
     checkQuotaRows(own);
     checkTrees(all, linked);
@@ -56,12 +56,12 @@ record ExtrasInvariants(int fileSystem, View view) {
     checkLocks();
   }
 
-  private List<View.Row> rows(byte[] prefix) {
+  private List<RowView.Row> rows(byte[] prefix) {
     return view.scan(prefix, null, Integer.MAX_VALUE - 1);
   }
 
   /** The rows of a key's table that are of this file system. */
-  private List<View.Row> tableOf(byte[] key) {
+  private List<RowView.Row> tableOf(byte[] key) {
     return rows(Arrays.copyOf(key, 1 + 4));
   }
 
@@ -80,17 +80,18 @@ record ExtrasInvariants(int fileSystem, View view) {
       }
     }
     assertThat(
-            rows(Keys.quotaUses(fileSystem)).stream()
-                .map(row -> View.parse(row.value(), QuotaUse.parser())))
+            rows(RowKeys.quotaUses(fileSystem)).stream()
+                .map(row -> RowView.parse(row.value(), QuotaUse.parser())))
         .as("rows of quotas")
         .containsExactlyElementsOf(sums.values().stream().map(QuotaUse.Builder::build).toList());
   }
 
   private void checkTrees(Map<Long, Inode> inodes, Set<Long> linked) {
-    for (View.Row row : tableOf(Keys.dentries(fileSystem, 0))) {
-      long parent = Keys.inodeOf(row.key());
-      Inode child = inodes.get(View.parse(row.value(), Dentry.parser()).getChild());
-      if (!linked.contains(child.getId()) && view.get(Keys.recount(fileSystem, parent)) == null) {
+    for (RowView.Row row : tableOf(RowKeys.dentries(fileSystem, 0))) {
+      long parent = RowKeys.inodeOf(row.key());
+      Inode child = inodes.get(RowView.parse(row.value(), Dentry.parser()).getChild());
+      if (!linked.contains(child.getId())
+          && view.get(RowKeys.recount(fileSystem, parent)) == null) {
         List<Long> expected = new ArrayList<>(inodes.get(parent).getExtras().getTreesList());
         if (child.getExtras().hasQuota()) {
           expected.add(child.getId());
@@ -121,11 +122,12 @@ record ExtrasInvariants(int fileSystem, View view) {
 
   private long backed(Inode inode, FileSpan span) {
     long bytes = 0;
-    for (View.Row row : rows(Keys.chunks(fileSystem, inode.getId()))) {
-      Chunk chunk = View.parse(row.value(), Chunk.parser());
-      for (Extent piece : Overlay.of(chunk.getExtentsList()).flattened()) {
+    for (RowView.Row row : rows(RowKeys.chunks(fileSystem, inode.getId()))) {
+      Chunk chunk = RowView.parse(row.value(), Chunk.parser());
+      for (Extent piece : ExtentOverlay.of(chunk.getExtentsList()).flattened()) {
         long begin =
-            (long) Keys.chunkIndexOf(row.key()) * Layout.CHUNK_BYTES + piece.getChunkOffset();
+            (long) RowKeys.chunkIndexOf(row.key()) * ChunkLayout.CHUNK_BYTES
+                + piece.getChunkOffset();
         long common =
             Math.min(span.getEnd(), begin + piece.getLength()) - Math.max(span.getBegin(), begin);
         bytes += piece.getSlice() == 0 ? 0 : Math.max(0, common);
@@ -136,11 +138,11 @@ record ExtrasInvariants(int fileSystem, View view) {
 
   private void checkSharedSlices() {
     Map<ByteString, Slice> expected = new HashMap<>();
-    for (View.Row row : rows(Keys.chunks(fileSystem))) {
-      Chunk chunk = View.parse(row.value(), Chunk.parser());
+    for (RowView.Row row : rows(RowKeys.chunks(fileSystem))) {
+      Chunk chunk = RowView.parse(row.value(), Chunk.parser());
       if (chunk.getShared()) {
         for (Slice slice : BlockSet.of(chunk.getExtentsList()).toSlices()) {
-          byte[] key = Keys.sharedSlice(fileSystem, slice.getId(), Keys.inodeOf(row.key()));
+          byte[] key = RowKeys.sharedSlice(fileSystem, slice.getId(), RowKeys.inodeOf(row.key()));
           assertThat(expected.put(ByteString.copyFrom(key), slice))
               .as("a slice in two chunks of a file")
               .isNull();
@@ -148,22 +150,22 @@ record ExtrasInvariants(int fileSystem, View view) {
       }
     }
     Map<ByteString, Slice> found = new HashMap<>();
-    for (View.Row row : tableOf(Keys.sharedSlice(fileSystem, 0))) {
-      found.put(ByteString.copyFrom(row.key()), View.parse(row.value(), Slice.parser()));
+    for (RowView.Row row : tableOf(RowKeys.sharedSlice(fileSystem, 0))) {
+      found.put(ByteString.copyFrom(row.key()), RowView.parse(row.value(), Slice.parser()));
     }
     assertThat(found).as("rows of shared slices").isEqualTo(expected);
   }
 
   private void checkLocks() {
-    for (View.Row row : tableOf(Keys.fileLocks(fileSystem, 0))) {
-      HeldLocks held = View.parse(row.value(), HeldLocks.parser());
+    for (RowView.Row row : tableOf(RowKeys.fileLocks(fileSystem, 0))) {
+      HeldLocks held = RowView.parse(row.value(), HeldLocks.parser());
       List<FileLock> locks =
           Stream.concat(held.getLocksList().stream(), held.getExpiredList().stream()).toList();
       assertThat(locks).as("a file without locks has no row").isNotEmpty();
       for (int i = 0; i < locks.size(); i++) {
         FileLock lock = locks.get(i);
         assertThat(lock.getType()).isIn(FileLock.Type.SHARED, FileLock.Type.EXCLUSIVE);
-        assertThat(view.get(Keys.expiredSession(lock.getSession())) != null)
+        assertThat(view.get(RowKeys.expiredSession(lock.getSession())) != null)
             .as("end of the session of %s", lock)
             .isEqualTo(i >= held.getLocksCount());
         assertThat(locks.subList(0, i))

@@ -3,12 +3,12 @@ package io.curvefs.metaserver.testing;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.partition.Namespace;
+import io.curvefs.metaserver.partition.NamespaceRows;
 import io.curvefs.metaserver.partition.SpaceAudit;
 import io.curvefs.metaserver.partition.SpaceRows;
 import io.curvefs.metaserver.partition.TrashRows;
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Dentry;
@@ -18,7 +18,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Trashed;
-import io.curvefs.slice.Overlay;
+import io.curvefs.slice.ExtentOverlay;
 import io.curvefs.space.BlockRange;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
@@ -39,36 +39,36 @@ public final class Invariants {
   private Invariants() {}
 
   /** Checks a file system whose rows are spread over these views. */
-  public static void check(int fileSystem, Collection<? extends View> views) {
+  public static void check(int fileSystem, Collection<? extends RowView> views) {
     check(fileSystem, views, Set.of());
   }
 
   /**
    * @param linked files that have had several names: they may count for the quotas of a former one
    */
-  public static void check(int fileSystem, Collection<? extends View> views, Set<Long> linked) {
+  public static void check(int fileSystem, Collection<? extends RowView> views, Set<Long> linked) {
     Map<Long, Inode> inodes = new TreeMap<>();
     Map<Long, Integer> names = new HashMap<>();
     Map<Long, Integer> entries = new HashMap<>();
     Map<Long, Integer> subdirectories = new HashMap<>();
     Set<Long> orphans = new HashSet<>();
-    for (View view : views) {
-      assertThat(view.scan(Keys.prepared(), null, ALL)).as("prepared transactions").isEmpty();
-      assertThat(view.scan(Keys.lock(new byte[0]), null, ALL)).as("locks").isEmpty();
-      byte[] anyInode = Arrays.copyOf(Keys.inode(fileSystem, 0), 5);
-      for (View.Row row : view.scan(anyInode, null, ALL)) {
-        Inode inode = View.parse(row.value(), Inode.parser());
+    for (RowView view : views) {
+      assertThat(view.scan(RowKeys.prepared(), null, ALL)).as("prepared transactions").isEmpty();
+      assertThat(view.scan(RowKeys.lock(new byte[0]), null, ALL)).as("locks").isEmpty();
+      byte[] anyInode = Arrays.copyOf(RowKeys.inode(fileSystem, 0), 5);
+      for (RowView.Row row : view.scan(anyInode, null, ALL)) {
+        Inode inode = RowView.parse(row.value(), Inode.parser());
         assertThat(inodes.put(inode.getId(), inode)).as("inode in two groups").isNull();
       }
-      for (View.Row row : view.scan(Keys.orphans(), null, ALL)) {
-        if (Keys.fileSystemOf(row.key()) == fileSystem) {
-          orphans.add(Keys.inodeOf(row.key()));
+      for (RowView.Row row : view.scan(RowKeys.orphans(), null, ALL)) {
+        if (RowKeys.fileSystemOf(row.key()) == fileSystem) {
+          orphans.add(RowKeys.inodeOf(row.key()));
         }
       }
-      byte[] anyDentry = Arrays.copyOf(Keys.dentries(fileSystem, 0), 5);
-      for (View.Row row : view.scan(anyDentry, null, ALL)) {
-        Dentry dentry = View.parse(row.value(), Dentry.parser());
-        long parent = Keys.inodeOf(row.key());
+      byte[] anyDentry = Arrays.copyOf(RowKeys.dentries(fileSystem, 0), 5);
+      for (RowView.Row row : view.scan(anyDentry, null, ALL)) {
+        Dentry dentry = RowView.parse(row.value(), Dentry.parser());
+        long parent = RowKeys.inodeOf(row.key());
         names.merge(dentry.getChild(), 1, Integer::sum);
         entries.merge(parent, 1, Integer::sum);
         if (dentry.getType() == FileType.DIRECTORY) {
@@ -112,48 +112,48 @@ public final class Invariants {
   }
 
   /** Block by block, in another way than the server's own check, which must find the same. */
-  public static void checkSpace(int fileSystem, View view) {
+  public static void checkSpace(int fileSystem, RowView view) {
     Map<Long, String> owners = new HashMap<>();
     Map<Long, Integer> reserved = new HashMap<>();
     Map<Long, Integer> away = new HashMap<>();
     Map<Long, Integer> quarantined = new HashMap<>();
-    for (View.Row row : view.scan(Keys.chunks(fileSystem), null, ALL)) {
+    for (RowView.Row row : view.scan(RowKeys.chunks(fileSystem), null, ALL)) {
       int end = 0;
-      for (BlockExtent extent : View.parse(row.value(), Chunk.parser()).getBlocksList()) {
+      for (BlockExtent extent : RowView.parse(row.value(), Chunk.parser()).getBlocksList()) {
         assertThat(extent.getChunkBlock()).as("order in a chunk").isGreaterThanOrEqualTo(end);
         assertThat(extent.getCount()).as("length of an extent").isPositive();
         end = extent.getChunkBlock() + extent.getCount();
         assertThat(end).as("end of an extent").isLessThanOrEqualTo(16_384);
-        own(owners, extent.getAddress(), extent.getCount(), "inode " + Keys.inodeOf(row.key()));
+        own(owners, extent.getAddress(), extent.getCount(), "inode " + RowKeys.inodeOf(row.key()));
       }
     }
-    for (View.Row row : view.scan(Keys.reservations(fileSystem), null, ALL)) {
+    for (RowView.Row row : view.scan(RowKeys.reservations(fileSystem), null, ALL)) {
       BlockRange range = SpaceRows.blocksOf(row);
       own(owners, range.address(), range.count(), "session");
-      for (BlockRange part : range.cutAtEvery(32_768)) {
+      for (BlockRange part : range.splitAtMultiplesOf(32_768)) {
         reserved.merge(part.address() >> 15, part.count(), Integer::sum);
-        if (Keys.sessionOfReservation(row.key()) < 0) {
+        if (RowKeys.sessionOfReservation(row.key()) < 0) {
           away.merge(part.address() >> 15, part.count(), Integer::sum);
         }
       }
     }
-    for (View.Row row : view.scan(Keys.quarantine(fileSystem), null, ALL)) {
+    for (RowView.Row row : view.scan(RowKeys.quarantine(fileSystem), null, ALL)) {
       BlockRange range = SpaceRows.blocksOf(row);
       own(owners, range.address(), range.count(), "quarantine");
       range
-          .cutAtEvery(32_768)
+          .splitAtMultiplesOf(32_768)
           .forEach(part -> quarantined.merge(part.address() >> 15, part.count(), Integer::sum));
     }
     Set<Long> set = new HashSet<>();
-    for (View.Row row : view.scan(Keys.bitmaps(fileSystem), null, ALL)) {
+    for (RowView.Row row : view.scan(RowKeys.bitmaps(fileSystem), null, ALL)) {
       BitSet bits = BitSet.valueOf(row.value());
       assertThat(bits.isEmpty()).as("a segment without bits is no row").isFalse();
-      bits.stream().forEach(bit -> set.add(Keys.addressOf(row.key()) + bit));
+      bits.stream().forEach(bit -> set.add(RowKeys.addressOf(row.key()) + bit));
     }
     assertThat(set).as("bits set, and blocks with an owner").isEqualTo(owners.keySet());
-    for (View.Row row : view.scan(Keys.heldBlockGroups(fileSystem), null, ALL)) {
-      long address = Keys.addressOf(row.key());
-      HeldBlockGroup group = View.parse(row.value(), HeldBlockGroup.parser());
+    for (RowView.Row row : view.scan(RowKeys.heldBlockGroups(fileSystem), null, ALL)) {
+      long address = RowKeys.addressOf(row.key());
+      HeldBlockGroup group = RowView.parse(row.value(), HeldBlockGroup.parser());
       int used = 0;
       for (long block = address; block < address + group.getBlocks(); block++) {
         used += set.remove(block) ? 1 : 0;
@@ -175,15 +175,16 @@ public final class Invariants {
   }
 
   /** What says that it is in the trash is found there, counts there, and nothing else does. */
-  private static void checkTrash(int fileSystem, View view) {
+  private static void checkTrash(int fileSystem, RowView view) {
     Set<String> found = new HashSet<>();
-    for (byte[] table : List.of(Keys.trashedNames(fileSystem), Keys.trashedTimes(fileSystem))) {
+    for (byte[] table :
+        List.of(RowKeys.trashedNames(fileSystem), RowKeys.trashedTimes(fileSystem))) {
       view.scan(table, null, ALL).forEach(row -> found.add(HexFormat.of().formatHex(row.key())));
     }
     Map<Integer, Long> inodes = new HashMap<>();
     Map<Integer, Map<String, Long>> bytes = new HashMap<>();
-    for (View.Row row : view.scan(Keys.inodes(fileSystem), null, ALL)) {
-      Inode inode = View.parse(row.value(), Inode.parser());
+    for (RowView.Row row : view.scan(RowKeys.inodes(fileSystem), null, ALL)) {
+      Inode inode = RowView.parse(row.value(), Inode.parser());
       if (!inode.hasTrashed()) {
         continue;
       }
@@ -192,8 +193,8 @@ public final class Invariants {
       byte[] name = trashed.getName().toByteArray();
       for (byte[] key :
           List.of(
-              Keys.trashedName(fileSystem, trashed.getParent(), name, inode.getId()),
-              Keys.trashedTime(fileSystem, trashed.getTime(), inode.getId()))) {
+              RowKeys.trashedName(fileSystem, trashed.getParent(), name, inode.getId()),
+              RowKeys.trashedTime(fileSystem, trashed.getTime(), inode.getId()))) {
         assertThat(found.remove(HexFormat.of().formatHex(key)))
             .as("%d is found in the trash", inode.getId())
             .isTrue();
@@ -207,9 +208,9 @@ public final class Invariants {
       }
     }
     assertThat(found).as("rows of the trash without an inode").isEmpty();
-    for (View.Row row : view.scan(Keys.partitions(fileSystem), null, ALL)) {
+    for (RowView.Row row : view.scan(RowKeys.partitions(fileSystem), null, ALL)) {
       int index = ByteBuffer.wrap(row.key()).getInt(5);
-      Partition partition = View.parse(row.value(), Partition.parser());
+      Partition partition = RowView.parse(row.value(), Partition.parser());
       assertThat(partition.getTrashedInodes())
           .as("inodes in the trash of partition %d", index)
           .isEqualTo(inodes.getOrDefault(index, 0L));
@@ -228,15 +229,15 @@ public final class Invariants {
   }
 
   private static void checkParents(
-      Map<Long, Inode> inodes, Collection<? extends View> views, int fileSystem) {
-    for (View view : views) {
-      byte[] anyDentry = Arrays.copyOf(Keys.dentries(fileSystem, 0), 5);
-      for (View.Row row : view.scan(anyDentry, null, ALL)) {
-        Dentry dentry = View.parse(row.value(), Dentry.parser());
+      Map<Long, Inode> inodes, Collection<? extends RowView> views, int fileSystem) {
+    for (RowView view : views) {
+      byte[] anyDentry = Arrays.copyOf(RowKeys.dentries(fileSystem, 0), 5);
+      for (RowView.Row row : view.scan(anyDentry, null, ALL)) {
+        Dentry dentry = RowView.parse(row.value(), Dentry.parser());
         if (dentry.getType() == FileType.DIRECTORY) {
           assertThat(inodes.get(dentry.getChild()).getParent())
               .as("parent of %d", dentry.getChild())
-              .isEqualTo(Keys.inodeOf(row.key()));
+              .isEqualTo(RowKeys.inodeOf(row.key()));
         }
       }
     }
@@ -255,7 +256,7 @@ public final class Invariants {
   }
 
   private static void checkSums(
-      Map<Long, Inode> inodes, Collection<? extends View> views, int fileSystem) {
+      Map<Long, Inode> inodes, Collection<? extends RowView> views, int fileSystem) {
     Map<Integer, Long> count = new HashMap<>();
     Map<Integer, Long> bytes = new HashMap<>();
     inodes.forEach(
@@ -265,10 +266,10 @@ public final class Invariants {
             bytes.merge(new InodeId(id).partition(), ExtrasInvariants.charge(inode), Long::sum);
           }
         });
-    for (View view : views) {
-      for (View.Row row : view.scan(Keys.partitions(fileSystem), null, ALL)) {
+    for (RowView view : views) {
+      for (RowView.Row row : view.scan(RowKeys.partitions(fileSystem), null, ALL)) {
         int index = ByteBuffer.wrap(row.key()).getInt(5);
-        Partition partition = View.parse(row.value(), Partition.parser());
+        Partition partition = RowView.parse(row.value(), Partition.parser());
         assertThat(partition.getInodes())
             .as("inodes of partition %d", index)
             .isEqualTo(count.getOrDefault(index, 0L));
@@ -276,14 +277,14 @@ public final class Invariants {
             .as("bytes of partition %d", index)
             .isEqualTo(bytes.getOrDefault(index, 0L));
       }
-      Namespace namespace = new Namespace(view, fileSystem);
+      NamespaceRows namespace = new NamespaceRows(view, fileSystem);
       inodes.forEach(
           (id, inode) -> {
             if (inode.getType() == FileType.REGULAR && namespace.inode(new InodeId(id)) != null) {
               long allocated = 0;
-              for (View.Row found : view.scan(Keys.chunks(fileSystem, id), null, ALL)) {
-                Chunk row = View.parse(found.value(), Chunk.parser());
-                allocated += Overlay.of(row.getExtentsList()).allocated();
+              for (RowView.Row found : view.scan(RowKeys.chunks(fileSystem, id), null, ALL)) {
+                Chunk row = RowView.parse(found.value(), Chunk.parser());
+                allocated += ExtentOverlay.of(row.getExtentsList()).allocated();
                 allocated +=
                     row.getBlocksList().stream().mapToLong(e -> 4096L * e.getCount()).sum();
               }

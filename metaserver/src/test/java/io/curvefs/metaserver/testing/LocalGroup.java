@@ -4,14 +4,14 @@ import io.curvefs.id.GroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.DataGroup;
 import io.curvefs.metaserver.group.DiscardOffers;
-import io.curvefs.metaserver.group.Leadership;
+import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.partition.PartitionReplica;
 import io.curvefs.metaserver.raft.RaftGroup;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
-import io.curvefs.metaserver.store.Replica;
+import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.StoreResources;
-import io.curvefs.metaserver.transaction.Participant;
+import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Discard;
 import io.curvefs.proto.Effect;
@@ -75,12 +75,13 @@ public final class LocalGroup implements AutoCloseable {
 
   /** Starts a group with this server as its only member. */
   public static <O> RaftGroup<O> startGroup(
-      RaftHost host, HostPort address, Path directory, Replica<O> replica) throws Exception {
+      RaftHost host, HostPort address, Path directory, LogEntryApplier<O> replica)
+      throws Exception {
     return startGroup(new GroupId(1), host, address, directory, replica);
   }
 
   private static <O> RaftGroup<O> startGroup(
-      GroupId id, RaftHost host, HostPort address, Path directory, Replica<O> replica)
+      GroupId id, RaftHost host, HostPort address, Path directory, LogEntryApplier<O> replica)
       throws Exception {
     return host.startGroup(id, directory, List.of(address), replica, kind -> {});
   }
@@ -89,8 +90,8 @@ public final class LocalGroup implements AutoCloseable {
     return group;
   }
 
-  public Leadership leadership() {
-    Leadership leadership = group.leadership();
+  public LeaderState leadership() {
+    LeaderState leadership = group.leadership();
     if (leadership == null) {
       throw new AssertionError("the only member does not lead");
     }
@@ -120,7 +121,7 @@ public final class LocalGroup implements AutoCloseable {
 
   /** Tells the group, as the coordinator does, that a session is over. */
   public void expire(int session) throws Exception {
-    Participant.handle(
+    ParticipantRequestHandler.handle(
             group,
             ParticipateRequest.newBuilder()
                 .setTime(WallClock.SYSTEM.now())
@@ -136,7 +137,9 @@ public final class LocalGroup implements AutoCloseable {
     SessionId mount = new SessionId(1);
     offers.done(
         mount,
-        offers.hand(FILE_SYSTEM, mount, Integer.MAX_VALUE).stream().map(Discard::getKey).toList());
+        offers.handOut(FILE_SYSTEM, mount, Integer.MAX_VALUE).stream()
+            .map(Discard::getKey)
+            .toList());
   }
 
   @Override

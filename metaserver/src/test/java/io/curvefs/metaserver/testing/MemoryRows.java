@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.testing;
 
-import io.curvefs.metaserver.store.Keys;
-import io.curvefs.metaserver.store.View;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -12,7 +12,7 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 
 /** Rows in memory: what a store is to a replica, without a disk. */
-public final class MemoryRows implements View {
+public final class MemoryRows implements RowView {
   private final NavigableMap<byte[], byte[]> rows = new TreeMap<>(Arrays::compareUnsigned);
 
   @Override
@@ -26,7 +26,7 @@ public final class MemoryRows implements View {
     NavigableMap<byte[], byte[]> tail =
         after == null ? rows.tailMap(prefix, true) : rows.tailMap(after, false);
     for (Map.Entry<byte[], byte[]> row : tail.entrySet()) {
-      if (found.size() == limit || !Keys.startsWith(row.getKey(), prefix)) {
+      if (found.size() == limit || !RowKeys.startsWith(row.getKey(), prefix)) {
         break;
       }
       found.add(new Row(row.getKey(), row.getValue()));
@@ -37,7 +37,7 @@ public final class MemoryRows implements View {
   @Override
   public Row lower(byte[] prefix, byte[] key) {
     Map.Entry<byte[], byte[]> row = rows.lowerEntry(key);
-    return row != null && Keys.startsWith(row.getKey(), prefix)
+    return row != null && RowKeys.startsWith(row.getKey(), prefix)
         ? new Row(row.getKey(), row.getValue())
         : null;
   }

@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.testing;
 
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.supply.Lenders;
+import io.curvefs.metaserver.supply.LenderClient;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.Loan;
@@ -10,7 +10,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /** A file system with one raft group. */
-public final class NoLenders implements Lenders {
+public final class NoLenders implements LenderClient {
   @Override
   public List<GroupId> others(int fileSystem, GroupId borrower) {
     return List.of();

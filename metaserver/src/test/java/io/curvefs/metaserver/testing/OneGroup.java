@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.testing;
 
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.Placement;
+import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.proto.VolumeStorage;
 import org.jspecify.annotations.Nullable;
 
@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param volumes of each file system; null: files are in an object store
  */
-public record OneGroup(@Nullable VolumeStorage volumes) implements Placement {
+public record OneGroup(@Nullable VolumeStorage volumes) implements PartitionPlacement {
   @Override
   public GroupId groupOf(int fileSystem, int partition) {
     return new GroupId(1);

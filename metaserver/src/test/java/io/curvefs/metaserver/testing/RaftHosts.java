@@ -5,7 +5,7 @@ import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.StoreResources;
 import io.curvefs.rpc.HostPort;
-import io.curvefs.rpc.PeerGuard;
+import io.curvefs.rpc.RaftPeerAuthenticator;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.function.Consumer;
@@ -26,7 +26,7 @@ public final class RaftHosts {
         address,
         address,
         new RaftAddresses(),
-        PeerGuard.OPEN,
+        RaftPeerAuthenticator.OPEN,
         cluster,
         logs,
         resources,

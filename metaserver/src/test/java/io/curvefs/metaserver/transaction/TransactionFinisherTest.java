@@ -3,8 +3,8 @@ package io.curvefs.metaserver.transaction;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.GroupId;
-import io.curvefs.metaserver.group.Leadership;
-import io.curvefs.metaserver.store.Keys;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.ForgetTransactions;
 import io.curvefs.proto.LogEntry;
@@ -43,7 +43,7 @@ class TransactionFinisherTest {
           });
 
   private List<String> toldOfTwo() throws InterruptedException {
-    finisher.finishAsDecided(ID, List.of(new GroupId(2), new GroupId(3)));
+    finisher.finishInDoubt(ID, List.of(new GroupId(2), new GroupId(3)));
     return List.of(
         String.valueOf(told.poll(60, TimeUnit.SECONDS)),
         String.valueOf(told.poll(60, TimeUnit.SECONDS)));
@@ -62,7 +62,7 @@ class TransactionFinisherTest {
   void rows_that_nobody_will_change_are_found_in_the_second_look(@TempDir Path directory)
       throws Exception {
     try (LocalGroup local = new LocalGroup(directory)) {
-      Leadership leadership = local.leadership();
+      LeaderState leadership = local.leadership();
       local
           .group()
           .propose(leadership, WallClock.SYSTEM.now(), PrepareTransaction.newBuilder().setId(ID))
@@ -74,7 +74,7 @@ class TransactionFinisherTest {
       assertThat(answers).isEmpty();
       local.apply(LogEntry.newBuilder().setForget(ForgetTransactions.getDefaultInstance()));
       assertThat(leadership.prepared()).isEmpty();
-      assertThat(local.group().rows().scan(Keys.prepared(), null, 1)).isEmpty();
+      assertThat(local.group().rows().scan(RowKeys.prepared(), null, 1)).isEmpty();
     }
   }
 }

@@ -31,41 +31,41 @@ record BodyReader(
    * @return the number of bytes read
    * @throws DamagedBodyException if the body does not match the request
    */
-  int read(Answer answer) throws IOException {
-    requireExpected(answer);
+  int read(S3HttpResponse response) throws IOException {
+    requireExpected(response);
     CRC32C crc = new CRC32C();
     try {
-      fill(answer, crc);
-      if (answer.read(ByteBuffer.allocate(1)) >= 0) {
+      fill(response, crc);
+      if (response.read(ByteBuffer.allocate(1)) >= 0) {
         throw new DamagedBodyException("more than the " + length + " bytes requested");
       }
     } catch (EOFException e) {
       throw new DamagedBodyException("its body ends early", e);
     }
     if (whole()) {
-      requireSame(answer.header(BodyChecksum.HEADER), crc);
+      requireSame(response.header(BodyChecksum.HEADER), crc);
     }
     return length;
   }
 
-  private void requireExpected(Answer answer) throws IOException {
-    String announced = answer.header("content-length");
+  private void requireExpected(S3HttpResponse response) throws IOException {
+    String announced = response.header("content-length");
     if (announced != null && !announced.equals(Integer.toString(length))) {
       throw new DamagedBodyException("its body has " + announced + " bytes instead of " + length);
     }
-    String contentRange = answer.header("content-range");
+    String contentRange = response.header("content-range");
     String expected = "bytes " + offset + "-" + lastByte() + "/" + objectLength;
     if (!whole() && !expected.equals(contentRange)) {
       throw new DamagedBodyException("requested " + expected + ", got " + contentRange);
     }
   }
 
-  private void fill(Answer answer, CRC32C crc) throws IOException {
+  private void fill(S3HttpResponse response, CRC32C crc) throws IOException {
     ByteBuffer[] targets = new ByteBuffer[into.size()];
     Arrays.setAll(targets, i -> into.get(i).slice());
     for (int at = 0; at < targets.length; at++) {
       while (targets[at].hasRemaining()) {
-        long count = answer.read(targets, at);
+        long count = response.read(targets, at);
         if (count < 0) {
           throw new DamagedBodyException("its body ends early");
         }

@@ -21,7 +21,7 @@ record BucketUrl(boolean secure, String host, int port, String path) {
    *
    * @param object the URL of an object whose key is a single plain letter
    */
-  static BucketUrl around(URI object) {
+  static BucketUrl fromObjectUrl(URI object) {
     String path = object.getRawPath();
     return new BucketUrl(
         isSecure(object), object.getHost(), portOf(object), path.substring(0, path.length() - 1));
@@ -66,12 +66,12 @@ record BucketUrl(boolean secure, String host, int port, String path) {
   /**
    * URL-encodes text for a path or a query.
    *
-   * @param slashes whether to leave slashes unencoded
+   * @param keepSlashes whether to leave slashes unencoded
    */
-  static String encoded(String text, boolean slashes) {
+  static String encoded(String text, boolean keepSlashes) {
     // Signatures require RFC 3986 encoding, which differs from form encoding in three characters.
     String form = URLEncoder.encode(text, StandardCharsets.UTF_8);
     String strict = form.replace("+", "%20").replace("*", "%2A").replace("%7E", "~");
-    return slashes ? strict.replace("%2F", "/") : strict;
+    return keepSlashes ? strict.replace("%2F", "/") : strict;
   }
 }

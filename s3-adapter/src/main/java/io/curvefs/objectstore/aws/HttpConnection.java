@@ -17,33 +17,36 @@ import org.apache.hc.core5.http.impl.io.DefaultHttpResponseParser;
 import org.apache.hc.core5.http.impl.io.SessionInputBufferImpl;
 import org.jspecify.annotations.Nullable;
 
-/** HTTP/1.1 over one {@link TcpWire}, without pipelining. Used by one thread at a time. */
+/**
+ * HTTP/1.1 over one {@link BlockingTcpConnection}, without pipelining. Used by one thread at a
+ * time.
+ */
 final class HttpConnection {
   static final String EXPECT = "expect";
 
   private static final int LINE_BYTES_MAX = 8 << 10;
-  private static final Http1Config BOUNDS =
+  private static final Http1Config PARSER_LIMITS =
       Http1Config.custom().setMaxLineLength(LINE_BYTES_MAX).setMaxHeaderCount(200).build();
 
   /** How long to wait for 100 Continue, which some servers never send. */
-  private static final Duration LEAVE_MAX = Duration.ofSeconds(1);
+  private static final Duration CONTINUE_TIMEOUT = Duration.ofSeconds(1);
 
-  private final TcpWire wire;
+  private final BlockingTcpConnection wire;
   private final SessionInputBufferImpl buffer =
       new SessionInputBufferImpl(LINE_BYTES_MAX, LINE_BYTES_MAX);
-  private final DefaultHttpResponseParser parser = new DefaultHttpResponseParser(BOUNDS);
+  private final DefaultHttpResponseParser parser = new DefaultHttpResponseParser(PARSER_LIMITS);
 
   /**
    * Set if the server responded before it received the whole request body. The connection then
    * cannot be reused.
    */
-  private boolean cutShort;
+  private boolean bodyIncomplete;
 
-  HttpConnection(TcpWire wire) {
+  HttpConnection(BlockingTcpConnection wire) {
     this.wire = wire;
   }
 
-  TcpWire wire() {
+  BlockingTcpConnection wire() {
     return wire;
   }
 
@@ -55,7 +58,8 @@ final class HttpConnection {
    *     body before it is sent
    * @param body buffers whose positions are not changed
    */
-  Answer ask(String method, String target, Map<String, String> headers, List<ByteBuffer> body)
+  S3HttpResponse send(
+      String method, String target, Map<String, String> headers, List<ByteBuffer> body)
       throws IOException {
     StringBuilder text = new StringBuilder(1024);
     text.append(method).append(' ').append(target).append(" HTTP/1.1\r\n");
@@ -64,8 +68,8 @@ final class HttpConnection {
     ByteBuffer head = ByteBuffer.wrap(text.toString().getBytes(StandardCharsets.ISO_8859_1));
     if (headers.containsKey(EXPECT)) {
       wire.write(List.of(head));
-      ClassicHttpResponse refusal = refusalOfBody();
-      return refusal == null ? sendAndReceive(body) : answer(refusal);
+      ClassicHttpResponse rejection = awaitContinue();
+      return rejection == null ? sendAndReceive(body) : toResponse(rejection);
     }
     List<ByteBuffer> all = new ArrayList<>(body.size() + 1);
     all.add(head);
@@ -77,37 +81,37 @@ final class HttpConnection {
    * Waits for 100 Continue. Returns the final response if the server sends one instead, or null if
    * the body may be sent.
    */
-  private @Nullable ClassicHttpResponse refusalOfBody() throws IOException {
-    wire.limitReads(LEAVE_MAX);
+  private @Nullable ClassicHttpResponse awaitContinue() throws IOException {
+    wire.setReadTimeout(CONTINUE_TIMEOUT);
     try {
       buffer.fillBuffer(wire.input());
     } catch (SocketTimeoutException e) {
       return null;
     } finally {
-      wire.limitReads(Duration.ZERO);
+      wire.setReadTimeout(Duration.ZERO);
     }
     ClassicHttpResponse first = receive();
-    cutShort = first.getCode() >= HttpStatus.SC_SUCCESS;
-    return cutShort ? first : null;
+    bodyIncomplete = first.getCode() >= HttpStatus.SC_SUCCESS;
+    return bodyIncomplete ? first : null;
   }
 
-  private Answer sendAndReceive(List<ByteBuffer> content) throws IOException {
+  private S3HttpResponse sendAndReceive(List<ByteBuffer> content) throws IOException {
     try {
       wire.write(content);
     } catch (IOException e) {
-      cutShort = true;
-      return answerBefore(e);
+      bodyIncomplete = true;
+      return readEarlyResponse(e);
     }
-    return answer(receiveFinal());
+    return toResponse(receiveFinal());
   }
 
   /**
    * Tries to read an early response: a server that closes the connection during a write may have
    * sent the reason.
    */
-  private Answer answerBefore(IOException broken) throws IOException {
+  private S3HttpResponse readEarlyResponse(IOException broken) throws IOException {
     try {
-      return answer(receiveFinal());
+      return toResponse(receiveFinal());
     } catch (IOException e) {
       throw broken;
     }
@@ -129,25 +133,25 @@ final class HttpConnection {
       }
       return head;
     } catch (HttpException e) {
-      throw noHttp(e);
+      throw invalidResponse(e);
     }
   }
 
-  private Answer answer(ClassicHttpResponse head) throws IOException {
+  private S3HttpResponse toResponse(ClassicHttpResponse head) throws IOException {
     try {
-      return new Answer(head, wire, buffer);
+      return new S3HttpResponse(head, wire, buffer);
     } catch (HttpException e) {
-      throw noHttp(e);
+      throw invalidResponse(e);
     }
   }
 
-  private static IOException noHttp(HttpException e) {
+  private static IOException invalidResponse(HttpException e) {
     return (IOException)
         new ProtocolException("invalid HTTP response: " + e.getMessage()).initCause(e);
   }
 
   /** Whether the connection can be reused after this response. */
-  boolean isFreeAfter(Answer answer) {
-    return !cutShort && answer.leavesConnection();
+  boolean isReusableAfter(S3HttpResponse response) {
+    return !bodyIncomplete && response.allowsConnectionReuse();
   }
 }

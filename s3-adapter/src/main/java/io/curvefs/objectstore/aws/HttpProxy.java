@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  */
 record HttpProxy(URI address, String user, String password) {
   private static final Pattern ADDRESS = Pattern.compile("[0-9]+(\\.[0-9]+){3}|.*:.*:.*");
-  private static final Pattern BETWEEN = Pattern.compile("[,|\\s]+");
+  private static final Pattern SEPARATOR = Pattern.compile("[,|\\s]+");
   private static final Pattern WITH_PORT = Pattern.compile("(\\[.*]|[^:]*):([0-9]+)");
 
   private static final Pattern WITH_UNDERSCORE =
@@ -34,11 +34,11 @@ record HttpProxy(URI address, String user, String password) {
   static @Nullable HttpProxy of(URI url, Map<String, String> environment) {
     String scheme = url.getScheme();
     String host = System.getProperty(scheme + ".proxyHost", "");
-    String without =
+    String noProxy =
         host.isEmpty()
             ? variable("no_proxy", environment)
             : System.getProperty("http.nonProxyHosts", "");
-    if (isDirect(url, without)) {
+    if (isDirect(url, noProxy)) {
       return null;
     }
     if (host.isEmpty()) {
@@ -105,17 +105,17 @@ record HttpProxy(URI address, String user, String password) {
   /**
    * Whether a URL bypasses the proxy. Loopback addresses always do.
    *
-   * @param without the {@code no_proxy} list: names (which include their subdomains), {@code
+   * @param noProxy the {@code no_proxy} list: names (which include their subdomains), {@code
    *     .domain}, {@code *.domain}, {@code *}, addresses and networks such as {@code 10.0.0.0/8},
    *     each with an optional port; names are not resolved
    */
-  static boolean isDirect(URI url, String without) {
+  static boolean isDirect(URI url, String noProxy) {
     String host = unbracketed(url.getHost().toLowerCase(Locale.ROOT));
     InetAddress address = address(host);
     return host.equals("localhost")
         || (address != null && address.isLoopbackAddress())
-        || BETWEEN
-            .splitAsStream(without.toLowerCase(Locale.ROOT))
+        || SEPARATOR
+            .splitAsStream(noProxy.toLowerCase(Locale.ROOT))
             .anyMatch(entry -> covers(entry, host, address, BucketUrl.portOf(url)));
   }
 

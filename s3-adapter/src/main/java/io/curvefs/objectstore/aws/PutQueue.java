@@ -30,28 +30,28 @@ final class PutQueue {
   private static final long CHARGE_BYTES_MIN = BLOCK_BYTES / 8;
 
   /** A put that takes less than its timeout divided by this raises the ceiling. */
-  private static final int FAST_PART = 12;
+  private static final int FAST_DIVISOR = 12;
 
   /** A put that takes more than its timeout divided by this lowers the ceiling. */
-  private static final int SLOW_PART = 6;
+  private static final int SLOW_DIVISOR = 6;
 
   /**
    * Caps the timeout used for those thresholds. A longer timeout is meant for outages and does not
    * make a slow put acceptable.
    */
-  private static final Duration PACE_MAX = Duration.ofSeconds(60);
+  private static final Duration PACING_TIMEOUT_MAX = Duration.ofSeconds(60);
 
   private final int laneCountMax;
   private final long fastNanos;
   private final long slowNanos;
-  private final long hopelessNanos;
+  private final long failFastNanos;
   private final LongSupplier nanoClock;
 
   @GuardedBy("this")
-  private final Lane small;
+  private final SizeClassLane small;
 
   @GuardedBy("this")
-  private final Lane large;
+  private final SizeClassLane large;
 
   /**
    * Bytes in flight per lane that the link has shown it can carry well within the timeout. It only
@@ -69,20 +69,20 @@ final class PutQueue {
    */
   private final AtomicInteger senders = new AtomicInteger();
 
-  private record Waiting(Put put, long sinceNanos) {}
+  private record QueuedPut(PutTask put, long sinceNanos) {}
 
   /** Puts of one size class; guarded by the queue. */
-  private static final class Lane {
+  private static final class SizeClassLane {
     final ConcurrencyLimit blocks;
-    final Deque<Waiting> waiting = new ArrayDeque<>();
+    final Deque<QueuedPut> waiting = new ArrayDeque<>();
 
     /** The puts in flight, with the time at which each was sent. */
-    final Map<Put, Long> sent = new HashMap<>();
+    final Map<PutTask, Long> sent = new HashMap<>();
 
     long sentBytes;
     long chargedBytes;
 
-    Lane(long blocksMax) {
+    SizeClassLane(long blocksMax) {
       blocks = new ConcurrencyLimit((int) Math.max(1, blocksMax));
     }
 
@@ -92,30 +92,30 @@ final class PutQueue {
   }
 
   /** A queued upload, compared by identity. */
-  interface Put {
+  interface PutTask {
     long bytes();
 
     /** Starts the upload. Must not block. */
     void send();
 
     /** Fails the upload without sending it, because it would fail as other puts did. */
-    void giveUp(ObjectStoreException failure);
+    void abort(ObjectStoreException failure);
   }
 
   /**
    * Creates a queue.
    *
    * @param countMax the maximum number of puts in flight, half of them in each lane
-   * @param bound the timeout of one put, counted from when it is sent
+   * @param timeout the timeout of one put, counted from when it is sent
    */
-  PutQueue(int countMax, Duration bound, LongSupplier nanoClock) {
-    long paceNanos = Math.min(bound.toNanos(), PACE_MAX.toNanos());
-    this.fastNanos = paceNanos / FAST_PART;
-    this.slowNanos = paceNanos / SLOW_PART;
+  PutQueue(int countMax, Duration timeout, LongSupplier nanoClock) {
+    long paceNanos = Math.min(timeout.toNanos(), PACING_TIMEOUT_MAX.toNanos());
+    this.fastNanos = paceNanos / FAST_DIVISOR;
+    this.slowNanos = paceNanos / SLOW_DIVISOR;
     this.laneCountMax = Math.max(1, countMax / 2);
-    this.small = new Lane(laneCountMax * CHARGE_BYTES_MIN / BLOCK_BYTES);
-    this.large = new Lane(laneCountMax);
-    this.hopelessNanos = bound.toNanos() / 2;
+    this.small = new SizeClassLane(laneCountMax * CHARGE_BYTES_MIN / BLOCK_BYTES);
+    this.large = new SizeClassLane(laneCountMax);
+    this.failFastNanos = timeout.toNanos() / 2;
     this.nanoClock = nanoClock;
     this.lastSuccessNanos = nanoClock.getAsLong();
   }
@@ -127,29 +127,29 @@ final class PutQueue {
   }
 
   @GuardedBy("this")
-  private Lane laneOf(Put put) {
+  private SizeClassLane laneOf(PutTask put) {
     return put.bytes() <= SMALL_BYTES_MAX ? small : large;
   }
 
-  private static long charge(Put put) {
+  private static long charge(PutTask put) {
     return Math.max(CHARGE_BYTES_MIN, put.bytes());
   }
 
-  void add(Put put) {
+  void add(PutTask put) {
     synchronized (this) {
-      laneOf(put).waiting.add(new Waiting(put, nanoClock.getAsLong()));
+      laneOf(put).waiting.add(new QueuedPut(put, nanoClock.getAsLong()));
     }
-    sendWhatMay();
+    dispatch();
   }
 
   /**
    * Records the completion of a put. If it failed because the store is unresponsive, queued puts
    * that have waited through the same outage fail with it.
    */
-  void done(Put put, @Nullable ObjectStoreException failure) {
-    List<Put> hopeless = List.of();
+  void done(PutTask put, @Nullable ObjectStoreException failure) {
+    List<PutTask> expired = List.of();
     synchronized (this) {
-      Lane lane = laneOf(put);
+      SizeClassLane lane = laneOf(put);
       Long sentNanos = lane.sent.remove(put);
       if (sentNanos == null) {
         lane.waiting.removeIf(other -> other.put == put);
@@ -160,18 +160,18 @@ final class PutQueue {
         if (failure == null) {
           lastSuccessNanos = nanoClock.getAsLong();
         } else if (failure.kind() == Kind.UNREACHABLE || failure.kind() == Kind.OVERLOADED) {
-          hopeless = takeHopeless();
+          expired = removeExpired();
         }
       }
     }
     if (failure != null) {
-      hopeless.forEach(other -> other.giveUp(failure));
+      expired.forEach(other -> other.abort(failure));
     }
-    sendWhatMay();
+    dispatch();
   }
 
   @GuardedBy("this")
-  private void adapt(Lane lane, Put put, long sentNanos, boolean success) {
+  private void adapt(SizeClassLane lane, PutTask put, long sentNanos, boolean success) {
     long now = nanoClock.getAsLong();
     long nanos = Math.max(1, now - sentNanos);
     if (nanos > slowNanos) {
@@ -188,45 +188,45 @@ final class PutQueue {
   }
 
   @GuardedBy("this")
-  private List<Put> takeHopeless() {
+  private List<PutTask> removeExpired() {
     long now = nanoClock.getAsLong();
-    if (now - lastSuccessNanos < hopelessNanos) {
+    if (now - lastSuccessNanos < failFastNanos) {
       return List.of();
     }
-    List<Put> hopeless = new ArrayList<>();
-    for (Deque<Waiting> waiting : List.of(small.waiting, large.waiting)) {
-      while (!waiting.isEmpty() && now - waiting.getFirst().sinceNanos >= hopelessNanos) {
-        hopeless.add(waiting.removeFirst().put);
+    List<PutTask> expired = new ArrayList<>();
+    for (Deque<QueuedPut> waiting : List.of(small.waiting, large.waiting)) {
+      while (!waiting.isEmpty() && now - waiting.getFirst().sinceNanos >= failFastNanos) {
+        expired.add(waiting.removeFirst().put);
       }
     }
-    return hopeless;
+    return expired;
   }
 
   /**
    * Sends all puts that fit. A put that completes synchronously re-enters this method; the counter
    * turns that recursion into a loop.
    */
-  private void sendWhatMay() {
+  private void dispatch() {
     int seen = 1;
     if (senders.getAndIncrement() != 0) {
       return;
     }
     while (seen != 0) {
-      for (Put put = next(); put != null; put = next()) {
+      for (PutTask put = next(); put != null; put = next()) {
         put.send();
       }
       seen = senders.addAndGet(-seen);
     }
   }
 
-  private synchronized @Nullable Put next() {
-    Put put = next(small);
+  private synchronized @Nullable PutTask next() {
+    PutTask put = next(small);
     return put != null ? put : next(large);
   }
 
   @GuardedBy("this")
-  private @Nullable Put next(Lane lane) {
-    Waiting first = lane.waiting.peekFirst();
+  private @Nullable PutTask next(SizeClassLane lane) {
+    QueuedPut first = lane.waiting.peekFirst();
     if (first == null) {
       return null;
     }

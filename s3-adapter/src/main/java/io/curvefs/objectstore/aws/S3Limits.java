@@ -15,19 +15,19 @@ import java.time.Duration;
  * @param connectTimeout the longest wait for a connection to open
  * @param stallTimeout the longest time without any transfer before an attempt is aborted and
  *     retried
- * @param totalBound the timeout of one call including all attempts, at least the stall timeout. A
- *     put that keeps making progress over a slow link may take {@link #MOVING_PUT_BOUNDS} times as
- *     long, so that many large puts do not time each other out.
+ * @param totalTimeout the timeout of one call including all attempts, at least the stall timeout. A
+ *     put that keeps making progress over a slow link may take {@link #PROGRESSING_PUT_FACTOR}
+ *     times as long, so that many large puts do not time each other out.
  */
 public record S3Limits(
     int concurrentPutsMax,
     int concurrentReadsMax,
     Duration connectTimeout,
     Duration stallTimeout,
-    Duration totalBound) {
+    Duration totalTimeout) {
 
   /** With one block in flight and 60 s, a link of 14 KB/s is enough. */
-  static final int MOVING_PUT_BOUNDS = 5;
+  static final int PROGRESSING_PUT_FACTOR = 5;
 
   /** 100 Gbit/s at 200 ms latency requires about 750 blocks in flight. */
   private static final int MOUNT_CONNECTIONS_MAX = 4096;
@@ -50,10 +50,10 @@ public record S3Limits(
     }
     if (connectTimeout.toMillis() < 1
         || stallTimeout.toMillis() < 1
-        || totalBound.compareTo(stallTimeout) < 0) {
+        || totalTimeout.compareTo(stallTimeout) < 0) {
       throw new IllegalArgumentException(
           "timeouts must be positive and the total timeout at least the stall timeout, not connect %s, stall %s, total %s"
-              .formatted(connectTimeout, stallTimeout, totalBound));
+              .formatted(connectTimeout, stallTimeout, totalTimeout));
     }
   }
 
@@ -77,22 +77,22 @@ public record S3Limits(
   static S3Limits forOpenFiles(long openFilesMax) {
     int each = (int) Math.max(1, Math.min(MOUNT_CONNECTIONS_MAX, openFilesMax / 4));
     return new S3Limits(
-        each, each, DEFAULTS.connectTimeout, DEFAULTS.stallTimeout, DEFAULTS.totalBound);
+        each, each, DEFAULTS.connectTimeout, DEFAULTS.stallTimeout, DEFAULTS.totalTimeout);
   }
 
   /** Returns the timeout of a put that keeps making progress. */
-  public Duration movingPutBound() {
-    return totalBound.multipliedBy(MOVING_PUT_BOUNDS);
+  public Duration progressingPutTimeout() {
+    return totalTimeout.multipliedBy(PROGRESSING_PUT_FACTOR);
   }
 
   /** Returns a copy with a different total timeout, to which the other timeouts are capped. */
-  public S3Limits withTotalBound(Duration bound) {
+  public S3Limits withTotalTimeout(Duration timeout) {
     return new S3Limits(
         concurrentPutsMax,
         concurrentReadsMax,
-        min(connectTimeout, bound),
-        min(stallTimeout, bound),
-        bound);
+        min(connectTimeout, timeout),
+        min(stallTimeout, timeout),
+        timeout);
   }
 
   private static Duration min(Duration a, Duration b) {

@@ -1,6 +1,6 @@
 package io.curvefs.objectstore.aws;
 
-import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
@@ -33,41 +33,42 @@ public final class S3ObjectStore implements ObjectStore {
   private static final int EMPTY_PAGES_MAX = 1000;
 
   /** Number of connection checks per stall timeout. */
-  private static final int LOOKS_PER_STALL = 8;
+  private static final int CHECKS_PER_STALL = 8;
 
   /**
    * How long close waits for threads. All connections are closed by then; a remaining thread can
    * only be in a DNS lookup and accesses no buffer.
    */
-  private static final Duration THREADS_END = Duration.ofSeconds(2);
+  private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(2);
 
-  private static final int LOOK_MILLIS_MIN = 10;
+  private static final int CHECK_MILLIS_MIN = 10;
 
   /** Short enough to find a straggler soon after it is overdue. */
-  private static final int LOOK_MILLIS_MAX = 200;
+  private static final int CHECK_MILLIS_MAX = 200;
 
   private final ObjectStoreMetrics metrics = new ObjectStoreMetrics();
   private final S3Limits limits;
   private final ExecutorService threads = Executors.newCachedThreadPool(task -> named(task, "s3"));
   private final ScheduledExecutorService timer =
       Executors.newSingleThreadScheduledExecutor(task -> named(task, "s3-timer"));
-  private final S3Clients clients;
-  private final S3Calls calls;
-  private final BatchDelete batchDelete;
+  private final S3ClientProvider clients;
+  private final S3CallExecutor calls;
+  private final BatchDeleter batchDelete;
 
-  private S3ObjectStore(Supplier<S3Location> where, S3Limits limits) {
+  private S3ObjectStore(Supplier<S3Location> locationSupplier, S3Limits limits) {
     this.limits = limits;
-    this.clients = new S3Clients(where, limits, metrics);
-    StoreWatch watch = new StoreWatch(metrics, System::nanoTime, this::silence);
+    this.clients = new S3ClientProvider(locationSupplier, limits, metrics);
+    S3OutageMonitor watch = new S3OutageMonitor(metrics, System::nanoTime, this::probeAsync);
     this.calls =
-        new S3Calls(new S3Failures(clients, limits), limits, metrics, watch, threads, timer);
-    this.batchDelete = new BatchDelete(clients, calls);
-    timer.scheduleWithFixedDelay(watch::look, 1, 1, TimeUnit.SECONDS);
+        new S3CallExecutor(
+            new S3FailureClassifier(clients, limits), limits, metrics, watch, threads, timer);
+    this.batchDelete = new BatchDeleter(clients, calls);
+    timer.scheduleWithFixedDelay(watch::check, 1, 1, TimeUnit.SECONDS);
     long millis =
         Math.max(
-            LOOK_MILLIS_MIN,
-            Math.min(LOOK_MILLIS_MAX, limits.stallTimeout().toMillis() / LOOKS_PER_STALL));
-    timer.scheduleWithFixedDelay(clients::look, millis, millis, TimeUnit.MILLISECONDS);
+            CHECK_MILLIS_MIN,
+            Math.min(CHECK_MILLIS_MAX, limits.stallTimeout().toMillis() / CHECKS_PER_STALL));
+    timer.scheduleWithFixedDelay(clients::checkTimeouts, millis, millis, TimeUnit.MILLISECONDS);
   }
 
   private static Thread named(Runnable task, String name) {
@@ -88,34 +89,35 @@ public final class S3ObjectStore implements ObjectStore {
    * Opens a bucket whose location may change while it is in use. Each attempt uses the current
    * location.
    *
-   * @param where supplies the location; queried several times per request
+   * @param locationSupplier supplies the location; queried several times per request
    */
-  public static S3ObjectStore open(Supplier<S3Location> where, S3Limits limits) {
-    return new S3ObjectStore(where, limits);
+  public static S3ObjectStore open(Supplier<S3Location> locationSupplier, S3Limits limits) {
+    return new S3ObjectStore(locationSupplier, limits);
   }
 
   /**
    * Probes the store with a small request. The result is the failure, or null if the store
    * responds.
    */
-  private CompletableFuture<@Nullable ObjectStoreException> silence() {
+  private CompletableFuture<@Nullable ObjectStoreException> probeAsync() {
     try {
-      return CompletableFuture.supplyAsync(this::ask, threads);
+      return CompletableFuture.supplyAsync(this::probe, threads);
     } catch (OutOfMemoryError e) { // the host's thread limit is reached
       IOException why = new IOException("no thread could be started", e);
       return CompletableFuture.completedFuture(
-          new S3Failures(clients, limits).explain("a listing", why));
+          new S3FailureClassifier(clients, limits).classify("a listing", why));
     }
   }
 
-  private @Nullable ObjectStoreException ask() {
+  private @Nullable ObjectStoreException probe() {
     try {
-      clients.now().objects().list(listing("", 1), StoreWatch.ANSWER_MAX);
+      clients.current().objects().list(listQuery("", 1), S3OutageMonitor.PROBE_TIMEOUT);
       return null;
     } catch (IOException | RuntimeException e) { // for example, no credentials or a closed store
       // so that the message shows the probe's timeout
-      return new S3Failures(clients, limits.withTotalBound(StoreWatch.ANSWER_MAX))
-          .explain("a listing", e);
+      return new S3FailureClassifier(
+              clients, limits.withTotalTimeout(S3OutageMonitor.PROBE_TIMEOUT))
+          .classify("a listing", e);
     }
   }
 
@@ -126,7 +128,7 @@ public final class S3ObjectStore implements ObjectStore {
         "writing '" + key + "'",
         content.stream().mapToLong(ByteBuffer::remaining).sum(),
         timeLeft -> {
-          clients.now().objects().put(key, content, timeLeft);
+          clients.current().objects().put(key, content, timeLeft);
           return key;
         });
   }
@@ -148,7 +150,7 @@ public final class S3ObjectStore implements ObjectStore {
     calls.read(
         "reading '" + key + "'",
         timeLeft -> {
-          clients.now().objects().get(key, reader, timeLeft);
+          clients.current().objects().get(key, reader, timeLeft);
           return key;
         });
   }
@@ -159,21 +161,22 @@ public final class S3ObjectStore implements ObjectStore {
   }
 
   @Override
-  public ListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
       throws ObjectStoreException {
     if (limit < 1 || limit > LIST_KEYS_MAX) {
       throw new IllegalArgumentException(
           "a page of " + limit + " objects; 1 to " + LIST_KEYS_MAX + " are possible");
     }
-    SortedMap<String, String> query = listing(prefix, limit);
+    SortedMap<String, String> query = listQuery(prefix, limit);
     if (startAfter != null) {
       query.put("start-after", startAfter);
     }
     String doing = "listing '" + prefix + "'";
     for (int i = 0; i < EMPTY_PAGES_MAX; i++) {
-      Listing page = calls.run(doing, timeLeft -> clients.now().objects().list(query, timeLeft));
+      ListObjectsResult page =
+          calls.run(doing, timeLeft -> clients.current().objects().list(query, timeLeft));
       if (!page.more() || !page.objects().isEmpty()) {
-        return new ListPage(page.objects(), page.more());
+        return new ObjectListPage(page.objects(), page.more());
       }
       if (page.next() == null) {
         break;
@@ -185,7 +188,7 @@ public final class S3ObjectStore implements ObjectStore {
         doing + " failed: the store reports more results but sends only empty pages");
   }
 
-  private static SortedMap<String, String> listing(String prefix, int limit) {
+  private static SortedMap<String, String> listQuery(String prefix, int limit) {
     SortedMap<String, String> query = new TreeMap<>();
     query.put("list-type", "2");
     query.put("max-keys", Integer.toString(limit));
@@ -205,10 +208,10 @@ public final class S3ObjectStore implements ObjectStore {
     clients.close();
     threads.shutdown();
     try {
-      threads.awaitTermination(THREADS_END.toMillis(), TimeUnit.MILLISECONDS);
+      threads.awaitTermination(SHUTDOWN_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    calls.failRest();
+    calls.failPendingPuts();
   }
 }

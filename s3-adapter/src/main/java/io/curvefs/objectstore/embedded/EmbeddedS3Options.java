@@ -59,7 +59,7 @@ public record EmbeddedS3Options(
   }
 
   /** Returns a copy that simulates a remote store behind a network link that all requests share. */
-  public EmbeddedS3Options withLine(Duration newLatency, long newBytesPerSecond) {
+  public EmbeddedS3Options withSimulatedLink(Duration newLatency, long newBytesPerSecond) {
     return new EmbeddedS3Options(
         directory, host, port, keys, buckets, newLatency, newBytesPerSecond);
   }

@@ -48,7 +48,7 @@ final class SlowBlobStore extends ForwardingBlobStore {
   @Override
   public PutObjectResponse putBlob(PutObjectRequest request, InputStream payload) {
     pause();
-    carry(request.contentLength());
+    throttle(request.contentLength());
     return super.putBlob(request, payload);
   }
 
@@ -56,7 +56,7 @@ final class SlowBlobStore extends ForwardingBlobStore {
   public ResponseInputStream<GetObjectResponse> getBlob(GetObjectRequest request) {
     pause();
     ResponseInputStream<GetObjectResponse> object = super.getBlob(request);
-    carry(object.response().contentLength());
+    throttle(object.response().contentLength());
     return object;
   }
 
@@ -78,7 +78,7 @@ final class SlowBlobStore extends ForwardingBlobStore {
     return super.list(request);
   }
 
-  private void carry(@Nullable Long bytes) {
+  private void throttle(@Nullable Long bytes) {
     if (bytesPerSecond > 0 && bytes != null) {
       long wait;
       synchronized (this) {

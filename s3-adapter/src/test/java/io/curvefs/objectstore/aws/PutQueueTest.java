@@ -22,7 +22,7 @@ class PutQueueTest {
   private long now;
   private final PutQueue queue = new PutQueue(4096, BOUND, () -> now);
 
-  private final class TestPut implements PutQueue.Put {
+  private final class TestPut implements PutQueue.PutTask {
     private final long bytes;
 
     TestPut(long bytes) {
@@ -40,7 +40,7 @@ class PutQueueTest {
     }
 
     @Override
-    public void giveUp(ObjectStoreException failure) {
+    public void abort(ObjectStoreException failure) {
       givenUp.add(this);
     }
   }

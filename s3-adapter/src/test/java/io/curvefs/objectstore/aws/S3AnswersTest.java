@@ -53,7 +53,7 @@ class S3AnswersTest {
     store =
         S3ObjectStore.open(
             new S3Location("bucket", endpoint(), "us-east-1", keys()),
-            S3Limits.DEFAULTS.withTotalBound(Duration.ofSeconds(1)));
+            S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(1)));
   }
 
   private String endpoint() {
@@ -164,16 +164,19 @@ class S3AnswersTest {
     System.setProperty("http.proxyHost", "127.0.0.1"); // so that the names need not be known
     System.setProperty("http.proxyPort", port);
     try {
-      assertThatThrownBy(() -> BucketFinder.find(named, "p/"))
+      assertThatThrownBy(() -> AddressingStyleDetector.detect(named, "p/"))
           .hasMessageContainingAll("http://s3.test through the proxy http://127.0.0.1:" + port);
       inHost = "bucket.s3.test";
-      assertThat(BucketFinder.find(named, "p/")).isEqualTo(named.withVirtualHost(true));
+      assertThat(AddressingStyleDetector.detect(named, "p/"))
+          .isEqualTo(named.withVirtualHost(true));
     } finally {
       System.clearProperty("http.proxyHost");
       System.clearProperty("http.proxyPort");
     }
     assertThatThrownBy(
-            () -> BucketFinder.find(new S3Location("bucket", endpoint(), "r1", keys()), "p/"))
+            () ->
+                AddressingStyleDetector.detect(
+                    new S3Location("bucket", endpoint(), "r1", keys()), "p/"))
         .hasMessageContainingAll(
             "requires virtual-hosted addressing", "'127.0.0.1' is an IP address")
         .hasMessageNotContaining("--access-key");
@@ -208,7 +211,7 @@ class S3AnswersTest {
     try (S3ObjectStore late =
         S3ObjectStore.open(
             new S3Location("bucket", endpoint(), "us-east-1", S3Credentials.defaultChain()),
-            S3Limits.DEFAULTS.withTotalBound(Duration.ofSeconds(20)))) {
+            S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(20)))) {
       assertThat(late.list("", null, 1).objects()).isEmpty();
     } finally {
       settings.keySet().forEach(System::clearProperty);

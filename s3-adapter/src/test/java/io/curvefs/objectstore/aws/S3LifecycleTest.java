@@ -79,7 +79,7 @@ class S3LifecycleTest {
   @Timeout(120)
   void no_call_hangs_when_the_store_closes_under_it(@TempDir Path directory) throws Exception {
     EmbeddedS3Options slow =
-        EmbeddedS3Options.in(directory, "bucket").withLine(Duration.ofSeconds(1), 0);
+        EmbeddedS3Options.in(directory, "bucket").withSimulatedLink(Duration.ofSeconds(1), 0);
     try (EmbeddedS3Server server = EmbeddedS3Server.start(slow)) {
       for (int pauseMillis : new int[] {0, 0, 0, 20, 200}) {
         S3ObjectStore store = S3ObjectStore.open(server.location("bucket"), S3Limits.DEFAULTS);

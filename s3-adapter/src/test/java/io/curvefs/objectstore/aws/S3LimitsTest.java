@@ -32,7 +32,7 @@ class S3LimitsTest {
 
   @Test
   void a_shorter_total_shortens_what_does_not_fit() {
-    assertThat(S3Limits.DEFAULTS.withTotalBound(SECOND))
+    assertThat(S3Limits.DEFAULTS.withTotalTimeout(SECOND))
         .isEqualTo(new S3Limits(64, 64, SECOND, SECOND, SECOND));
   }
 

@@ -34,7 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class S3RefusalsTest {
 
-  private static final S3Limits HURRIED = S3Limits.DEFAULTS.withTotalBound(Duration.ofSeconds(3));
+  private static final S3Limits HURRIED = S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(3));
   private static final S3Credentials.StaticKeys KEYS = S3Credentials.of("access", "topsecret");
 
   private EmbeddedS3Server server;

@@ -68,7 +68,7 @@ class SignerTest {
   @Test
   void a_signature_is_that_of_the_sdk() {
     BucketUrl bucket = new BucketUrl(true, "s3.test", 9000, "/bucket/");
-    Signer signer = new Signer("eu-west-3");
+    SigV4Signer signer = new SigV4Signer("eu-west-3");
     for (int i = 0; i < 200; i++) {
       String secret = "secret" + random.nextInt(2);
       AwsCredentials credentials =
@@ -84,7 +84,7 @@ class SignerTest {
       String query = "list-type=2&prefix=" + BucketUrl.encoded(text(random.nextInt(9)), false);
       String expected = authorization(credentials, now, path, query, headers);
 
-      signer.sign(credentials, now, "PUT", path, query, headers, Signer.UNSIGNED);
+      signer.sign(credentials, now, "PUT", path, query, headers, SigV4Signer.UNSIGNED);
 
       assertThat(headers.get("authorization")).as("seed %d, %s", seed, path).isEqualTo(expected);
     }
@@ -103,14 +103,14 @@ class SignerTest {
   void a_request_goes_where_the_sdk_would_send_it(String endpoint, boolean inHost, String path) {
     S3Location location =
         new S3Location("bucket", endpoint, "eu-west-3", S3Credentials.of("a", "b"), inHost);
-    SdkClient sdk =
-        new SdkClient(
+    LazySdkClient sdk =
+        new LazySdkClient(
             location,
             null,
             S3Limits.DEFAULTS,
             StaticCredentialsProvider.create(AwsBasicCredentials.create("a", "b")),
             new ObjectStoreMetrics());
-    BucketUrl theirs = BucketUrl.around(sdk.urlOfObject());
+    BucketUrl theirs = BucketUrl.fromObjectUrl(sdk.urlOfObject());
     sdk.close();
     assertThat(theirs.path()).isEqualTo(path);
     if (!endpoint.isEmpty()) {

@@ -17,8 +17,8 @@ class StoreWatchTest {
   private long seconds = System.nanoTime() / 1_000_000_000;
   private int questions;
   private @Nullable ObjectStoreException answer;
-  private final StoreWatch watch =
-      new StoreWatch(
+  private final S3OutageMonitor watch =
+      new S3OutageMonitor(
           metrics,
           () -> seconds * 1_000_000_000,
           () -> {
@@ -30,7 +30,7 @@ class StoreWatchTest {
   private void pass(int span) {
     for (int i = 0; i < span; i++) {
       seconds++;
-      watch.look();
+      watch.check();
     }
   }
 
@@ -38,8 +38,8 @@ class StoreWatchTest {
   void an_outage_begins_once_and_ends_though_nobody_asks_any_more() {
     answer = NO_CONNECTION;
     for (int i = 0; i < 9; i++) {
-      watch.begun();
-      watch.ended(NO_CONNECTION);
+      watch.attemptStarted();
+      watch.attemptFinished(NO_CONNECTION);
       pass(1);
     }
     assertThat(metrics.outages()).isEqualTo(1);
@@ -57,27 +57,27 @@ class StoreWatchTest {
   @Test
   void a_store_that_takes_requests_and_says_nothing_is_away_too() {
     answer = NO_CONNECTION;
-    watch.begun();
+    watch.attemptStarted();
     pass(2);
     assertThat(metrics.outages()).isZero();
     pass(2);
     assertThat(metrics.outages()).isEqualTo(1);
-    watch.ended(null);
+    watch.attemptFinished(null);
     assertThat(metrics.outageSeconds()).isZero();
   }
 
   @Test
   void a_slow_request_a_hiccup_and_a_refusal_are_no_outage() {
-    watch.begun(); // takes a minute
+    watch.attemptStarted(); // takes a minute
     pass(60);
     assertThat(questions).isPositive();
     answer = NO_CONNECTION;
-    watch.begun();
-    watch.ended(NO_CONNECTION);
+    watch.attemptStarted();
+    watch.attemptFinished(NO_CONNECTION);
     pass(1);
-    watch.begun();
-    watch.ended(new ObjectStoreException(Kind.NOT_FOUND, "no such object"));
-    watch.ended(null);
+    watch.attemptStarted();
+    watch.attemptFinished(new ObjectStoreException(Kind.NOT_FOUND, "no such object"));
+    watch.attemptFinished(null);
     pass(60);
     assertThat(metrics.outages()).isZero();
   }

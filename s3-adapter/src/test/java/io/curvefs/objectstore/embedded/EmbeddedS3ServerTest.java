@@ -110,7 +110,8 @@ class EmbeddedS3ServerTest {
   void every_request_takes_at_least_the_latency() throws Exception {
     Duration latency = Duration.ofMillis(150);
     try (EmbeddedS3Server server =
-            EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withLine(latency, 0));
+            EmbeddedS3Server.start(
+                EmbeddedS3Options.in(directory, "bucket").withSimulatedLink(latency, 0));
         S3ObjectStore store = open(server, "bucket")) {
       long start = System.nanoTime();
       BucketProbe.check(store, ""); // put, get, get, list, delete
@@ -125,7 +126,7 @@ class EmbeddedS3ServerTest {
   @Test
   void all_objects_share_the_line() throws Exception {
     EmbeddedS3Options options =
-        EmbeddedS3Options.in(directory, "bucket").withLine(Duration.ZERO, 1_000_000);
+        EmbeddedS3Options.in(directory, "bucket").withSimulatedLink(Duration.ZERO, 1_000_000);
     try (EmbeddedS3Server server = EmbeddedS3Server.start(options);
         S3ObjectStore store = open(server, "bucket")) {
       long start = System.nanoTime();

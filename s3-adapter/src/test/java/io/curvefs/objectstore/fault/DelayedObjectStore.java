@@ -1,6 +1,6 @@
 package io.curvefs.objectstore.fault;
 
-import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
@@ -82,7 +82,7 @@ public final class DelayedObjectStore implements ObjectStore {
   }
 
   @Override
-  public ListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
       throws ObjectStoreException {
     pause.lasting(latency).join();
     return store.list(prefix, startAfter, limit);

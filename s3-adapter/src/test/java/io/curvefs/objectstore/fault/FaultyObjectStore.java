@@ -1,7 +1,7 @@
 package io.curvefs.objectstore.fault;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
@@ -158,9 +158,9 @@ public final class FaultyObjectStore implements ObjectStore {
   }
 
   @Override
-  public ListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
       throws ObjectStoreException {
-    ListPage[] page = new ListPage[1];
+    ObjectListPage[] page = new ObjectListPage[1];
     run(
         Operation.LIST,
         script.next(Operation.LIST),

@@ -1,6 +1,6 @@
 package io.curvefs.objectstore.testing;
 
-import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
@@ -108,24 +108,25 @@ public final class MemoryObjectStore implements ObjectStore {
   }
 
   @Override
-  public ListPage list(String prefix, String startAfter, int limit) throws ObjectStoreException {
+  public ObjectListPage list(String prefix, String startAfter, int limit)
+      throws ObjectStoreException {
     if (limit < 1 || limit > 1000) {
       throw new IllegalArgumentException("a page of " + limit + " objects");
     }
     requireOpen("listing");
     metrics.request(Verb.LIST);
     boolean fromPrefix = startAfter == null || startAfter.compareTo(prefix) < 0;
-    List<ListPage.Item> found =
+    List<ObjectListPage.ListedObject> found =
         objects.tailMap(fromPrefix ? prefix : startAfter, fromPrefix).entrySet().stream()
             .takeWhile(entry -> entry.getKey().startsWith(prefix))
             .limit(limit + 1L)
             .map(
                 e ->
-                    new ListPage.Item(
+                    new ObjectListPage.ListedObject(
                         e.getKey(), e.getValue().bytes().length, e.getValue().modified()))
             .toList();
     boolean more = found.size() > limit;
-    return new ListPage(more ? found.subList(0, limit) : found, more);
+    return new ObjectListPage(more ? found.subList(0, limit) : found, more);
   }
 
   @Override

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.tuple;
 import static org.assertj.core.api.Assertions.within;
 
 import io.curvefs.objectstore.BucketProbe;
-import io.curvefs.objectstore.ListPage;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
@@ -184,7 +184,7 @@ public abstract class ObjectStoreContract {
       store.putAndWait(key, List.of());
       assertThat(store.list(key, null, 10).objects())
           .singleElement()
-          .extracting(ListPage.Item::bytes)
+          .extracting(ObjectListPage.ListedObject::bytes)
           .isEqualTo(0L);
     }
   }
@@ -196,7 +196,7 @@ public abstract class ObjectStoreContract {
       store.putAndWait(key, pages(new byte[] {7}));
       assertThat(read(store, key, 1, 0, 1)).containsExactly(7);
       assertThat(store.list(key, null, 10).objects())
-          .extracting(ListPage.Item::key)
+          .extracting(ObjectListPage.ListedObject::key)
           .containsExactly(key);
       store.delete(List.of(key, key + "2"));
       assertThat(store.list(key, null, 10).objects()).isEmpty();
@@ -217,7 +217,7 @@ public abstract class ObjectStoreContract {
       store.delete(doomed);
       assertThat(store.metrics().snapshot().deletes() - before).isEqualTo(3);
       assertThat(store.list(prefix, null, 10).objects())
-          .extracting(ListPage.Item::key)
+          .extracting(ObjectListPage.ListedObject::key)
           .containsExactly(prefix + "kept");
       store.delete(doomed.subList(0, 1));
       store.delete(List.of());
@@ -238,7 +238,7 @@ public abstract class ObjectStoreContract {
       int pages = 0;
       String after = null;
       do {
-        ListPage page = store.list(prefix, after, 3);
+        ObjectListPage page = store.list(prefix, after, 3);
         page.objects().forEach(item -> found.add(item.key()));
         after = page.next();
         pages++;
@@ -256,11 +256,12 @@ public abstract class ObjectStoreContract {
       store.putAndWait(prefix + "ab", pages(content(12)));
       store.putAndWait(prefix + "b", pages(content(13)));
       assertThat(store.list(prefix + "a", null, 1000).objects())
-          .extracting(ListPage.Item::key, ListPage.Item::bytes)
+          .extracting(ObjectListPage.ListedObject::key, ObjectListPage.ListedObject::bytes)
           .containsExactly(tuple(prefix + "a/1", 11L), tuple(prefix + "ab", 12L));
       assertThat(store.list(prefix + "b", null, 1).objects().get(0).modified())
           .isCloseTo(Instant.now(), within(Duration.ofMinutes(5)));
-      assertThat(store.list(prefix + "zzz", null, 1)).isEqualTo(new ListPage(List.of(), false));
+      assertThat(store.list(prefix + "zzz", null, 1))
+          .isEqualTo(new ObjectListPage(List.of(), false));
     }
   }
 

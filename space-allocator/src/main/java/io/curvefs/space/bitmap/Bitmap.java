@@ -13,7 +13,7 @@ import java.util.Objects;
  * order.
  *
  * <p>Stored in <em>segments</em> of 4096 bits, so that a small change rewrites 512 bytes. A single
- * segment can be used on its own ({@link #over}).
+ * segment can be used on its own ({@link #wrapSegment}).
  *
  * <p>Bounds are checked: an empty or out-of-bounds range throws IndexOutOfBoundsException or
  * IllegalArgumentException. Not thread-safe.
@@ -70,7 +70,7 @@ public final class Bitmap {
   /**
    * Wraps one segment without copying it. Changes to the bitmap and to the array affect each other.
    */
-  public static Bitmap over(byte[] segment) {
+  public static Bitmap wrapSegment(byte[] segment) {
     checkSegment(segment);
     return new Bitmap(segment, SEGMENT_BITS);
   }
@@ -81,7 +81,7 @@ public final class Bitmap {
       throw new IllegalArgumentException("a bitmap of " + length + " cannot grow to " + bits);
     }
     Bitmap grown = ofBits(bits);
-    grown.makeOwn();
+    grown.copyIfShared();
     System.arraycopy(bytes, 0, grown.bytes, 0, bytes.length);
     return grown;
   }
@@ -97,7 +97,7 @@ public final class Bitmap {
     }
   }
 
-  private void makeOwn() {
+  private void copyIfShared() {
     if (bytes == ALL_CLEAR || bytes == ALL_SET) {
       bytes = bytes.clone();
     }
@@ -131,12 +131,12 @@ public final class Bitmap {
     int from = Objects.checkIndex(index, segments()) * SEGMENT_BYTES;
     checkSegment(segment);
     int bits = Math.min(SEGMENT_BITS, length - index * SEGMENT_BITS);
-    int beyond = over(segment).nextSet(bits, SEGMENT_BITS);
+    int beyond = wrapSegment(segment).nextSet(bits, SEGMENT_BITS);
     if (beyond < SEGMENT_BITS) {
       throw new IllegalArgumentException(
           "segment " + index + " of a bitmap of " + length + " has bit " + beyond + " set");
     }
-    makeOwn();
+    copyIfShared();
     System.arraycopy(segment, 0, bytes, from, SEGMENT_BYTES);
   }
 
@@ -176,7 +176,7 @@ public final class Bitmap {
     if (taken < to) {
       return taken;
     }
-    makeOwn();
+    copyIfShared();
     for (int bit = from; bit < to; bit = wordEnd(bit)) {
       setWord(bit, word(bit) | mask(bit, to));
     }
@@ -194,7 +194,7 @@ public final class Bitmap {
     if (free < to) {
       return free;
     }
-    makeOwn();
+    copyIfShared();
     for (int bit = from; bit < to; bit = wordEnd(bit)) {
       setWord(bit, word(bit) & ~mask(bit, to));
     }

@@ -14,7 +14,7 @@ import java.time.Duration;
  * stays set.
  *
  * <p>The device at this address may be replaced by a different one. As far as that can be detected,
- * every operation then fails with a {@link DeviceRefusedException} until the right device is back.
+ * every operation then fails with a {@link UnusableDeviceException} until the right device is back.
  *
  * <p>Buffers must be direct. Only the bytes between position and limit are used, and neither
  * changes. Buffers are passed to the device without a copy, except for direct I/O on memory that is
@@ -95,7 +95,7 @@ public interface BlockDevice extends ReadableDevice, AutoCloseable {
    * Returns how long this host may delay an abandoned write and still execute it, as far as the
    * device reports; zero if it never does. The quarantine of freed blocks must be longer than this.
    */
-  default Duration lateWritesMax() {
+  default Duration writeDelayMax() {
     return Duration.ZERO;
   }
 

@@ -9,7 +9,7 @@ import java.util.function.LongSupplier;
  * @param timeout the timeout of every operation except a flush, including reconnects; 1 second to 1
  *     hour
  * @param connectionsMax the number of connections to a server that allows several, 1 to 64
- * @param recognition verifies the device's identity on open and whenever it may have been replaced
+ * @param verifier verifies the device's identity on open and whenever it may have been replaced
  * @param leaseNanos the clock, in nanoseconds, on which the caller's write lease expires; must keep
  *     running while the host is suspended
  * @param unused whether to reject a local block device that is mounted or claimed by another
@@ -19,13 +19,14 @@ import java.util.function.LongSupplier;
 public record DeviceOptions(
     Duration timeout,
     int connectionsMax,
-    Recognition recognition,
+    DeviceVerifier verifier,
     LongSupplier leaseNanos,
     boolean unused,
     boolean discards) {
   /** A 30-second timeout, four connections and no identity check. */
   public static final DeviceOptions DEFAULT =
-      new DeviceOptions(Duration.ofSeconds(30), 4, Recognition.ANY, System::nanoTime, false, true);
+      new DeviceOptions(
+          Duration.ofSeconds(30), 4, DeviceVerifier.ANY, System::nanoTime, false, true);
 
   private static final int FLUSH_FACTOR = 20;
 
@@ -50,33 +51,33 @@ public record DeviceOptions(
   }
 
   /** Returns a copy with a different timeout. */
-  public DeviceOptions withTimeout(Duration bound) {
-    return new DeviceOptions(bound, connectionsMax, recognition, leaseNanos, unused, discards);
+  public DeviceOptions withTimeout(Duration newTimeout) {
+    return new DeviceOptions(newTimeout, connectionsMax, verifier, leaseNanos, unused, discards);
   }
 
   /** Returns a copy with a different number of connections. */
   public DeviceOptions withConnectionsMax(int connections) {
-    return new DeviceOptions(timeout, connections, recognition, leaseNanos, unused, discards);
+    return new DeviceOptions(timeout, connections, verifier, leaseNanos, unused, discards);
   }
 
   /** Returns a copy that accepts only the device that the given verifier accepts. */
-  public DeviceOptions recognisedBy(Recognition one) {
-    return new DeviceOptions(timeout, connectionsMax, one, leaseNanos, unused, discards);
+  public DeviceOptions withVerifier(DeviceVerifier newVerifier) {
+    return new DeviceOptions(timeout, connectionsMax, newVerifier, leaseNanos, unused, discards);
   }
 
   /** Returns a copy with a different clock for the caller's write lease. */
-  public DeviceOptions leasedBy(LongSupplier clock) {
-    return new DeviceOptions(timeout, connectionsMax, recognition, clock, unused, discards);
+  public DeviceOptions withLeaseClock(LongSupplier clock) {
+    return new DeviceOptions(timeout, connectionsMax, verifier, clock, unused, discards);
   }
 
   /** Returns a copy that rejects devices that are in use, for a device that will be overwritten. */
   public DeviceOptions onlyUnused() {
-    return new DeviceOptions(timeout, connectionsMax, recognition, leaseNanos, true, discards);
+    return new DeviceOptions(timeout, connectionsMax, verifier, leaseNanos, true, discards);
   }
 
   /** Returns a copy with discards disabled. */
   public DeviceOptions withoutDiscards() {
     return new DeviceOptions(
-        timeout, connectionsMax, recognition, leaseNanos, unused, /* discards= */ false);
+        timeout, connectionsMax, verifier, leaseNanos, unused, /* discards= */ false);
   }
 }

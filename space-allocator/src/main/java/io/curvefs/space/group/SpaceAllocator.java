@@ -49,10 +49,10 @@ public final class SpaceAllocator {
   private static final int ROOM_TO_GROW = 4;
 
   /** One table per volume, because some requests are restricted to certain volumes. */
-  private final NavigableMap<VolumeNumber, GroupTable> volumes = new TreeMap<>();
+  private final NavigableMap<VolumeNumber, BlockGroupTable> volumes = new TreeMap<>();
 
   /** A group's table and its position in that table. */
-  private record Place(GroupTable groups, int place) {}
+  private record GroupPosition(BlockGroupTable groups, int place) {}
 
   /**
    * Adds an open group.
@@ -62,25 +62,25 @@ public final class SpaceAllocator {
    * @throws IllegalArgumentException if the group is already present
    */
   public void add(BlockGroupId id, Bitmap used) {
-    volumes.computeIfAbsent(id.volume(), volume -> new GroupTable()).add(id, used);
+    volumes.computeIfAbsent(id.volume(), volume -> new BlockGroupTable()).add(id, used);
   }
 
   /** Returns the table of a group's volume, which must exist. */
-  private GroupTable beside(BlockGroupId id) {
-    GroupTable groups = volumes.get(id.volume());
+  private BlockGroupTable tableOf(BlockGroupId id) {
+    BlockGroupTable groups = volumes.get(id.volume());
     if (groups == null) {
       throw new IllegalArgumentException("block group " + id + " is not here");
     }
     return groups;
   }
 
-  private BlockGroup group(BlockGroupId id) {
-    GroupTable groups = beside(id);
-    return groups.at(groups.placeOf(id));
+  private BlockGroupState group(BlockGroupId id) {
+    BlockGroupTable groups = tableOf(id);
+    return groups.at(groups.indexOf(id));
   }
 
-  private List<GroupTable> on(VolumeSet some) {
-    List<GroupTable> found = new ArrayList<>(volumes.size());
+  private List<BlockGroupTable> tablesFor(VolumeSet some) {
+    List<BlockGroupTable> found = new ArrayList<>(volumes.size());
     volumes.forEach(
         (volume, groups) -> {
           if (some.includes(volume)) {
@@ -97,8 +97,8 @@ public final class SpaceAllocator {
    * @throws IllegalArgumentException if the group is unknown
    */
   public boolean remove(BlockGroupId id) {
-    GroupTable groups = beside(id);
-    int place = groups.placeOf(id);
+    BlockGroupTable groups = tableOf(id);
+    int place = groups.indexOf(id);
     if (groups.at(place).free() < groups.at(place).blocks()) {
       return false;
     }
@@ -112,8 +112,8 @@ public final class SpaceAllocator {
    * @throws IllegalArgumentException if the group is unknown
    */
   public void drop(BlockGroupId id) {
-    GroupTable groups = beside(id);
-    groups.remove(groups.placeOf(id));
+    BlockGroupTable groups = tableOf(id);
+    groups.remove(groups.indexOf(id));
   }
 
   /**
@@ -123,8 +123,8 @@ public final class SpaceAllocator {
    * @throws IllegalArgumentException if the group is unknown or the length is invalid
    */
   public void grow(BlockGroupId id, int blocks) {
-    GroupTable groups = beside(id);
-    groups.grow(groups.placeOf(id), blocks);
+    BlockGroupTable groups = tableOf(id);
+    groups.grow(groups.indexOf(id), blocks);
   }
 
   /**
@@ -134,8 +134,8 @@ public final class SpaceAllocator {
    * @throws IllegalArgumentException if the group is unknown
    */
   public void setClosed(BlockGroupId id, boolean closed) {
-    GroupTable groups = beside(id);
-    groups.setClosed(groups.placeOf(id), closed);
+    BlockGroupTable groups = tableOf(id);
+    groups.setClosed(groups.indexOf(id), closed);
   }
 
   /**
@@ -152,11 +152,11 @@ public final class SpaceAllocator {
     if (left > free(request.volumes())) {
       return List.of();
     }
-    List<GroupTable> tables = on(request.volumes());
+    List<BlockGroupTable> tables = tablesFor(request.volumes());
     List<BlockRange> ranges = new ArrayList<>(2);
-    left -= nearFile(request, ranges);
+    left -= allocateNearFile(request, ranges);
     while (left > 0 && ranges.size() < request.rangesMax()) {
-      left -= anywhere(tables, left, request.growing() && ranges.isEmpty(), ranges);
+      left -= allocateAnywhere(tables, left, request.growing() && ranges.isEmpty(), ranges);
     }
     return ranges;
   }
@@ -165,21 +165,21 @@ public final class SpaceAllocator {
    * Allocates the free space directly after the file, and the remainder if it fits in the same
    * group.
    */
-  private int nearFile(SpaceRequest request, List<BlockRange> ranges) {
-    BlockRange behind = request.behind();
-    if (behind == null) {
+  private int allocateNearFile(SpaceRequest request, List<BlockRange> ranges) {
+    BlockRange previousRange = request.previousRange();
+    if (previousRange == null) {
       return 0;
     }
-    BlockRange last = behind.part(behind.count() - 1, 1);
-    GroupTable groups = volumes.get(last.volume());
+    BlockRange last = previousRange.part(previousRange.count() - 1, 1);
+    BlockGroupTable groups = volumes.get(last.volume());
     if (groups == null || !request.volumes().includes(last.volume())) {
       return 0;
     }
-    int place = groups.placeOf(last);
-    if (place == GroupTable.NONE || groups.at(place).isClosed()) {
+    int place = groups.indexOf(last);
+    if (place == BlockGroupTable.NONE || groups.at(place).isClosed()) {
       return 0;
     }
-    BlockGroup group = groups.at(place);
+    BlockGroupState group = groups.at(place);
     int blocks = request.blocks();
     int next = Math.min(last.firstInGroup() + 1, group.blocks());
     int here = group.freeFrom(next, blocks);
@@ -196,19 +196,19 @@ public final class SpaceAllocator {
         isLarge(left) && request.growing()
             ? findRoomToGrow(group, left)
             : group.findNear(next, left);
-    groups.noteRuns(place);
-    return near == BlockGroup.NONE ? here : here + take(groups, place, near, left, ranges);
+    groups.updateRunIndex(place);
+    return near == BlockGroupState.NONE ? here : here + take(groups, place, near, left, ranges);
   }
 
-  private static int findRoomToGrow(BlockGroup group, int blocks) {
+  private static int findRoomToGrow(BlockGroupState group, int blocks) {
     int longest = group.longest();
-    return longest >= (long) ROOM_TO_GROW * blocks ? group.find(longest) : BlockGroup.NONE;
+    return longest >= (long) ROOM_TO_GROW * blocks ? group.find(longest) : BlockGroupState.NONE;
   }
 
   /** Allocates one range, which covers the whole remainder if any run is long enough. */
-  private static int anywhere(
-      List<GroupTable> tables, int left, boolean growing, List<BlockRange> ranges) {
-    Place found = null;
+  private static int allocateAnywhere(
+      List<BlockGroupTable> tables, int left, boolean growing, List<BlockRange> ranges) {
+    GroupPosition found = null;
     int run = left;
     if (!isLarge(left)) {
       found = first(tables, run);
@@ -223,36 +223,36 @@ public final class SpaceAllocator {
     return take(found.groups, found.place, first, Math.min(left, run), ranges);
   }
 
-  private static @Nullable Place first(List<GroupTable> tables, int run) {
-    for (GroupTable groups : tables) {
+  private static @Nullable GroupPosition first(List<BlockGroupTable> tables, int run) {
+    for (BlockGroupTable groups : tables) {
       int place = groups.first(run);
-      if (place != GroupTable.NONE) {
-        return new Place(groups, place);
+      if (place != BlockGroupTable.NONE) {
+        return new GroupPosition(groups, place);
       }
     }
     return null;
   }
 
-  private static @Nullable Place last(List<GroupTable> tables, int run) {
+  private static @Nullable GroupPosition last(List<BlockGroupTable> tables, int run) {
     for (int i = tables.size() - 1; i >= 0; i--) {
       int place = tables.get(i).last(run);
-      if (place != GroupTable.NONE) {
-        return new Place(tables.get(i), place);
+      if (place != BlockGroupTable.NONE) {
+        return new GroupPosition(tables.get(i), place);
       }
     }
     return null;
   }
 
-  private static int longest(Collection<GroupTable> tables) {
+  private static int longest(Collection<BlockGroupTable> tables) {
     int longest = 0;
-    for (GroupTable groups : tables) {
+    for (BlockGroupTable groups : tables) {
       longest = Math.max(longest, groups.longest());
     }
     return longest;
   }
 
   private static int take(
-      GroupTable groups, int place, int first, int count, List<BlockRange> ranges) {
+      BlockGroupTable groups, int place, int first, int count, List<BlockRange> ranges) {
     groups.take(place, first, count);
     ranges.add(groups.at(place).id().range(first, count));
     return count;
@@ -271,14 +271,14 @@ public final class SpaceAllocator {
   public boolean take(BlockRange range) {
     List<BlockRange> parts = parts(range);
     for (BlockRange part : parts) {
-      BlockGroup group = group(part.group());
+      BlockGroupState group = group(part.group());
       if (group.freeFrom(part.firstInGroup(), part.count()) < part.count()) {
         return false;
       }
     }
     for (BlockRange part : parts) {
-      GroupTable groups = beside(part.group());
-      groups.take(groups.placeOf(part.group()), part.firstInGroup(), part.count());
+      BlockGroupTable groups = tableOf(part.group());
+      groups.take(groups.indexOf(part.group()), part.firstInGroup(), part.count());
     }
     return true;
   }
@@ -292,21 +292,21 @@ public final class SpaceAllocator {
   public boolean release(BlockRange range) {
     List<BlockRange> parts = parts(range);
     for (BlockRange part : parts) {
-      BlockGroup group = group(part.group());
+      BlockGroupState group = group(part.group());
       if (!group.isInUse(part.firstInGroup(), part.count())) {
         return false;
       }
     }
     for (BlockRange part : parts) {
-      GroupTable groups = beside(part.group());
-      groups.release(groups.placeOf(part.group()), part.firstInGroup(), part.count());
+      BlockGroupTable groups = tableOf(part.group());
+      groups.release(groups.indexOf(part.group()), part.firstInGroup(), part.count());
     }
     return true;
   }
 
   /** Splits a range by block group, checking that each group is present and long enough. */
   private List<BlockRange> parts(BlockRange range) {
-    List<BlockRange> parts = range.cutAtEvery(VolumeLayout.GROUP_BLOCKS);
+    List<BlockRange> parts = range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS);
     for (BlockRange part : parts) {
       int blocks = group(part.group()).blocks();
       if (part.firstInGroup() + part.count() > blocks) {
@@ -323,7 +323,7 @@ public final class SpaceAllocator {
    */
   public long free(VolumeSet some) {
     long free = 0;
-    for (Map.Entry<VolumeNumber, GroupTable> volume : volumes.entrySet()) {
+    for (Map.Entry<VolumeNumber, BlockGroupTable> volume : volumes.entrySet()) {
       free += some.includes(volume.getKey()) ? volume.getValue().freeOpen() : 0;
     }
     return free;
@@ -338,17 +338,17 @@ public final class SpaceAllocator {
   }
 
   /** Returns the usage of a group, which must be present. */
-  public GroupUsage usage(BlockGroupId id) {
+  public BlockGroupOccupancy usage(BlockGroupId id) {
     return usage(group(id));
   }
 
   /**
-   * Returns the usage of all groups, ordered by volume and index. {@link GroupUsage#isEmpty}
-   * identifies those that can be returned.
+   * Returns the usage of all groups, ordered by volume and index. {@link
+   * BlockGroupOccupancy#isEmpty} identifies those that can be returned.
    */
-  public List<GroupUsage> usages() {
-    List<GroupUsage> all = new ArrayList<>();
-    for (GroupTable groups : volumes.values()) {
+  public List<BlockGroupOccupancy> usages() {
+    List<BlockGroupOccupancy> all = new ArrayList<>();
+    for (BlockGroupTable groups : volumes.values()) {
       for (int place = 0; place < groups.size(); place++) {
         all.add(usage(groups.at(place)));
       }
@@ -356,12 +356,12 @@ public final class SpaceAllocator {
     return all;
   }
 
-  private static GroupUsage usage(BlockGroup group) {
-    return new GroupUsage(group.id(), group.blocks(), group.free(), group.isClosed());
+  private static BlockGroupOccupancy usage(BlockGroupState group) {
+    return new BlockGroupOccupancy(group.id(), group.blocks(), group.free(), group.isClosed());
   }
 
   /** Checks all counters and bounds against the bitmaps; for tests. */
   void verify() {
-    volumes.values().forEach(GroupTable::verify);
+    volumes.values().forEach(BlockGroupTable::verify);
   }
 }

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * A request to the allocator, with its placement hints.
  *
  * @param blocks 1 or more
- * @param behind the last range of the growing file; null if it has none
+ * @param previousRange the last range of the growing file; null if it has none
  * @param growing whether the file will need more space after this; if so, room to grow takes
  *     priority over filling a gap
  * @param rangesMax 1 or more; if free space is too fragmented to fit in this many ranges, fewer
@@ -16,7 +16,11 @@ import org.jspecify.annotations.Nullable;
  * @param volumes the volumes to allocate from
  */
 public record SpaceRequest(
-    int blocks, @Nullable BlockRange behind, boolean growing, int rangesMax, VolumeSet volumes) {
+    int blocks,
+    @Nullable BlockRange previousRange,
+    boolean growing,
+    int rangesMax,
+    VolumeSet volumes) {
   public SpaceRequest {
     if (blocks <= 0 || rangesMax <= 0) {
       throw new IllegalArgumentException(

@@ -74,7 +74,7 @@ public record VolumeHeader(
   }
 
   /** Returns a copy with a different generation. */
-  VolumeHeader ofGeneration(long other) {
+  VolumeHeader withGeneration(long other) {
     return new VolumeHeader(
         fileSystem, number, volume, blockBytes, groupBlocks, deviceBytes, poolSet, created, other);
   }

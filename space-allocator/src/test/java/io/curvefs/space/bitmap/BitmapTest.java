@@ -30,7 +30,8 @@ class BitmapTest {
     assertThat(first[511]).isEqualTo((byte) 0x80);
     assertThat(second).hasSize(512);
     assertThat(HexFormat.of().formatHex(second, 0, 4)).isEqualTo("03000000");
-    assertThat(Bitmap.over(first).count() + Bitmap.over(second).count()).isEqualTo(15);
+    assertThat(Bitmap.wrapSegment(first).count() + Bitmap.wrapSegment(second).count())
+        .isEqualTo(15);
   }
 
   @Test
@@ -67,21 +68,21 @@ class BitmapTest {
   void a_segment_is_worked_on_alone_in_the_array_it_is_stored_in() {
     byte[] row = new byte[Bitmap.SEGMENT_BYTES];
 
-    assertThat(Bitmap.over(row).set(4000, 96)).isEqualTo(Bitmap.DONE);
-    assertThat(Bitmap.over(row).set(0, 4096)).isEqualTo(4000);
+    assertThat(Bitmap.wrapSegment(row).set(4000, 96)).isEqualTo(Bitmap.DONE);
+    assertThat(Bitmap.wrapSegment(row).set(0, 4096)).isEqualTo(4000);
     assertThat(row[511]).isEqualTo((byte) 0xFF);
-    assertThat(Bitmap.over(row).clear(4000, 96)).isEqualTo(Bitmap.DONE);
+    assertThat(Bitmap.wrapSegment(row).clear(4000, 96)).isEqualTo(Bitmap.DONE);
     assertThat(row).containsOnly(0);
-    assertThatIllegalArgumentException().isThrownBy(() -> Bitmap.over(new byte[511]));
+    assertThatIllegalArgumentException().isThrownBy(() -> Bitmap.wrapSegment(new byte[511]));
   }
 
   @Test
   void a_segment_with_bits_beyond_the_end_is_refused() {
     Bitmap bitmap = Bitmap.ofBits(4096 + 100);
     byte[] segment = new byte[512];
-    assertThat(Bitmap.over(segment).set(50, 50)).isEqualTo(Bitmap.DONE);
+    assertThat(Bitmap.wrapSegment(segment).set(50, 50)).isEqualTo(Bitmap.DONE);
     bitmap.setSegment(1, segment);
-    assertThat(Bitmap.over(segment).set(100, 1)).isEqualTo(Bitmap.DONE);
+    assertThat(Bitmap.wrapSegment(segment).set(100, 1)).isEqualTo(Bitmap.DONE);
 
     assertThatIllegalArgumentException()
         .isThrownBy(() -> bitmap.setSegment(1, segment))

@@ -36,7 +36,7 @@ final class FirstFit {
       return List.of();
     }
     List<BlockRange> ranges = new ArrayList<>();
-    BlockRange behind = request.behind();
+    BlockRange behind = request.previousRange();
     if (behind != null && behind.end() < blocks) {
       left -= take((int) behind.end(), left, ranges);
     }

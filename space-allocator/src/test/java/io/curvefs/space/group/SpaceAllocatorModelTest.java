@@ -134,7 +134,7 @@ class SpaceAllocatorModelTest {
   /** Sets or clears bits of the model if none of them is so already. */
   private boolean mark(BlockRange range, boolean used) {
     for (int pass = 0; pass < 2; pass++) {
-      for (BlockRange part : range.cutAtEvery(VolumeLayout.GROUP_BLOCKS)) {
+      for (BlockRange part : range.splitAtMultiplesOf(VolumeLayout.GROUP_BLOCKS)) {
         Model group = model.get(part.group());
         int first = part.firstInGroup();
         int end = first + part.count();
@@ -245,10 +245,10 @@ class SpaceAllocatorModelTest {
   private void compare() {
     allocator.verify();
     int longest = 0;
-    List<GroupUsage> usages = new ArrayList<>();
+    List<BlockGroupOccupancy> usages = new ArrayList<>();
     for (var entry : model.entrySet()) {
       Model group = entry.getValue();
-      usages.add(new GroupUsage(entry.getKey(), group.blocks, group.free(), group.closed));
+      usages.add(new BlockGroupOccupancy(entry.getKey(), group.blocks, group.free(), group.closed));
       longest = Math.max(longest, group.closed ? 0 : longestRun(group));
     }
     assertThat(allocator.usages()).isEqualTo(usages);
@@ -267,6 +267,9 @@ class SpaceAllocatorModelTest {
   }
 
   private long freeInClosed() {
-    return allocator.usages().stream().filter(GroupUsage::closed).mapToLong(GroupUsage::free).sum();
+    return allocator.usages().stream()
+        .filter(BlockGroupOccupancy::closed)
+        .mapToLong(BlockGroupOccupancy::free)
+        .sum();
   }
 }

@@ -246,7 +246,7 @@ class SpaceAllocatorTest {
     assertThat(allocator.remove(group(1))).isTrue();
     assertThat(freeInClosed()).isZero();
     assertThat(allocator.usages())
-        .containsExactly(new GroupUsage(group(0), GROUP, GROUP - LARGE, false));
+        .containsExactly(new BlockGroupOccupancy(group(0), GROUP, GROUP - LARGE, false));
     assertThat(allocator.allocate(Wanted.of(GROUP).request())).isEmpty();
   }
 
@@ -279,7 +279,7 @@ class SpaceAllocatorTest {
   void a_stored_bitmap_says_what_is_in_use() {
     Bitmap used = Bitmap.ofBits(GROUP);
     byte[] row = new byte[Bitmap.SEGMENT_BYTES];
-    assertThat(Bitmap.over(row).set(0, 4096)).isEqualTo(Bitmap.DONE);
+    assertThat(Bitmap.wrapSegment(row).set(0, 4096)).isEqualTo(Bitmap.DONE);
     for (int segment = 0; segment < 7; segment++) {
       used.setSegment(segment, row);
     }
@@ -331,6 +331,9 @@ class SpaceAllocatorTest {
   }
 
   private long freeInClosed() {
-    return allocator.usages().stream().filter(GroupUsage::closed).mapToLong(GroupUsage::free).sum();
+    return allocator.usages().stream()
+        .filter(BlockGroupOccupancy::closed)
+        .mapToLong(BlockGroupOccupancy::free)
+        .sum();
   }
 }

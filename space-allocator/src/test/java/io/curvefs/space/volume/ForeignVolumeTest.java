@@ -5,15 +5,15 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.DeviceRefusedException;
 import io.curvefs.space.device.DeviceTimeoutException;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.UnusableDeviceException;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.NbdServer;
 import io.curvefs.space.device.testing.SparseFile;
 import io.curvefs.space.device.testing.TgtServer;
 import io.curvefs.space.device.testing.VolumeServer;
-import io.curvefs.space.volume.Volumes.Overwrite;
+import io.curvefs.space.volume.VolumeHeaderOperations.OverwriteMode;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -36,8 +36,9 @@ class ForeignVolumeTest {
 
   private static VolumeHeader format(Path image) throws IOException {
     try (BlockDevice device =
-        BlockDevices.open("file://" + SparseFile.withSize(image, BYTES), DeviceOptions.DEFAULT)) {
-      return Volumes.format(
+        BlockDeviceFactory.open(
+            "file://" + SparseFile.withSize(image, BYTES), DeviceOptions.DEFAULT)) {
+      return VolumeHeaderOperations.format(
           device,
           new VolumeHeader(
               UUID.randomUUID(),
@@ -49,7 +50,7 @@ class ForeignVolumeTest {
               "",
               Instant.EPOCH,
               1),
-          Overwrite.REFUSED);
+          OverwriteMode.REFUSED);
     }
   }
 
@@ -71,11 +72,11 @@ class ForeignVolumeTest {
       served = Files.createLink(directory.resolve("served"), ours);
       server = start(served);
       device =
-          BlockDevices.open(
+          BlockDeviceFactory.open(
               server.uri(),
               DeviceOptions.DEFAULT
                   .withTimeout(timeout)
-                  .recognisedBy(Volumes.recognition(wanted.identity())));
+                  .withVerifier(VolumeHeaderOperations.verifierFor(wanted.identity())));
       device.write(Blocks.random(BLOCK, 1), DATA_AT);
       device.flush();
     }
@@ -114,7 +115,7 @@ class ForeignVolumeTest {
         try {
           assertThat(Blocks.read(device, DATA_AT, BLOCK)).isEqualTo(Blocks.random(BLOCK, 1));
           break;
-        } catch (DeviceRefusedException e) {
+        } catch (UnusableDeviceException e) {
           assertThat(System.nanoTime()).isLessThan(deadline);
         }
       }

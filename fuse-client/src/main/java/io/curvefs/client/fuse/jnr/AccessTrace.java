@@ -2,9 +2,9 @@ package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.accesslog.AccessRecord;
-import io.curvefs.client.fuse.jnr.Callbacks.Native;
-import io.curvefs.client.fuse.jnr.Callbacks.Place;
-import io.curvefs.error.Refusal;
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.NativeCallback;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.libc.NativeMemory;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
@@ -34,7 +34,7 @@ final class AccessTrace {
     errno.get()[0] = code;
   }
 
-  Native traced(Place place, Native inner) {
+  NativeCallback traced(FuseOperation operation, NativeCallback inner) {
     return (request, b, c, d, e, f) -> {
       errno.get()[0] = 0;
       // Read before the reply, which makes libfuse free the request. struct fuse_ctx: uid, gid,
@@ -54,18 +54,19 @@ final class AccessTrace {
               uid,
               gid,
               pid,
-              place.name().toLowerCase(Locale.ROOT),
+              operation.name().toLowerCase(Locale.ROOT),
               // the only operation whose directory is not the first argument
-              place == Place.SYMLINK ? c : b,
-              details(place, umask, b, c, d, e),
-              code == 0 ? AccessRecord.OK : Refusal.ofCode(code).name(),
+              operation == FuseOperation.SYMLINK ? c : b,
+              details(operation, umask, b, c, d, e),
+              code == 0 ? AccessRecord.OK : ErrorCode.ofCode(code).name(),
               (System.nanoTime() - begun) / 1000));
     };
   }
 
   /** Formats the callback's arguments, whose memory stays valid until the callback returns. */
-  private static String details(Place place, int umask, long b, long c, long d, long e) {
-    return switch (place) {
+  private static String details(
+      FuseOperation operation, int umask, long b, long c, long d, long e) {
+    return switch (operation) {
       case LOOKUP, UNLINK, RMDIR, GETXATTR, REMOVEXATTR -> name(c);
       case MKNOD, MKDIR, CREATE -> name(c) + ", mode " + Integer.toOctalString((int) d & ~umask);
       case RENAME -> name(c) + " to inode " + d + ", " + name(e);

@@ -1,7 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import io.curvefs.client.vfs.PathResolver;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -28,12 +28,13 @@ final class DentryInvalidator implements PathResolver.EntryInvalidator {
 
   @Override
   public boolean invalidate(InodeId parent, ByteString name) {
-    long directory = parent.equals(root) ? Requests.KERNEL_ROOT : parent.value();
+    long directory = parent.equals(root) ? FuseRequestRunner.KERNEL_ROOT : parent.value();
     byte[] terminated = Arrays.copyOf(name.toByteArray(), name.size() + 1);
     Callable<Integer> call =
         () -> libFuse.fuse_lowlevel_notify_inval_entry(channel, directory, terminated, name.size());
     try {
-      OwnThread.await("the kernel", OwnThread.begin("fuse-invalidate-entry", call), WAIT_MAX);
+      DaemonThreads.await(
+          "the kernel", DaemonThreads.start("fuse-invalidate-entry", call), WAIT_MAX);
       return true;
     } catch (IOException e) {
       return false; // it completes once the lock is free

@@ -57,7 +57,7 @@ final class DirentLayout {
    * Like {@link #put}, but includes the result of a lookup.
    *
    * @param attributes if null, the kernel looks the name up when it needs them
-   * @param keptSeconds how long the kernel may cache the entry and the attributes
+   * @param cacheSeconds how long the kernel may cache the entry and the attributes
    */
   static boolean putWithAttributes(
       ByteBuffer data,
@@ -66,7 +66,7 @@ final class DirentLayout {
       FileType type,
       long next,
       @Nullable Attributes attributes,
-      double keptSeconds) {
+      double cacheSeconds) {
     if (!fitsWithAttributes(data, name)) {
       return false;
     }
@@ -75,11 +75,11 @@ final class DirentLayout {
         data.putLong(0);
       }
     } else {
-      data.putLong(attributes.id().value()).putLong(attributes.born());
-      long seconds = (long) keptSeconds;
-      int nanos = (int) ((keptSeconds - seconds) * 1e9);
+      data.putLong(attributes.id().value()).putLong(attributes.generation());
+      long seconds = (long) cacheSeconds;
+      int nanos = (int) ((cacheSeconds - seconds) * 1e9);
       data.putLong(seconds).putLong(seconds).putInt(nanos).putInt(nanos);
-      StatLayout.putKernels(data, attributes);
+      StatLayout.putFuseAttr(data, attributes);
     }
     putName(data, name, inode, type, next);
     return true;

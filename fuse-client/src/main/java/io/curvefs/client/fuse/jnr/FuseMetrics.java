@@ -11,22 +11,23 @@ import org.jspecify.annotations.Nullable;
 
 /** Counts and times the kernel's requests. Thread-safe. */
 final class FuseMetrics {
-  private final Map<Callbacks.Place, Timer> operations = new EnumMap<>(Callbacks.Place.class);
+  private final Map<FuseCallbackTable.FuseOperation, Timer> operations =
+      new EnumMap<>(FuseCallbackTable.FuseOperation.class);
   private final Counter bytesRead;
   private final Counter bytesWritten;
   private final Counter localOpens;
-  private final ThreadLocal<Running> running = ThreadLocal.withInitial(Running::new);
+  private final ThreadLocal<RequestTiming> running = ThreadLocal.withInitial(RequestTiming::new);
 
   /** The request that a thread is processing. */
-  private static final class Running {
+  private static final class RequestTiming {
     /** Null once the request has been recorded. */
     @Nullable Timer timer;
 
-    long begun;
+    long startNanos;
   }
 
   FuseMetrics(MeterRegistry registry) {
-    for (Callbacks.Place place : Callbacks.Place.values()) {
+    for (FuseCallbackTable.FuseOperation place : FuseCallbackTable.FuseOperation.values()) {
       operations.put(
           place,
           LatencyTimers.timer(registry, "curvefs.fuse.operations", "operation", place.name()));
@@ -37,10 +38,10 @@ final class FuseMetrics {
   }
 
   /** Starts timing this thread's request. */
-  void begun(Callbacks.Place operation) {
-    Running own = running.get();
+  void start(FuseCallbackTable.FuseOperation operation) {
+    RequestTiming own = running.get();
     own.timer = operations.get(operation);
-    own.begun = System.nanoTime();
+    own.startNanos = System.nanoTime();
   }
 
   /**
@@ -48,11 +49,11 @@ final class FuseMetrics {
    * application that has the reply also sees it in the metrics.
    */
   void done() {
-    Running own = running.get();
+    RequestTiming own = running.get();
     Timer timer = own.timer;
     if (timer != null) {
       own.timer = null;
-      timer.record(System.nanoTime() - own.begun, TimeUnit.NANOSECONDS);
+      timer.record(System.nanoTime() - own.startNanos, TimeUnit.NANOSECONDS);
     }
   }
 

@@ -24,7 +24,7 @@ import org.slf4j.LoggerFactory;
  */
 final class InFlightRequests {
   private static final Logger log = LoggerFactory.getLogger(InFlightRequests.class);
-  private static final ThreadLocal<Request> CURRENT = new ThreadLocal<>();
+  private static final ThreadLocal<InFlightRequest> CURRENT = new ThreadLocal<>();
   private static final long LOG_NANOS = TimeUnit.MINUTES.toNanos(1);
 
   // Opcodes of linux/fuse.h.
@@ -54,8 +54,8 @@ final class InFlightRequests {
   private final IntPredicate isKilled;
   private final LongConsumer interrupt;
   private final LongSupplier nanoTime;
-  private final Set<Request> requests = ConcurrentHashMap.newKeySet();
-  private final Set<Request> abandoned = ConcurrentHashMap.newKeySet();
+  private final Set<InFlightRequest> requests = ConcurrentHashMap.newKeySet();
+  private final Set<InFlightRequest> abandoned = ConcurrentHashMap.newKeySet();
 
   /**
    * Killed threads. One that is closing many files must not wait for a check after each of them.
@@ -65,7 +65,7 @@ final class InFlightRequests {
   private long loggedAt;
 
   /** One request, compared by identity. */
-  final class Request {
+  final class InFlightRequest {
     private final int opcode;
     private final long unique;
     private final long node;
@@ -80,7 +80,7 @@ final class InFlightRequests {
     @GuardedBy("this")
     private boolean hasEnded;
 
-    private Request(long header) {
+    private InFlightRequest(long header) {
       opcode = NativeMemory.getInt(header + OPCODE);
       unique = NativeMemory.getLong(header + UNIQUE);
       node = NativeMemory.getLong(header + NODE);
@@ -92,7 +92,7 @@ final class InFlightRequests {
       }
     }
 
-    private boolean mustFollow(Request earlier) {
+    private boolean mustFollow(InFlightRequest earlier) {
       boolean sameInode =
           node == earlier.node
               || node == earlier.otherNode
@@ -140,8 +140,8 @@ final class InFlightRequests {
 
   /** Runs the handler of the request at an address, after abandoned ones that it must follow. */
   void serve(long header, Runnable handler) throws InterruptedException {
-    Request request = new Request(header);
-    List<Request> earlier =
+    InFlightRequest request = new InFlightRequest(header);
+    List<InFlightRequest> earlier =
         abandoned.isEmpty() ? List.of() : abandoned.stream().filter(request::mustFollow).toList();
     requests.add(request);
     CURRENT.set(request);
@@ -149,7 +149,7 @@ final class InFlightRequests {
       abandonIfKilled(request);
     }
     try {
-      for (Request each : earlier) {
+      for (InFlightRequest each : earlier) {
         each.awaitEnd();
       }
       handler.run();
@@ -161,13 +161,13 @@ final class InFlightRequests {
   }
 
   /** The calling handler's request stays in flight until another thread ends it. */
-  Request defer() {
-    Request request = CURRENT.get();
+  InFlightRequest defer() {
+    InFlightRequest request = CURRENT.get();
     request.isDeferred = true;
     return request;
   }
 
-  private void abandonIfKilled(Request request) {
+  private void abandonIfKilled(InFlightRequest request) {
     if (isKilled.test(request.thread) && request.abandon()) {
       log.debug("thread {} was killed; its request continues in the background", request.thread);
       dying.add(request.thread);
@@ -180,8 +180,8 @@ final class InFlightRequests {
     long now = nanoTime.getAsLong();
     dying.removeIf(isKilled.negate()::test);
     int waiting = 0;
-    Request oldest = null;
-    for (Request request : requests) {
+    InFlightRequest oldest = null;
+    for (InFlightRequest request : requests) {
       if (request.isSlow && request.thread != 0 && !abandoned.contains(request)) {
         abandonIfKilled(request);
       }

@@ -1,10 +1,10 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.cache.queue.OwnThread;
+import io.curvefs.cache.queue.DaemonThreads;
 import io.curvefs.client.accesslog.AccessLog;
-import io.curvefs.client.text.RawText;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.error.Refusal;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.libc.LibC;
 import io.curvefs.libc.NativeMemory;
 import io.curvefs.time.WallClock;
@@ -22,9 +22,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A mount through libfuse 2, with larger requests than libfuse negotiates ({@link Handshake}).
- * Dedicated threads serve the session, because libfuse constantly starts and stops its own, which
- * is expensive in the JVM. Mounted from construction until the kernel disconnects.
+ * A mount through libfuse 2, with larger requests than libfuse negotiates ({@link
+ * FuseInitHandshake}). Dedicated threads serve the session, because libfuse constantly starts and
+ * stops its own, which is expensive in the JVM. Mounted from construction until the kernel
+ * disconnects.
  */
 public final class JnrFuseMount {
   private static final Logger log = LoggerFactory.getLogger(JnrFuseMount.class);
@@ -42,15 +43,15 @@ public final class JnrFuseMount {
    * How long to wait after the unmount for remaining requests, such as file releases that no
    * process waits for.
    */
-  private static final Duration LAST_MAX = Duration.ofSeconds(30);
+  private static final Duration DRAIN_TIMEOUT = Duration.ofSeconds(30);
 
   private final LibFuse libFuse;
 
   /** The mount point as a C string. */
-  private final long place;
+  private final long mountPointAddress;
 
-  private final Replies replies;
-  private final Callbacks callbacks;
+  private final FuseReplies replies;
+  private final FuseCallbackTable callbacks;
   private final long channel;
   private final long session;
   private final RequestLoop loop;
@@ -77,16 +78,16 @@ public final class JnrFuseMount {
 
     FuseMetrics metrics = new FuseMetrics(registry);
     this.replies =
-        new Replies(
+        new FuseReplies(
             libFuse,
             seconds(options.attributeTimeout()),
             seconds(options.entryTimeout()),
             seconds(options.negativeTimeout()),
             metrics,
             trace == null ? errno -> {} : trace::failed);
-    this.place = string(RawText.bytes(mountPoint));
+    this.mountPointAddress = string(FileNameCodec.bytes(mountPoint));
     long args = arguments(options);
-    this.channel = libFuse.fuse_mount(place, args);
+    this.channel = libFuse.fuse_mount(mountPointAddress, args);
     if (channel == 0) {
       throw new IOException(
           "cannot mount on "
@@ -96,48 +97,49 @@ public final class JnrFuseMount {
     }
     this.pages = new PageInvalidator(this::dropPages);
     if (options.noOpen()) {
-      vfs.tellStalePages(pages);
+      vfs.setStalePageListener(pages);
     } else {
       vfs.paths().track(new DentryInvalidator(libFuse, channel, vfs.root()));
     }
 
-    NewerRequests newer = new NewerRequests();
-    LocalFiles localFiles =
+    OpcodeShim newer = new OpcodeShim();
+    PassthroughFiles localFiles =
         options.localFiles().isEmpty()
             ? null
-            : new LocalFiles(libFuse.fuse_chan_fd(channel), metrics);
+            : new PassthroughFiles(libFuse.fuse_chan_fd(channel), metrics);
     InFlightRequests inFlight =
         new InFlightRequests(FatalSignals::isKilled, this::interrupt, System::nanoTime);
-    this.threads = new RequestThreads(options.threads(), this::serve, inFlight::check, LAST_MAX);
-    Requests requests = new Requests(vfs, replies, metrics);
-    this.callbacks = new Callbacks(requests, trace);
+    this.threads =
+        new RequestThreads(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
+    FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
+    this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
-      vfs.locks().tellStalePages(inode -> dropPages(inode.value()));
+      vfs.locks().setPageInvalidator(inode -> dropPages(inode.value()));
       new LockOperations(vfs.locks(), replies, inFlight).install(callbacks);
     }
-    new SpaceOperations(vfs, replies, requests, newer).install(callbacks);
+    new FileRangeOperations(vfs, replies, requests, newer).install(callbacks);
     new XattrOperations(vfs.xattrs(), replies, requests, options.acls()).install(callbacks);
-    new Operations(
+    new FuseOperations(
             vfs,
             replies,
             metrics,
             requests,
             clock,
-            this::forgetAttributes,
+            this::invalidateAttributes,
             pages,
             options.noOpen(),
             localFiles,
             newer)
         .install(callbacks);
-    this.session = libFuse.fuse_lowlevel_new(args, callbacks.address(), Callbacks.BYTES, 0);
+    this.session = libFuse.fuse_lowlevel_new(args, callbacks.address(), FuseCallbackTable.BYTES, 0);
     if (session == 0) {
-      libFuse.fuse_unmount(place, channel);
+      libFuse.fuse_unmount(mountPointAddress, channel);
       throw new IOException(
           "libfuse rejected the mount options " + options.more() + ": see its error above");
     }
     libFuse.fuse_session_add_chan(session, channel);
     this.loop = new RequestLoop(libFuse, session, channel, newer, inFlight);
-    shakeHands(options, localFiles);
+    handshake(options, localFiles);
     threads.start();
   }
 
@@ -162,9 +164,9 @@ public final class JnrFuseMount {
     all.add("subtype=curvefs");
     all.add("default_permissions");
     all.add("big_writes");
-    all.add("max_write=" + Replies.DATA_BYTES_MAX);
-    all.add("max_read=" + Replies.DATA_BYTES_MAX);
-    all.add("max_readahead=" + Replies.DATA_BYTES_MAX);
+    all.add("max_write=" + FuseReplies.DATA_BYTES_MAX);
+    all.add("max_read=" + FuseReplies.DATA_BYTES_MAX);
+    all.add("max_readahead=" + FuseReplies.DATA_BYTES_MAX);
     all.add("max_background=" + MAX_BACKGROUND);
     if (options.readOnly()) {
       all.add("ro");
@@ -191,18 +193,19 @@ public final class JnrFuseMount {
     return address;
   }
 
-  private void shakeHands(FuseOptions options, @Nullable LocalFiles localFiles) throws IOException {
+  private void handshake(FuseOptions options, @Nullable PassthroughFiles localFiles)
+      throws IOException {
     boolean done = false;
     try {
-      new Handshake(libFuse, session, channel)
-          .run(Replies.DATA_BYTES_MAX, localFiles != null, options.acls());
+      new FuseInitHandshake(libFuse, session, channel)
+          .run(FuseReplies.DATA_BYTES_MAX, localFiles != null, options.acls());
       if (localFiles != null) {
-        check(options.localFiles(), localFiles);
+        checkPassthrough(options.localFiles(), localFiles);
       }
       done = true;
     } finally {
       if (!done) {
-        libFuse.fuse_unmount(place, channel);
+        libFuse.fuse_unmount(mountPointAddress, channel);
       }
     }
   }
@@ -211,13 +214,14 @@ public final class JnrFuseMount {
    * Checks that passthrough works. Directories on a hung or failing disk are used later, or read
    * through this process.
    */
-  private static void check(List<Path> directories, LocalFiles localFiles) throws IOException {
+  private static void checkPassthrough(List<Path> directories, PassthroughFiles localFiles)
+      throws IOException {
     try {
-      OwnThread.await(
+      DaemonThreads.await(
           "one of " + directories,
-          OwnThread.begin("passthrough-check", () -> checkAny(directories, localFiles)),
-          OwnThread.ANSWER_MAX);
-    } catch (OwnThread.NoAnswerException e) {
+          DaemonThreads.start("passthrough-check", () -> checkAny(directories, localFiles)),
+          DaemonThreads.RESPONSE_TIMEOUT);
+    } catch (DaemonThreads.WorkTimeoutException e) {
       log.warn("cannot check whether FUSE passthrough works: {}", e.getMessage());
     }
   }
@@ -226,7 +230,7 @@ public final class JnrFuseMount {
    * Returns whether the kernel accepts backing files from one of the directories; false if there
    * are none.
    */
-  private static boolean checkAny(List<Path> directories, LocalFiles localFiles)
+  private static boolean checkAny(List<Path> directories, PassthroughFiles localFiles)
       throws IOException {
     IOException failure = null;
     for (Path directory : directories) {
@@ -243,7 +247,7 @@ public final class JnrFuseMount {
     return false;
   }
 
-  private RequestThreads.Exit serve() {
+  private RequestThreads.ExitReason serve() {
     try {
       return loop.run(threads);
     } finally {
@@ -258,14 +262,14 @@ public final class JnrFuseMount {
   private void interrupt(long unique) {
     long reply = NativeMemory.allocate(OUT_HEADER_BYTES);
     NativeMemory.putInt(reply, OUT_HEADER_BYTES);
-    NativeMemory.putInt(reply + 4, -Refusal.EINTR.code());
+    NativeMemory.putInt(reply + 4, -ErrorCode.EINTR.code());
     NativeMemory.putLong(reply + 8, unique);
     LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), reply, OUT_HEADER_BYTES);
     NativeMemory.free(reply);
   }
 
   /** Invalidates the kernel's cached attributes of an inode, including its length. */
-  private void forgetAttributes(long kernelInode) {
+  private void invalidateAttributes(long kernelInode) {
     notifyKernel(kernelInode, -1);
   }
 

@@ -1,6 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.client.fuse.jnr.Callbacks.Place;
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.vfs.FileLocks;
 import io.curvefs.libc.NativeMemory;
 import io.curvefs.posix.LockList;
@@ -30,26 +30,26 @@ final class LockOperations {
   private static final int LOCK_NB = 4;
 
   private final FileLocks locks;
-  private final Replies replies;
+  private final FuseReplies replies;
   private final InFlightRequests inFlight;
 
-  LockOperations(FileLocks locks, Replies replies, InFlightRequests inFlight) {
+  LockOperations(FileLocks locks, FuseReplies replies, InFlightRequests inFlight) {
     this.inFlight = inFlight;
     this.locks = locks;
     this.replies = replies;
   }
 
-  void install(Callbacks callbacks) {
-    callbacks.set(Place.GETLK, this::getlk);
-    callbacks.set(Place.SETLK, this::setlk);
-    callbacks.set(Place.FLOCK, this::flock);
+  void install(FuseCallbackTable callbacks) {
+    callbacks.set(FuseOperation.GETLK, this::getlk);
+    callbacks.set(FuseOperation.SETLK, this::setlk);
+    callbacks.set(FuseOperation.FLOCK, this::flock);
   }
 
   private static FileLock read(long fileInfo, long lock) {
     long start = NativeMemory.getLong(lock + START);
     long length = NativeMemory.getLong(lock + LENGTH);
     return FileLock.newBuilder()
-        .setOwner(Replies.lockOwner(fileInfo))
+        .setOwner(FuseReplies.lockOwner(fileInfo))
         .setType(TYPES.get((short) NativeMemory.getInt(lock)))
         .setFirst(start)
         .setLast(length == 0 ? LockList.END : start + length - 1)
@@ -58,7 +58,7 @@ final class LockOperations {
   }
 
   private void getlk(long request, long inode, long fileInfo, long lock) throws IOException {
-    FileLock found = locks.test(Replies.handle(fileInfo), read(fileInfo, lock));
+    FileLock found = locks.test(FuseReplies.handle(fileInfo), read(fileInfo, lock));
     NativeMemory.putInt(lock, TYPES.indexOf(found == null ? FileLock.Type.NONE : found.getType()));
     if (found != null) {
       NativeMemory.putLong(lock + START, found.getFirst());
@@ -72,7 +72,12 @@ final class LockOperations {
 
   private void setlk(long request, long inode, long fileInfo, long lock, long waits)
       throws IOException {
-    set(Place.SETLK, request, Replies.handle(fileInfo), read(fileInfo, lock), (int) waits != 0);
+    set(
+        FuseOperation.SETLK,
+        request,
+        FuseReplies.handle(fileInfo),
+        read(fileInfo, lock),
+        (int) waits != 0);
   }
 
   private void flock(long request, long inode, long fileInfo, long operation) throws IOException {
@@ -84,19 +89,24 @@ final class LockOperations {
         };
     FileLock lock =
         FileLock.newBuilder()
-            .setOwner(Replies.lockOwner(fileInfo))
+            .setOwner(FuseReplies.lockOwner(fileInfo))
             .setFlock(true)
             .setType(type)
             .setLast(LockList.END)
             .build();
-    set(Place.FLOCK, request, Replies.handle(fileInfo), lock, (operation & LOCK_NB) == 0);
+    set(
+        FuseOperation.FLOCK,
+        request,
+        FuseReplies.handle(fileInfo),
+        lock,
+        (operation & LOCK_NB) == 0);
   }
 
-  private void set(Place place, long request, long handle, FileLock lock, boolean waits)
+  private void set(FuseOperation place, long request, long handle, FileLock lock, boolean waits)
       throws IOException {
-    InFlightRequests.Request pending = inFlight.defer();
-    FileLocks.Waiter waiter =
-        new FileLocks.Waiter() {
+    InFlightRequests.InFlightRequest pending = inFlight.defer();
+    FileLocks.LockWaiter waiter =
+        new FileLocks.LockWaiter() {
           @Override
           public boolean isInterrupted() {
             return replies.isInterrupted(request);
@@ -110,7 +120,7 @@ final class LockOperations {
 
           @Override
           public void failed(Exception why) {
-            replies.error(request, Errnos.of(place, why));
+            replies.error(request, ErrnoMapper.of(place, why));
             pending.end();
           }
         };

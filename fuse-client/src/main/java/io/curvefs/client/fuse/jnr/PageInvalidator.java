@@ -1,7 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.vfs.StalePages;
+import io.curvefs.client.vfs.StalePageListener;
 import io.curvefs.id.InodeId;
 import java.util.LinkedHashSet;
 import java.util.Set;
@@ -15,7 +15,7 @@ import org.slf4j.LoggerFactory;
  * Invalidates kernel page cache entries on a dedicated thread. An invalidation waits for in-flight
  * reads of those pages, so it must not occupy the request threads that serve them. Thread-safe.
  */
-final class PageInvalidator implements StalePages, AutoCloseable {
+final class PageInvalidator implements StalePageListener, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(PageInvalidator.class);
 
   /** The longest time a reply waits for pages to be invalidated. Only failing reads take longer. */
@@ -46,7 +46,7 @@ final class PageInvalidator implements StalePages, AutoCloseable {
   }
 
   @Override
-  public synchronized void stale(InodeId inode) {
+  public synchronized void onStale(InodeId inode) {
     if (!closed && waiting.add(inode)) {
       pending = pending + 1;
       notifyAll();

@@ -19,21 +19,24 @@ final class RecentReads {
   /** Threads record reads only roughly in order; the search ends after this many earlier ones. */
   private static final int EARLIER_MAX = 64;
 
-  private final AtomicReferenceArray<@Nullable Read> ring = new AtomicReferenceArray<>(SIZE);
+  private final AtomicReferenceArray<@Nullable RecordedRead> ring =
+      new AtomicReferenceArray<>(SIZE);
   private final AtomicInteger next = new AtomicInteger();
 
-  private record Read(long number, long inode, long offset, long end) {}
+  private record RecordedRead(long number, long inode, long offset, long end) {}
 
   /** Records a read. Must be called before the data is read. */
   void add(long number, long inode, long offset, long length) {
-    ring.set(next.getAndIncrement() & (SIZE - 1), new Read(number, inode, offset, offset + length));
+    ring.set(
+        next.getAndIncrement() & (SIZE - 1),
+        new RecordedRead(number, inode, offset, offset + length));
   }
 
   /** Whether a later read of the range has started. Must be called after the data is written. */
   boolean hasOvertaken(long number, long inode, long offset, long length) {
     int last = next.get() - 1;
     for (int i = 0, earlier = 0; i < SIZE && earlier < EARLIER_MAX; i++) {
-      Read read = ring.get((last - i) & (SIZE - 1));
+      RecordedRead read = ring.get((last - i) & (SIZE - 1));
       if (read == null || read.number < number) {
         earlier++;
       } else if (read.inode == inode && read.offset < offset + length && offset < read.end) {

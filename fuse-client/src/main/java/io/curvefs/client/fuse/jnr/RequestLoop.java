@@ -4,7 +4,7 @@ import io.curvefs.libc.NativeMemory;
 
 /**
  * Receives requests from the kernel and dispatches them through libfuse. Replaces libfuse's session
- * loop so that opcodes unknown to libfuse can be translated first ({@link NewerRequests}).
+ * loop so that opcodes unknown to libfuse can be translated first ({@link OpcodeShim}).
  * Thread-safe.
  */
 final class RequestLoop {
@@ -14,43 +14,49 @@ final class RequestLoop {
   private final LibFuse libFuse;
   private final long session;
   private final long channel;
-  private final NewerRequests newer;
+  private final OpcodeShim opcodeShim;
   private final InFlightRequests inFlight;
 
   RequestLoop(
-      LibFuse libFuse, long session, long channel, NewerRequests newer, InFlightRequests inFlight) {
+      LibFuse libFuse,
+      long session,
+      long channel,
+      OpcodeShim opcodeShim,
+      InFlightRequests inFlight) {
     this.inFlight = inFlight;
     this.libFuse = libFuse;
     this.session = session;
     this.channel = channel;
-    this.newer = newer;
+    this.opcodeShim = opcodeShim;
   }
 
   /**
-   * Serves requests one at a time until unmount. Must start after the {@link Handshake}, which
-   * negotiates the maximum request size.
+   * Serves requests one at a time until unmount. Must start after the {@link FuseInitHandshake},
+   * which negotiates the maximum request size.
    */
-  RequestThreads.Exit run(RequestThreads threads) {
+  RequestThreads.ExitReason run(RequestThreads threads) {
     long bytes = libFuse.fuse_chan_bufsize(channel);
-    long buffer = NativeMemory.allocateUntouched(bytes);
+    long buffer = NativeMemory.allocateUninitialized(bytes);
     long holder = NativeMemory.allocate(Long.BYTES);
     try {
       while (true) {
         NativeMemory.putLong(holder, channel); // fuse_chan_recv may overwrite it
         int received = libFuse.fuse_chan_recv(holder, buffer, bytes);
         if (received > 0) {
-          threads.begun();
+          threads.requestStarted();
           inFlight.serve(buffer, () -> process(buffer, received));
-          if (!threads.ended()) {
-            return RequestThreads.Exit.RETIRED;
+          if (!threads.requestFinished()) {
+            return RequestThreads.ExitReason.RETIRED;
           }
         } else if (received != INTERRUPTED) {
-          return received == 0 ? RequestThreads.Exit.UNMOUNTED : RequestThreads.Exit.FAILED;
+          return received == 0
+              ? RequestThreads.ExitReason.UNMOUNTED
+              : RequestThreads.ExitReason.FAILED;
         }
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      return RequestThreads.Exit.FAILED;
+      return RequestThreads.ExitReason.FAILED;
     } finally {
       NativeMemory.free(buffer);
       NativeMemory.free(holder);
@@ -58,7 +64,7 @@ final class RequestLoop {
   }
 
   private void process(long request, int bytes) {
-    int begin = newer.translate(request);
+    int begin = opcodeShim.translate(request);
     libFuse.fuse_session_process(session, request + begin, bytes - begin, channel);
   }
 }

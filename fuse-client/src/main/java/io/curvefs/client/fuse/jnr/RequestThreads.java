@@ -22,10 +22,10 @@ final class RequestThreads {
   private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final int TICKS_PER_SHRINK = 20;
 
-  private final int count;
-  private final Supplier<Exit> loop;
+  private final int minThreads;
+  private final Supplier<ExitReason> loop;
   private final Runnable tick;
-  private final Duration lastMax;
+  private final Duration drainTimeout;
   private final AtomicInteger busy = new AtomicInteger();
 
   /** The most threads that were busy at once since the last {@link #shrink}. */
@@ -44,7 +44,7 @@ final class RequestThreads {
   private boolean unmounted;
 
   /** Why a thread's loop has returned. */
-  enum Exit {
+  enum ExitReason {
     UNMOUNTED,
     FAILED,
     RETIRED
@@ -53,20 +53,20 @@ final class RequestThreads {
   /**
    * Creates the pool.
    *
-   * @param count the minimum number of threads
-   * @param loop serves requests, each between {@link #begun} and {@link #ended}
+   * @param minThreads the minimum number of threads
+   * @param loop serves requests, each between {@link #requestStarted} and {@link #requestFinished}
    * @param tick runs twice a second
-   * @param lastMax how long to wait for in-flight requests at unmount
+   * @param drainTimeout how long to wait for in-flight requests at unmount
    */
-  RequestThreads(int count, Supplier<Exit> loop, Runnable tick, Duration lastMax) {
-    this.count = count;
+  RequestThreads(int minThreads, Supplier<ExitReason> loop, Runnable tick, Duration drainTimeout) {
+    this.minThreads = minThreads;
     this.loop = loop;
     this.tick = tick;
-    this.lastMax = lastMax;
+    this.drainTimeout = drainTimeout;
   }
 
   void start() {
-    for (int i = 0; i < count; i++) {
+    for (int i = 0; i < minThreads; i++) {
       add();
     }
     thread("fuse-watch", this::watch);
@@ -85,13 +85,13 @@ final class RequestThreads {
   }
 
   private void serve() {
-    Exit exit = Exit.FAILED;
+    ExitReason exit = ExitReason.FAILED;
     try {
       exit = loop.get();
     } finally {
       synchronized (this) {
-        unmounted |= exit == Exit.UNMOUNTED;
-        if (exit != Exit.RETIRED) {
+        unmounted |= exit == ExitReason.UNMOUNTED;
+        if (exit != ExitReason.RETIRED) {
           size = size - 1;
         }
         running--;
@@ -101,7 +101,7 @@ final class RequestThreads {
   }
 
   /** The calling thread has received a request. */
-  void begun() {
+  void requestStarted() {
     int now = busy.incrementAndGet();
     if (now > peak) {
       peak = now;
@@ -125,9 +125,9 @@ final class RequestThreads {
   /**
    * The calling thread has served its request.
    *
-   * @return false if the thread should exit with {@link Exit#RETIRED}
+   * @return false if the thread should exit with {@link ExitReason#RETIRED}
    */
-  boolean ended() {
+  boolean requestFinished() {
     boolean retires = surplus > 0 && retire();
     busy.decrementAndGet();
     return !retires;
@@ -157,7 +157,7 @@ final class RequestThreads {
 
   /** Retires the threads that were not needed since the last call. */
   synchronized void shrink() {
-    surplus = Math.max(0, size - Math.max(count, peak + 1));
+    surplus = Math.max(0, size - Math.max(minThreads, peak + 1));
     peak = busy.get();
   }
 
@@ -172,12 +172,12 @@ final class RequestThreads {
         wait();
       }
     }
-    if (!awaitEnd(lastMax.toNanos())) {
+    if (!awaitEnd(drainTimeout.toNanos())) {
       log.warn(
           "unmounted; abandoning {} requests that did not finish within {} s: a disk may be"
               + " hung or a server unreachable",
           running(),
-          lastMax.toSeconds());
+          drainTimeout.toSeconds());
     }
   }
 

@@ -78,7 +78,7 @@ final class StatLayout {
   }
 
   /** Writes the attributes in the kernel's format: {@code struct fuse_attr}, 88 bytes. */
-  static void putKernels(ByteBuffer data, Attributes attributes) {
+  static void putFuseAttr(ByteBuffer data, Attributes attributes) {
     data.putLong(attributes.id().value()).putLong(attributes.length()).putLong(blocks(attributes));
     data.putLong(attributes.atimeSeconds());
     data.putLong(attributes.mtimeSeconds());
@@ -92,7 +92,7 @@ final class StatLayout {
   }
 
   private static long blocks(Attributes attributes) {
-    return (attributes.taken() + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    return (attributes.occupiedBytes() + BLOCK_BYTES - 1) / BLOCK_BYTES;
   }
 
   /** S_IFMT bits of a type, inode(7). */

@@ -1,10 +1,10 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.fuse.jnr.Callbacks.Place;
-import io.curvefs.client.vfs.Xattrs;
-import io.curvefs.error.Refusal;
-import io.curvefs.error.RefusedException;
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.vfs.XattrHandler;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
 import io.curvefs.libc.NativeMemory;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
@@ -20,9 +20,9 @@ final class XattrOperations {
 
   private static final ByteString ACLS = ByteString.copyFromUtf8("system.posix_acl_");
 
-  private final Xattrs xattrs;
-  private final Replies replies;
-  private final Requests requests;
+  private final XattrHandler xattrs;
+  private final FuseReplies replies;
+  private final FuseRequestRunner requests;
   private final boolean acls;
 
   /**
@@ -31,18 +31,19 @@ final class XattrOperations {
    * @param acls whether the kernel enforces ACLs; if not, ACL attributes are hidden and cannot be
    *     set
    */
-  XattrOperations(Xattrs xattrs, Replies replies, Requests requests, boolean acls) {
+  XattrOperations(
+      XattrHandler xattrs, FuseReplies replies, FuseRequestRunner requests, boolean acls) {
     this.acls = acls;
     this.xattrs = xattrs;
     this.replies = replies;
     this.requests = requests;
   }
 
-  void install(Callbacks callbacks) {
-    callbacks.set(Place.SETXATTR, this::setxattr);
-    callbacks.set(Place.GETXATTR, this::getxattr);
-    callbacks.set(Place.LISTXATTR, this::listxattr);
-    callbacks.set(Place.REMOVEXATTR, this::removexattr);
+  void install(FuseCallbackTable callbacks) {
+    callbacks.set(FuseOperation.SETXATTR, this::setxattr);
+    callbacks.set(FuseOperation.GETXATTR, this::getxattr);
+    callbacks.set(FuseOperation.LISTXATTR, this::listxattr);
+    callbacks.set(FuseOperation.REMOVEXATTR, this::removexattr);
   }
 
   /**
@@ -55,7 +56,7 @@ final class XattrOperations {
     ByteString bytes =
         size == 0 ? ByteString.EMPTY : ByteString.copyFrom(NativeMemory.buffer(value, (int) size));
     xattrs.set(
-        replies.asker(request),
+        replies.credentials(request),
         SetXattr.newBuilder()
             .setInode(requests.inode(inode).value())
             .setName(name(nameAddress))
@@ -69,7 +70,8 @@ final class XattrOperations {
     replyXattr(
         request,
         size,
-        List.of(xattrs.get(replies.asker(request), requests.inode(inode), name(nameAddress))));
+        List.of(
+            xattrs.get(replies.credentials(request), requests.inode(inode), name(nameAddress))));
   }
 
   private void listxattr(long request, long inode, long size) throws IOException {
@@ -77,7 +79,7 @@ final class XattrOperations {
     replyXattr(
         request,
         size,
-        xattrs.list(replies.asker(request), requests.inode(inode)).stream()
+        xattrs.list(replies.credentials(request), requests.inode(inode)).stream()
             .filter(this::isServed)
             .map(name -> name.concat(nul))
             .toList());
@@ -87,14 +89,14 @@ final class XattrOperations {
    * Replies as getxattr(2) does: with the required size if {@code size} is 0, and with ERANGE if
    * the value does not fit.
    */
-  private void replyXattr(long request, long size, List<ByteString> parts) throws RefusedException {
+  private void replyXattr(long request, long size, List<ByteString> parts) throws StatusException {
     int bytes = parts.stream().mapToInt(ByteString::size).sum();
     if (size == 0) {
       replies.xattrBytes(request, bytes);
       return;
     }
-    if (bytes > size || bytes > Replies.DATA_BYTES_MAX) {
-      throw new RefusedException(Refusal.ERANGE);
+    if (bytes > size || bytes > FuseReplies.DATA_BYTES_MAX) {
+      throw new StatusException(ErrorCode.ERANGE);
     }
     ByteBuffer data = replies.dataBuffer();
     parts.forEach(part -> part.copyTo(data));
@@ -102,7 +104,7 @@ final class XattrOperations {
   }
 
   private void removexattr(long request, long inode, long nameAddress) throws IOException {
-    xattrs.remove(replies.asker(request), requests.inode(inode), name(nameAddress));
+    xattrs.remove(replies.credentials(request), requests.inode(inode), name(nameAddress));
     replies.done(request);
   }
 
@@ -110,10 +112,10 @@ final class XattrOperations {
     return acls || !name.startsWith(ACLS);
   }
 
-  private ByteString name(long address) throws RefusedException {
-    ByteString name = Requests.name(address);
+  private ByteString name(long address) throws StatusException {
+    ByteString name = FuseRequestRunner.name(address);
     if (!isServed(name)) {
-      throw new RefusedException(Refusal.EOPNOTSUPP);
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
     }
     return name;
   }

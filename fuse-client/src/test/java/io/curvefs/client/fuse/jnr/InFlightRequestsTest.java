@@ -32,9 +32,9 @@ class InFlightRequestsTest {
     return header;
   }
 
-  private InFlightRequests.Request waiting(long unique, long node, int thread)
+  private InFlightRequests.InFlightRequest waiting(long unique, long node, int thread)
       throws InterruptedException {
-    List<InFlightRequests.Request> deferred = new ArrayList<>();
+    List<InFlightRequests.InFlightRequest> deferred = new ArrayList<>();
     requests.serve(header(WRITE, unique, node, thread), () -> deferred.add(requests.defer()));
     return deferred.get(0);
   }
@@ -70,7 +70,7 @@ class InFlightRequestsTest {
   @Test
   void an_abandoned_write_is_not_overtaken_by_a_later_write_or_the_release()
       throws InterruptedException {
-    InFlightRequests.Request abandoned = waiting(1, 5, KILLED);
+    InFlightRequests.InFlightRequest abandoned = waiting(1, 5, KILLED);
     requests.check();
     requests.check();
 

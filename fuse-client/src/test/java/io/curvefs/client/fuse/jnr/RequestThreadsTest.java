@@ -17,7 +17,7 @@ class RequestThreadsTest {
   private final RequestThreads threads =
       new RequestThreads(4, this::loop, () -> {}, Duration.ofMillis(100));
 
-  private RequestThreads.Exit loop() {
+  private RequestThreads.ExitReason loop() {
     try {
       if (stuck.getAndDecrement() > 0) {
         answer.await();
@@ -26,12 +26,12 @@ class RequestThreadsTest {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    return RequestThreads.Exit.UNMOUNTED;
+    return RequestThreads.ExitReason.UNMOUNTED;
   }
 
   private void begin(int requests) {
     for (int i = 0; i < requests; i++) {
-      threads.begun();
+      threads.requestStarted();
     }
   }
 
@@ -67,14 +67,14 @@ class RequestThreadsTest {
     threads.start();
     begin(10);
     for (int i = 0; i < 10; i++) {
-      assertThat(threads.ended()).isTrue();
+      assertThat(threads.requestFinished()).isTrue();
     }
     threads.shrink();
     threads.shrink();
     int retired = 0;
     for (int i = 0; i < 20; i++) {
-      threads.begun();
-      retired += threads.ended() ? 0 : 1;
+      threads.requestStarted();
+      retired += threads.requestFinished() ? 0 : 1;
     }
     assertThat(retired).isEqualTo(11 - 4);
   }

@@ -2,13 +2,13 @@ package io.curvefs.space.device.iscsi;
 
 import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.DeviceRefusedException;
+import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.posix.Poller;
 import io.curvefs.space.device.remote.ConnectionLostException;
-import io.curvefs.space.device.remote.Connector;
-import io.curvefs.space.device.remote.Export;
+import io.curvefs.space.device.remote.DeviceConnector;
+import io.curvefs.space.device.remote.DeviceTransport;
+import io.curvefs.space.device.remote.ExportInfo;
 import io.curvefs.space.device.remote.ServerBusyException;
-import io.curvefs.space.device.remote.Wire;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
@@ -21,7 +21,7 @@ import jnr.ffi.LibraryLoader;
  * sessions of a connector use the same ISID, so a new login terminates the previous session and its
  * commands at the target.
  */
-public final class IscsiConnector implements Connector {
+public final class IscsiConnector implements DeviceConnector {
   private static final String INITIATOR = "iqn.2026-01.io.curvefs:";
 
   /**
@@ -53,7 +53,7 @@ public final class IscsiConnector implements Connector {
   private static final int MODE_DEVICE = 3;
 
   private static final int ALL_PAGES = 0x3f;
-  private static final byte ANSWER_BYTES_MAX = 127;
+  private static final byte RESPONSE_BYTES_MAX = 127;
 
   private static final long TRANSFER_BYTES_MAX = 1 << 20;
   private static final long DISCARD_BYTES_MAX = 1L << 30;
@@ -106,26 +106,26 @@ public final class IscsiConnector implements Connector {
   }
 
   @Override
-  public String remedy() {
+  public String troubleshootingHint() {
     return "Check that the target is running, is reachable from here, and accepts the initiator "
         + initiator
         + " (with user and password, if it requires them).";
   }
 
   @Override
-  public Wire connect(long deadlineNanos) throws IOException {
+  public DeviceTransport connect(long deadlineNanos) throws IOException {
     IscsiSession session = new IscsiSession(library, initiator);
     try (Poller poller = new Poller()) {
-      Questions questions = new Questions(session, poller, deadlineNanos);
-      logIn(session, questions);
-      return wire(session, questions);
+      SetupCommandRunner commands = new SetupCommandRunner(session, poller, deadlineNanos);
+      logIn(session, commands);
+      return wire(session, commands);
     } catch (IOException | RuntimeException e) {
       session.close();
       throw e;
     }
   }
 
-  private void logIn(IscsiSession session, Questions questions) throws IOException {
+  private void logIn(IscsiSession session, SetupCommandRunner commands) throws IOException {
     long context = session.context();
     library.iscsi_set_isid_random(context, sessionRandom, sessionQualifier);
     library.iscsi_set_targetname(context, address.target());
@@ -134,7 +134,7 @@ public final class IscsiConnector implements Connector {
     if (!address.user().isEmpty()) {
       library.iscsi_set_initiator_username_pwd(context, address.user(), address.password());
     }
-    questions.ask(
+    commands.execute(
         id ->
             library.iscsi_full_connect_async(
                         context, address.portal(), address.unit(), session.callback(), id)
@@ -146,53 +146,56 @@ public final class IscsiConnector implements Connector {
     library.iscsi_set_noautoreconnect(context, 1);
   }
 
-  private Wire wire(IscsiSession session, Questions questions) throws IOException {
+  private DeviceTransport wire(IscsiSession session, SetupCommandRunner commands)
+      throws IOException {
     long context = session.context();
     int unit = address.unit();
     long capacity =
-        questions.ask(
+        commands.execute(
             id -> library.iscsi_readcapacity16_task(context, unit, session.callback(), id));
     if (capacity == 0) {
-      throw new DeviceRefusedException(name() + " does not report its size (READ CAPACITY 16).");
+      throw new UnusableDeviceException(name() + " does not report its size (READ CAPACITY 16).");
     }
     int blockBytes = NativeMemory.getInt(capacity + CAPACITY_BLOCK_BYTES);
     if (blockBytes <= 0 || BlockDevice.BLOCK_BYTES % blockBytes != 0) {
-      throw new DeviceRefusedException(
+      throw new UnusableDeviceException(
           name() + " has blocks of " + blockBytes + " bytes; only divisors of 4096 can be used.");
     }
     long size = (NativeMemory.getLong(capacity) + 1) * blockBytes;
     boolean thin = NativeMemory.getByte(capacity + CAPACITY_THIN) != 0;
-    refuseReadOnly(session, questions);
-    long limits = page(session, questions, LIMITS_PAGE);
-    long provisioning = thin ? page(session, questions, PROVISIONING_PAGE) : 0;
+    rejectReadOnly(session, commands);
+    long limits = page(session, commands, LIMITS_PAGE);
+    long provisioning = thin ? page(session, commands, PROVISIONING_PAGE) : 0;
     boolean unmaps =
         thin && (provisioning == 0 || NativeMemory.getInt(provisioning + PROVISIONING_UNMAP) != 0);
-    Export export =
-        new Export(
+    ExportInfo export =
+        new ExportInfo(
             size - size % BlockDevice.BLOCK_BYTES,
             (int) bytes(limits, LIMITS_TRANSFER, blockBytes, TRANSFER_BYTES_MAX),
             unmaps ? bytes(limits, LIMITS_UNMAP, blockBytes, DISCARD_BYTES_MAX) : 0,
             false);
-    return new IscsiWire(library, session, unit, blockBytes, export);
+    return new IscsiTransport(library, session, unit, blockBytes, export);
   }
 
   /** Fetches a vital product data page of the logical unit; returns 0 if it has no such page. */
-  private long page(IscsiSession session, Questions questions, int page) throws IOException {
-    return questions.askGently(
+  private long page(IscsiSession session, SetupCommandRunner commands, int page)
+      throws IOException {
+    return commands.executeOptional(
         id ->
             library.iscsi_inquiry_task(
                 session.context(),
                 address.unit(),
                 1,
                 page,
-                ANSWER_BYTES_MAX,
+                RESPONSE_BYTES_MAX,
                 session.callback(),
                 id));
   }
 
-  private void refuseReadOnly(IscsiSession session, Questions questions) throws IOException {
+  private void rejectReadOnly(IscsiSession session, SetupCommandRunner commands)
+      throws IOException {
     long mode =
-        questions.askGently(
+        commands.executeOptional(
             id ->
                 library.iscsi_modesense6_task(
                     session.context(),
@@ -201,11 +204,11 @@ public final class IscsiConnector implements Connector {
                     0,
                     ALL_PAGES,
                     0,
-                    ANSWER_BYTES_MAX,
+                    RESPONSE_BYTES_MAX,
                     session.callback(),
                     id));
     if (mode != 0 && NativeMemory.getByte(mode + MODE_DEVICE) < 0) {
-      throw new DeviceRefusedException(
+      throw new UnusableDeviceException(
           name() + " is write-protected. Make the logical unit writable at its target.");
     }
   }
@@ -214,16 +217,17 @@ public final class IscsiConnector implements Connector {
    * Converts a target limit from its blocks to bytes, capped at our own limit and rounded down to
    * our block size.
    */
-  private static long bytes(long limits, int place, int blockBytes, long ours) {
-    long theirs = limits == 0 ? 0 : Integer.toUnsignedLong(NativeMemory.getInt(limits + place));
+  private static long bytes(long limits, int fieldOffset, int blockBytes, long ours) {
+    long theirs =
+        limits == 0 ? 0 : Integer.toUnsignedLong(NativeMemory.getInt(limits + fieldOffset));
     long bytes = theirs == 0 ? ours : Math.min(ours, theirs * blockBytes);
     return Math.max(BlockDevice.BLOCK_BYTES, bytes - bytes % BlockDevice.BLOCK_BYTES);
   }
 
   /** Runs setup commands sequentially and synchronously, before the session is used for I/O. */
-  private static final class Questions {
+  private static final class SetupCommandRunner {
     /** Submits a command with the given id; returns 0 on failure. */
-    interface Question {
+    interface SetupCommand {
       long send(long id);
     }
 
@@ -234,18 +238,18 @@ public final class IscsiConnector implements Connector {
     private final long deadlineNanos;
     private long nextId = 1;
 
-    Questions(IscsiSession session, Poller poller, long deadlineNanos) {
+    SetupCommandRunner(IscsiSession session, Poller poller, long deadlineNanos) {
       this.session = session;
       this.poller = poller;
       this.deadlineNanos = deadlineNanos;
     }
 
     /** Runs a command and returns the address of its response structure; 0 if there is none. */
-    long ask(Question question) throws IOException {
+    long execute(SetupCommand command) throws IOException {
       IOException busy = new IOException("the target is busy");
       for (int i = 0; i < TRIES; i++) {
         try {
-          return askOnce(question);
+          return executeOnce(command);
         } catch (ServerBusyException e) {
           busy = e;
         }
@@ -253,10 +257,12 @@ public final class IscsiConnector implements Connector {
       throw busy;
     }
 
-    /** Like {@link #ask}, but returns 0 if the target rejects the command, which is optional. */
-    long askGently(Question question) throws IOException {
+    /**
+     * Like {@link #execute}, but returns 0 if the target rejects the command, which is optional.
+     */
+    long executeOptional(SetupCommand command) throws IOException {
       try {
-        return ask(question);
+        return execute(command);
       } catch (ConnectionLostException e) {
         throw e;
       } catch (IOException e) {
@@ -264,18 +270,18 @@ public final class IscsiConnector implements Connector {
       }
     }
 
-    private long askOnce(Question question) throws IOException {
+    private long executeOnce(SetupCommand command) throws IOException {
       long id = nextId++;
-      if (question.send(id) == 0) {
+      if (command.send(id) == 0) {
         throw new IOException(session.error());
       }
       while (true) {
-        IscsiSession.Ended ended = session.next();
+        IscsiSession.CompletedCommand ended = session.next();
         if (ended != null && ended.id() == id) {
           if (ended.failure() != null) {
             throw ended.failure();
           }
-          return ended.answer();
+          return ended.response();
         }
         long left = deadlineNanos - System.nanoTime();
         if (left <= 0) {

@@ -46,17 +46,17 @@ final class IscsiSession {
   /**
    * A completed command.
    *
-   * @param answer for setup commands, the address of the response: a libiscsi structure that stays
-   *     valid until the session is closed
+   * @param response for setup commands, the address of the response: a libiscsi structure that
+   *     stays valid until the session is closed
    */
-  record Ended(long id, @Nullable IOException failure, long answer) {}
+  record CompletedCommand(long id, @Nullable IOException failure, long response) {}
 
   private final LibIscsi library;
   private final long context;
   private final long sense = NativeMemory.allocate(SENSE_BYTES);
-  private final LibIscsi.Ended callback = this::ended;
-  private final Queue<Ended> ended = new ArrayDeque<>();
-  private final Queue<Long> answers = new ArrayDeque<>();
+  private final LibIscsi.CompletionCallback callback = this::ended;
+  private final Queue<CompletedCommand> ended = new ArrayDeque<>();
+  private final Queue<Long> responseTasks = new ArrayDeque<>();
   private boolean closing;
 
   /** Ids below this belong to setup commands, which return a response structure. */
@@ -75,7 +75,7 @@ final class IscsiSession {
   }
 
   /** Returns the completion callback to pass with each command. */
-  LibIscsi.Ended callback() {
+  LibIscsi.CompletionCallback callback() {
     return callback;
   }
 
@@ -98,7 +98,7 @@ final class IscsiSession {
     }
   }
 
-  @Nullable Ended next() {
+  @Nullable CompletedCommand next() {
     return ended.poll();
   }
 
@@ -111,48 +111,48 @@ final class IscsiSession {
     if (id < FIRST_TRANSFER) {
       if (failure == null && task != 0) {
         answer = library.scsi_datain_unmarshall(task);
-        answers.add(task);
+        responseTasks.add(task);
       }
     } else if (task != 0) {
       library.scsi_free_scsi_task(task);
     }
-    ended.add(new Ended(id, failure, answer));
+    ended.add(new CompletedCommand(id, failure, answer));
   }
 
   private IOException failure(int status, long task) {
     if (status == CANCELLED) {
       return new ConnectionLostException("the session with the target ended");
     }
-    String words = error();
+    String message = error();
     if (status > CANCELLED) {
-      return new ConnectionLostException(words);
+      return new ConnectionLostException(message);
     }
     if (status == BUSY || status == TASK_SET_FULL || status == TASK_ABORTED) {
-      return new ServerBusyException("the target is busy: " + words);
+      return new ServerBusyException("the target is busy: " + message);
     }
     if (status != CHECK_CONDITION || task == 0) {
-      return new IOException(words);
+      return new IOException(message);
     }
     library.scsi_task_get_status(task, sense);
     int key = NativeMemory.getInt(sense + SENSE_KEY);
     int code = NativeMemory.getInt(sense + SENSE_CODE) >>> 8;
     if (code == RESET || code == NO_UNIT) {
-      return new ConnectionLostException(words);
+      return new ConnectionLostException(message);
     }
     if (key == ILLEGAL_REQUEST && code == NO_COMMAND) {
-      return new UnknownCommandException(words);
+      return new UnknownCommandException(message);
     }
     if (key == UNIT_ATTENTION) {
-      return new ServerBusyException(words);
+      return new ServerBusyException(message);
     }
     return new IOException(
-        key == DATA_PROTECT ? words + ". The logical unit is write-protected." : words);
+        key == DATA_PROTECT ? message + ". The logical unit is write-protected." : message);
   }
 
   /** Closes the session. In-flight commands are dropped. */
   void close() {
     closing = true;
-    answers.forEach(library::scsi_free_scsi_task);
+    responseTasks.forEach(library::scsi_free_scsi_task);
     library.iscsi_destroy_context(context);
     NativeMemory.free(sense);
   }

@@ -12,7 +12,7 @@ public interface LibIscsi {
   int HEADER_DIGEST_NONE_CRC32C = 1;
 
   /** The callback that the library invokes when a command completes. */
-  public interface Ended {
+  public interface CompletionCallback {
     /**
      * Reports a completion.
      *
@@ -42,7 +42,8 @@ public interface LibIscsi {
 
   void iscsi_set_noautoreconnect(long context, int state);
 
-  int iscsi_full_connect_async(long context, String portal, int unit, Ended ended, long id);
+  int iscsi_full_connect_async(
+      long context, String portal, int unit, CompletionCallback ended, long id);
 
   int iscsi_get_fd(long context);
 
@@ -50,10 +51,10 @@ public interface LibIscsi {
 
   int iscsi_service(long context, int ready);
 
-  long iscsi_readcapacity16_task(long context, int unit, Ended ended, long id);
+  long iscsi_readcapacity16_task(long context, int unit, CompletionCallback ended, long id);
 
   long iscsi_inquiry_task(
-      long context, int unit, int vital, int page, int bytesMax, Ended ended, long id);
+      long context, int unit, int vital, int page, int bytesMax, CompletionCallback ended, long id);
 
   long iscsi_modesense6_task(
       long context,
@@ -63,7 +64,7 @@ public interface LibIscsi {
       int page,
       int subPage,
       byte bytesMax,
-      Ended ended,
+      CompletionCallback ended,
       long id);
 
   long iscsi_read16_task(
@@ -77,7 +78,7 @@ public interface LibIscsi {
       int fua,
       int fuaNv,
       int group,
-      Ended ended,
+      CompletionCallback ended,
       long id);
 
   long iscsi_write16_task(
@@ -92,7 +93,7 @@ public interface LibIscsi {
       int fua,
       int fuaNv,
       int group,
-      Ended ended,
+      CompletionCallback ended,
       long id);
 
   long iscsi_synchronizecache16_task(
@@ -102,11 +103,18 @@ public interface LibIscsi {
       int blocks,
       int syncNv,
       int immediate,
-      Ended ended,
+      CompletionCallback ended,
       long id);
 
   long iscsi_unmap_task(
-      long context, int unit, int anchor, int group, long list, int count, Ended ended, long id);
+      long context,
+      int unit,
+      int anchor,
+      int group,
+      long list,
+      int count,
+      CompletionCallback ended,
+      long id);
 
   int scsi_task_add_data_in_buffer(long task, int bytes, long buffer);
 

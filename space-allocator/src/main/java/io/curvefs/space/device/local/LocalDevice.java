@@ -6,8 +6,8 @@ import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
-import io.curvefs.space.device.flush.Durability;
-import io.curvefs.space.device.flush.FlushTurns;
+import io.curvefs.space.device.flush.FlushCoalescer;
+import io.curvefs.space.device.flush.UnflushedWriteTracker;
 import java.io.IOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
@@ -25,9 +25,9 @@ import org.slf4j.LoggerFactory;
  * <p>A block device bypasses the page cache (O_DIRECT), because hosts that share a volume would
  * otherwise read stale cached data. A plain file uses the page cache, which all processes of the
  * host share, so it is safe for one host only. Only small reads that miss the page cache bypass it:
- * the caller waits for them directly ({@link AsyncReads}), and the mounted file system keeps the
+ * the caller waits for them directly ({@link AioReader}), and the mounted file system keeps the
  * data in its own page cache. A file on a file system that several hosts share, such as NFS, must
- * be opened with {@link Caching#DIRECT}.
+ * be opened with {@link CacheMode#DIRECT}.
  */
 public final class LocalDevice implements BlockDevice {
   private static final Logger LOG = LoggerFactory.getLogger(LocalDevice.class);
@@ -43,7 +43,7 @@ public final class LocalDevice implements BlockDevice {
   private static final int WRITEBACK_BYTES_MIN = 1 << 20;
 
   /** Whether I/O uses the kernel's page cache. */
-  public enum Caching {
+  public enum CacheMode {
     /** Through the page cache. */
     PAGES,
     /** O_DIRECT: every read goes to the device. */
@@ -51,51 +51,51 @@ public final class LocalDevice implements BlockDevice {
   }
 
   private final String name;
-  private final LocalKind kind;
+  private final LocalDeviceKind kind;
   private final int descriptor;
 
   /**
    * The descriptor for direct I/O: the main descriptor or a second one for the same file. Negative
    * if the file does not support direct I/O.
    */
-  private final int direct;
+  private final int directDescriptor;
 
-  private final Transfers transfers;
+  private final DescriptorIo transfers;
   private final boolean cached;
-  private final Lanes lanes;
-  private final AsyncReads reads;
+  private final BlockingIoPool ioPool;
+  private final AioReader reads;
   private final long flushNanosMax;
-  private final Durability durability = new Durability();
-  private final FlushTurns flushes = new FlushTurns();
+  private final UnflushedWriteTracker writeTracker = new UnflushedWriteTracker();
+  private final FlushCoalescer flushes = new FlushCoalescer();
 
   /** Number of fdatasync(2) calls in flight. */
   private final AtomicInteger syncs = new AtomicInteger();
 
   private final AtomicBoolean closed = new AtomicBoolean();
-  private final Duration lateWritesMax;
+  private final Duration writeDelayMax;
   private volatile boolean discards;
   private volatile long size;
 
   private LocalDevice(
       String name,
-      LocalKind kind,
+      LocalDeviceKind kind,
       int descriptor,
-      Caching caching,
+      CacheMode caching,
       NbdMapping mapping,
       DeviceOptions options)
       throws IOException {
     this.name = name;
     this.kind = kind;
     this.descriptor = descriptor;
-    this.size = endOf(descriptor);
-    this.cached = caching == Caching.PAGES;
-    this.transfers = new Transfers(name, descriptor, !cached);
-    this.lanes = new Lanes(name, options.timeout(), options.leaseNanos());
+    this.size = sizeOf(descriptor);
+    this.cached = caching == CacheMode.PAGES;
+    this.transfers = new DescriptorIo(name, descriptor, !cached);
+    this.ioPool = new BlockingIoPool(name, options.timeout(), options.leaseNanos());
     this.flushNanosMax = options.flushTimeout().toNanos();
-    this.direct = cached ? LocalKind.openDirect(descriptor) : descriptor;
-    this.reads = new AsyncReads(direct, lanes);
+    this.directDescriptor = cached ? LocalDeviceKind.openDirect(descriptor) : descriptor;
+    this.reads = new AioReader(directDescriptor, ioPool);
     this.discards = options.discards() && mapping.mayDiscard();
-    this.lateWritesMax = mapping.lateWritesMax();
+    this.writeDelayMax = mapping.writeDelayMax();
   }
 
   /**
@@ -103,9 +103,9 @@ public final class LocalDevice implements BlockDevice {
    *
    * @param name the device's name for messages
    */
-  public static LocalDevice file(String name, Path path, Caching caching, DeviceOptions options)
+  public static LocalDevice file(String name, Path path, CacheMode caching, DeviceOptions options)
       throws IOException {
-    return open(name, path, LocalKind.FILE, caching, NbdMapping.NONE, options);
+    return open(name, path, LocalDeviceKind.FILE, caching, NbdMapping.NONE, options);
   }
 
   /**
@@ -126,18 +126,18 @@ public final class LocalDevice implements BlockDevice {
   static LocalDevice block(String name, Path path, DeviceOptions options, Path root)
       throws IOException {
     NbdMapping mapping = Files.exists(path) ? NbdMapping.of(root, path) : NbdMapping.NONE;
-    return open(name, path, LocalKind.BLOCK, Caching.DIRECT, mapping, options);
+    return open(name, path, LocalDeviceKind.BLOCK, CacheMode.DIRECT, mapping, options);
   }
 
   private static LocalDevice open(
       String name,
       Path path,
-      LocalKind kind,
-      Caching caching,
+      LocalDeviceKind kind,
+      CacheMode caching,
       NbdMapping mapping,
       DeviceOptions options)
       throws IOException {
-    int descriptor = kind.open(name, path, caching == Caching.DIRECT, options.unused());
+    int descriptor = kind.open(name, path, caching == CacheMode.DIRECT, options.unused());
     try {
       return new LocalDevice(name, kind, descriptor, caching, mapping, options);
     } catch (IOException | RuntimeException e) {
@@ -158,11 +158,11 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public long refreshSize() throws IOException {
-    size = run("finding the size", () -> endOf(descriptor));
+    size = run("finding the size", () -> sizeOf(descriptor));
     return size;
   }
 
-  private long endOf(int of) throws IOException {
+  private long sizeOf(int of) throws IOException {
     long end = LIBC.lseek(of, 0, LibC.SEEK_END);
     if (end < 0) {
       throw new IOException(name + ": finding the size: " + Errno.text(Errno.last()));
@@ -172,7 +172,7 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public void read(ByteBuffer into, long offset) throws IOException {
-    refuseWhenClosed();
+    requireOpen();
     DeviceRange range = DeviceRange.of(into, offset).within(this);
     long address = NativeMemory.address(into);
     try {
@@ -193,13 +193,13 @@ public final class LocalDevice implements BlockDevice {
 
   /** Reads from the page cache on the calling thread, without blocking. */
   private long readCached(long address, DeviceRange range) {
-    if (!lanes.tryEnter()) {
+    if (!ioPool.tryEnter()) {
       return 0;
     }
     try {
       return transfers.readCached(address, range.length(), range.offset());
     } finally {
-      lanes.leave();
+      ioPool.leave();
     }
   }
 
@@ -208,7 +208,7 @@ public final class LocalDevice implements BlockDevice {
     DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     do {
-      long generation = durability.generation();
+      long generation = writeTracker.generation();
       run(
           "a write",
           () -> {
@@ -218,7 +218,7 @@ public final class LocalDevice implements BlockDevice {
             }
             return from; // keeps the buffer reachable: the thread may outlast this call
           });
-      if (durability.written(generation)) {
+      if (writeTracker.recordWrite(generation)) {
         return;
       }
     } while (true);
@@ -226,19 +226,19 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public void flush() throws IOException {
-    refuseWhenClosed();
+    requireOpen();
     flushes.flush(
         () -> {
-          durability.flushBegins();
+          writeTracker.flushBegins();
           try {
-            refuseWhenClosed();
-            lanes.run("a flush", flushNanosMax, this::sync);
+            requireOpen();
+            ioPool.run("a flush", flushNanosMax, this::sync);
           } catch (IOException e) {
             // After a failed flush, the kernel treats the pages as clean.
-            durability.flushFailed();
+            writeTracker.flushFailed();
             throw e;
           }
-          durability.flushed();
+          writeTracker.flushed();
         });
   }
 
@@ -253,12 +253,13 @@ public final class LocalDevice implements BlockDevice {
       while (LIBC.fdatasync(descriptor) != 0) {
         int errno = Errno.last();
         if (errno != Errno.EINTR) {
-          durability.flushFailed();
+          writeTracker.flushFailed();
           throw new IOException(name + ": flushing: " + Errno.text(errno));
         }
       }
       if (syncs.get() > 1) {
-        throw new IOException(name + ": an earlier flush has not completed yet. " + Lanes.REMEDY);
+        throw new IOException(
+            name + ": an earlier flush has not completed yet. " + BlockingIoPool.REMEDY);
       }
       return true;
     } finally {
@@ -268,7 +269,7 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public long epoch() {
-    return durability.epoch();
+    return writeTracker.epoch();
   }
 
   @Override
@@ -284,20 +285,20 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public boolean isSettled() {
-    return lanes.isSettled();
+    return ioPool.isSettled();
   }
 
   @Override
-  public Duration lateWritesMax() {
-    return lateWritesMax;
+  public Duration writeDelayMax() {
+    return writeDelayMax;
   }
 
-  private <T> T run(String what, Lanes.Call<T> call) throws IOException {
-    refuseWhenClosed();
-    return lanes.run(what, call);
+  private <T> T run(String what, BlockingIoPool.BlockingCall<T> call) throws IOException {
+    requireOpen();
+    return ioPool.run(what, call);
   }
 
-  private void refuseWhenClosed() throws IOException {
+  private void requireOpen() throws IOException {
     if (closed.get()) {
       throw new IOException(name + " is closed");
     }
@@ -309,10 +310,10 @@ public final class LocalDevice implements BlockDevice {
     if (closed.getAndSet(true)) {
       return;
     }
-    if (lanes.end()) {
+    if (ioPool.shutDown()) {
       reads.close();
-      if (direct != descriptor && direct >= 0) {
-        LIBC.close(direct);
+      if (directDescriptor != descriptor && directDescriptor >= 0) {
+        LIBC.close(directDescriptor);
       }
       LIBC.close(descriptor);
     } else {

@@ -21,9 +21,9 @@ import java.util.Optional;
  * written there since. Discards must therefore be disabled on a volume that hosts share.
  *
  * @param mayDiscard whether discards are safe on the device
- * @param lateWritesMax see {@link io.curvefs.space.device.BlockDevice#lateWritesMax}
+ * @param writeDelayMax see {@link io.curvefs.space.device.BlockDevice#writeDelayMax}
  */
-record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
+record NbdMapping(boolean mayDiscard, Duration writeDelayMax) {
   /** No known restrictions. */
   static final NbdMapping NONE = new NbdMapping(true, Duration.ZERO);
 
@@ -35,7 +35,7 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
   /**
    * The initial PID namespace, in which the kernel reports process ids. Its inode number is fixed.
    */
-  private static final String FIRST_NAMESPACE = "pid:[4026531836]";
+  private static final String INITIAL_PID_NAMESPACE = "pid:[4026531836]";
 
   /**
    * Maximum depth of stacked devices, such as partitions and logical volumes. Real setups use
@@ -64,7 +64,7 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
   private static NbdMapping of(Path root, Path device, int layersMax) throws IOException {
     for (Path one : List.of(device, device.resolve(".."))) { // a partition's parent is its disk
       if (Files.exists(one.resolve("pid"))) {
-        return served(root, one);
+        return ofNbdDevice(root, one);
       }
     }
     NbdMapping all = NONE;
@@ -81,12 +81,12 @@ record NbdMapping(boolean mayDiscard, Duration lateWritesMax) {
   private NbdMapping and(NbdMapping other) {
     return new NbdMapping(
         mayDiscard && other.mayDiscard,
-        lateWritesMax.compareTo(other.lateWritesMax) > 0 ? lateWritesMax : other.lateWritesMax);
+        writeDelayMax.compareTo(other.writeDelayMax) > 0 ? writeDelayMax : other.writeDelayMax);
   }
 
-  private static NbdMapping served(Path root, Path device) throws IOException {
+  private static NbdMapping ofNbdDevice(Path root, Path device) throws IOException {
     Path namespace = root.resolve("proc/self/ns/pid");
-    if (!Files.readSymbolicLink(namespace).toString().equals(FIRST_NAMESPACE)) {
+    if (!Files.readSymbolicLink(namespace).toString().equals(INITIAL_PID_NAMESPACE)) {
       // In a container, the pid refers to another process or to none, so assume that it may be
       // curve-nbd.
       return new NbdMapping(false, kernelTimeout(device));

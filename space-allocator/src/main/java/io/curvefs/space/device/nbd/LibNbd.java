@@ -28,7 +28,7 @@ public interface LibNbd {
 
   int nbd_set_export_name(long handle, String name);
 
-  /** Since 1.12; see {@link NbdLibrary#leaveMemoryAsItIs}. */
+  /** Since 1.12; see {@link NbdLibrary#disableReadZeroing}. */
   int nbd_set_pread_initialize(long handle, boolean request);
 
   int nbd_aio_connect_tcp(long handle, String host, String port);

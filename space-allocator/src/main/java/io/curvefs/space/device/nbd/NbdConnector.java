@@ -2,16 +2,16 @@ package io.curvefs.space.device.nbd;
 
 import io.curvefs.libc.LibC;
 import io.curvefs.space.device.BlockDevice;
-import io.curvefs.space.device.DeviceRefusedException;
+import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.posix.Poller;
 import io.curvefs.space.device.remote.ConnectionLostException;
-import io.curvefs.space.device.remote.Connector;
-import io.curvefs.space.device.remote.Export;
-import io.curvefs.space.device.remote.Wire;
+import io.curvefs.space.device.remote.DeviceConnector;
+import io.curvefs.space.device.remote.DeviceTransport;
+import io.curvefs.space.device.remote.ExportInfo;
 import java.io.IOException;
 
 /** Connects to an NBD export, and rejects one that is unsuitable as a volume. */
-public final class NbdConnector implements Connector {
+public final class NbdConnector implements DeviceConnector {
   /** Larger transfers would delay the other commands on the connection. */
   private static final long TRANSFER_BYTES_MAX = 4 << 20;
 
@@ -46,7 +46,7 @@ public final class NbdConnector implements Connector {
   }
 
   @Override
-  public String remedy() {
+  public String troubleshootingHint() {
     return "Check that the NBD server is running, offers this export, and is reachable from"
         + " here (nbdinfo '"
         + name
@@ -54,15 +54,15 @@ public final class NbdConnector implements Connector {
   }
 
   @Override
-  public Wire connect(long deadlineNanos) throws IOException {
+  public DeviceTransport connect(long deadlineNanos) throws IOException {
     long handle = functions.nbd_create();
     if (handle == 0) {
       throw new IOException(library.error());
     }
     try {
       begin(handle);
-      shakeHands(handle, deadlineNanos);
-      return new NbdWire(library, handle, export(handle));
+      handshake(handle, deadlineNanos);
+      return new NbdTransport(library, handle, export(handle));
     } catch (IOException | RuntimeException e) {
       functions.nbd_close(handle);
       throw e;
@@ -71,7 +71,7 @@ public final class NbdConnector implements Connector {
 
   private void begin(long handle) throws IOException {
     check(functions.nbd_set_export_name(handle, address.export()));
-    library.leaveMemoryAsItIs(handle);
+    library.disableReadZeroing(handle);
     String socket = address.socket();
     check(
         socket == null
@@ -80,7 +80,7 @@ public final class NbdConnector implements Connector {
             : functions.nbd_aio_connect_unix(handle, socket));
   }
 
-  private void shakeHands(long handle, long deadlineNanos) throws IOException {
+  private void handshake(long handle, long deadlineNanos) throws IOException {
     try (Poller poller = new Poller()) {
       while (functions.nbd_aio_is_ready(handle) != 1) {
         if (functions.nbd_aio_is_dead(handle) == 1 || functions.nbd_aio_is_closed(handle) == 1) {
@@ -90,29 +90,29 @@ public final class NbdConnector implements Connector {
         if (left <= 0) {
           throw new IOException("the server does not respond");
         }
-        int events = NbdWire.events(functions, handle);
-        NbdWire.service(
+        int events = NbdTransport.events(functions, handle);
+        NbdTransport.service(
             library, handle, poller.await(functions.nbd_aio_get_fd(handle), events, left));
       }
     }
   }
 
-  private Export export(long handle) throws IOException {
+  private ExportInfo export(long handle) throws IOException {
     if (functions.nbd_is_read_only(handle) == 1) {
-      throw new DeviceRefusedException(
+      throw new UnusableDeviceException(
           name
               + " is a read-only export. Start its server without its read-only option (nbdkit:"
               + " -r).");
     }
     if (functions.nbd_can_flush(handle) != 1) {
-      throw new DeviceRefusedException(
+      throw new UnusableDeviceException(
           name
               + " does not support flush, so writes could never be confirmed as durable. Enable"
               + " flush on the server (nbd-server: flush = true).");
     }
     long blockMin = functions.nbd_get_block_size(handle, LibNbd.SIZE_MINIMUM);
     if (blockMin > BlockDevice.BLOCK_BYTES) {
-      throw new DeviceRefusedException(
+      throw new UnusableDeviceException(
           name + " requires blocks of " + blockMin + " bytes, but a volume uses blocks of 4096.");
     }
     long size = functions.nbd_get_size(handle);
@@ -121,7 +121,7 @@ public final class NbdConnector implements Connector {
     if (transferMax <= 0 || transferMax > TRANSFER_BYTES_MAX) {
       transferMax = TRANSFER_BYTES_MAX;
     }
-    return new Export(
+    return new ExportInfo(
         size - size % BlockDevice.BLOCK_BYTES,
         (int) (transferMax - transferMax % BlockDevice.BLOCK_BYTES),
         functions.nbd_can_trim(handle) == 1 ? DISCARD_BYTES_MAX : 0,

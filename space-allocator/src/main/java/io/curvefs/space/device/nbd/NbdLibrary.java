@@ -76,7 +76,7 @@ final class NbdLibrary {
    * Disables the zeroing of read buffers, which is unnecessary because their contents are never
    * used after a failed read. Versions before 1.12 never zero them.
    */
-  void leaveMemoryAsItIs(long handle) throws IOException {
+  void disableReadZeroing(long handle) throws IOException {
     if (initializes && functions.nbd_set_pread_initialize(handle, false) < 0) {
       throw new IOException(error());
     }

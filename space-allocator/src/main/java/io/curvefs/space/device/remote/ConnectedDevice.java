@@ -8,7 +8,7 @@ import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
 
 /** A read-only view of the device behind a connection, without an identity check. */
-record ConnectedDevice(String name, Connection connection, long deadlineNanos)
+record ConnectedDevice(String name, DeviceConnection connection, long deadlineNanos)
     implements ReadableDevice {
 
   @Override
@@ -23,11 +23,12 @@ record ConnectedDevice(String name, Connection connection, long deadlineNanos)
     try {
       connection
           .export()
-          .inPieces(
+          .splitTransfer(
               range.length(),
               (from, length) ->
-                  connection.runAnywhere(
-                      new Command.Read(address + from, length, offset + from), deadlineNanos));
+                  connection.runUnverified(
+                      new DeviceCommand.Read(address + from, length, offset + from),
+                      deadlineNanos));
     } finally {
       Reference.reachabilityFence(into);
     }

@@ -5,11 +5,11 @@ import io.curvefs.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
-import io.curvefs.space.device.DeviceRefusedException;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
-import io.curvefs.space.device.flush.Durability;
-import io.curvefs.space.device.flush.FlushTurns;
+import io.curvefs.space.device.UnusableDeviceException;
+import io.curvefs.space.device.flush.FlushCoalescer;
+import io.curvefs.space.device.flush.UnflushedWriteTracker;
 import java.io.IOException;
 import java.lang.ref.Reference;
 import java.nio.ByteBuffer;
@@ -24,24 +24,24 @@ import java.util.function.LongSupplier;
  * A device on a remote server. If a command's connection breaks or is unresponsive for a third of
  * the timeout, the command is retried on a new connection until the timeout expires. This is safe
  * because reads, writes, flushes and discards of whole blocks are idempotent. A restarted server
- * may have lost unflushed writes; see {@link Durability}.
+ * may have lost unflushed writes; see {@link UnflushedWriteTracker}.
  */
 public final class RemoteDevice implements BlockDevice {
   private static final ExponentialBackoff BACKOFF_NANOS =
       new ExponentialBackoff(1_000_000, 500_000_000);
 
-  private final Connector connector;
+  private final DeviceConnector connector;
   private final long timeoutNanos;
   private final LongSupplier leaseNanos;
   private final long flushNanosMax;
-  private final Durability durability = new Durability();
-  private final FlushTurns flushes = new FlushTurns();
-  private final Connections connections;
+  private final UnflushedWriteTracker writeTracker = new UnflushedWriteTracker();
+  private final FlushCoalescer flushes = new FlushCoalescer();
+  private final DeviceConnectionPool connections;
 
   /** Operations hold the read lock; a deliberate reconnect holds the write lock. */
-  private final ReadWriteLock renewal = new ReentrantReadWriteLock();
+  private final ReadWriteLock reconnectLock = new ReentrantReadWriteLock();
 
-  private volatile Export export;
+  private volatile ExportInfo export;
 
   /**
    * Cleared when the server rejects a discard. Some servers advertise discard although their
@@ -51,19 +51,20 @@ public final class RemoteDevice implements BlockDevice {
 
   private volatile boolean closed;
 
-  private RemoteDevice(Connector connector, DeviceOptions options) throws IOException {
+  private RemoteDevice(DeviceConnector connector, DeviceOptions options) throws IOException {
     this.connector = connector;
     this.timeoutNanos = options.timeout().toNanos();
     this.leaseNanos = options.leaseNanos();
     this.flushNanosMax = options.flushTimeout().toNanos();
     this.discards = options.discards();
-    this.connections = new Connections(connector, durability, options);
-    this.export = connections.first(deadline());
-    connections.attend();
+    this.connections = new DeviceConnectionPool(connector, writeTracker, options);
+    this.export = connections.connectInitially(deadline());
+    connections.startIdleService();
   }
 
   /** Opens a device. The first connection is not retried. */
-  public static RemoteDevice open(Connector connector, DeviceOptions options) throws IOException {
+  public static RemoteDevice open(DeviceConnector connector, DeviceOptions options)
+      throws IOException {
     return new RemoteDevice(connector, options);
   }
 
@@ -71,8 +72,8 @@ public final class RemoteDevice implements BlockDevice {
     return System.nanoTime() + timeoutNanos;
   }
 
-  private Command.Expiry expiry() {
-    return new Command.Expiry(leaseNanos, leaseNanos.getAsLong() + timeoutNanos);
+  private DeviceCommand.WriteLeaseExpiry expiry() {
+    return new DeviceCommand.WriteLeaseExpiry(leaseNanos, leaseNanos.getAsLong() + timeoutNanos);
   }
 
   @Override
@@ -88,20 +89,20 @@ public final class RemoteDevice implements BlockDevice {
   /** Reconnects, because a server reports a device's size only once per connection. */
   @Override
   public long refreshSize() throws IOException {
-    refuseWhenClosed();
+    requireOpen();
     long deadline = deadline();
     flush();
-    if (!TimedLock.acquire(renewal.writeLock(), deadline)) {
+    if (!TimedLock.acquire(reconnectLock.writeLock(), deadline)) {
       throw timeout("operations in flight did not complete");
     }
     try {
       // bypasses the coalescer: another caller's flush may be waiting for the lock
       flushDurably(deadline);
-      connections.renew();
+      connections.reset();
       export = connections.next(deadline).export();
       return export.size();
     } finally {
-      renewal.writeLock().unlock();
+      reconnectLock.writeLock().unlock();
     }
   }
 
@@ -111,9 +112,10 @@ public final class RemoteDevice implements BlockDevice {
     long address = NativeMemory.address(into);
     long deadline = deadline();
     try {
-      export.inPieces(
+      export.splitTransfer(
           range.length(),
-          (from, length) -> run(new Command.Read(address + from, length, offset + from), deadline));
+          (from, length) ->
+              run(new DeviceCommand.Read(address + from, length, offset + from), deadline));
     } finally {
       Reference.reachabilityFence(into);
     }
@@ -124,33 +126,34 @@ public final class RemoteDevice implements BlockDevice {
     DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     long deadline = deadline();
-    Command.Expiry expiry = expiry();
+    DeviceCommand.WriteLeaseExpiry expiry = expiry();
     try {
-      export.inPieces(
+      export.splitTransfer(
           range.length(),
           (at, length) ->
-              writePiece(new Command.Write(address + at, length, offset + at, expiry), deadline));
+              writePiece(
+                  new DeviceCommand.Write(address + at, length, offset + at, expiry), deadline));
     } finally {
       Reference.reachabilityFence(from);
     }
   }
 
-  private void writePiece(Command.Write write, long deadline) throws IOException {
+  private void writePiece(DeviceCommand.Write write, long deadline) throws IOException {
     long generation;
     do {
-      generation = durability.generation();
+      generation = writeTracker.generation();
       run(write, deadline);
-    } while (!durability.written(generation));
+    } while (!writeTracker.recordWrite(generation));
   }
 
   @Override
   public void flush() throws IOException {
-    refuseWhenClosed();
+    requireOpen();
     flushes.flush(
         () -> {
-          durability.flushBegins();
+          writeTracker.flushBegins();
           flushDurably(deadline());
-          if (!durability.flushed()) {
+          if (!writeTracker.flushed()) {
             throw new LostWritesException(name());
           }
         });
@@ -158,7 +161,7 @@ public final class RemoteDevice implements BlockDevice {
 
   @Override
   public long epoch() {
-    return durability.epoch();
+    return writeTracker.epoch();
   }
 
   @Override
@@ -169,10 +172,10 @@ public final class RemoteDevice implements BlockDevice {
       return false;
     }
     long deadline = deadline();
-    Command.Expiry expiry = expiry(); // shared by all commands of this discard
+    DeviceCommand.WriteLeaseExpiry expiry = expiry(); // shared by all commands of this discard
     try {
       for (long at = offset; at < range.end(); at += max) {
-        run(new Command.Discard(at, Math.min(max, range.end() - at), expiry), deadline);
+        run(new DeviceCommand.Discard(at, Math.min(max, range.end() - at), expiry), deadline);
       }
     } catch (UnknownCommandException e) {
       discards = false;
@@ -186,14 +189,14 @@ public final class RemoteDevice implements BlockDevice {
     connections.close();
   }
 
-  private void refuseWhenClosed() throws IOException {
+  private void requireOpen() throws IOException {
     if (closed) {
       throw new IOException(name() + " is closed");
     }
   }
 
-  private void run(Command command, long deadline) throws IOException {
-    repeat(deadline, () -> runOn(connections.next(deadline), command, deadline));
+  private void run(DeviceCommand command, long deadline) throws IOException {
+    retry(deadline, () -> runOn(connections.next(deadline), command, deadline));
   }
 
   /** Flushes. After a failure, the writes since the last flush count as lost. */
@@ -201,7 +204,7 @@ public final class RemoteDevice implements BlockDevice {
     try {
       flushAll(deadline);
     } catch (IOException e) {
-      durability.flushFailed();
+      writeTracker.flushFailed();
       throw e;
     }
   }
@@ -214,42 +217,43 @@ public final class RemoteDevice implements BlockDevice {
    * @param deadline the deadline for reaching the server; the flush itself may take longer
    */
   private void flushAll(long deadline) throws IOException {
-    repeat(
+    retry(
         deadline,
         () -> {
-          List<Connection> all = connections.all(deadline);
+          List<DeviceConnection> all = connections.all(deadline);
           boolean flushed = false;
           long end = System.nanoTime() + flushNanosMax;
-          for (Connection connection : all) {
-            if (connection.written()) {
-              runOn(connection, new Command.Flush(), end);
+          for (DeviceConnection connection : all) {
+            if (connection.hasUnflushedWrites()) {
+              runOn(connection, new DeviceCommand.Flush(), end);
               flushed = true;
             }
           }
           if (!flushed) {
-            runOn(all.get(0), new Command.Flush(), end);
+            runOn(all.get(0), new DeviceCommand.Flush(), end);
           }
         });
   }
 
-  private void runOn(Connection connection, Command command, long deadline) throws IOException {
+  private void runOn(DeviceConnection connection, DeviceCommand command, long deadline)
+      throws IOException {
     try {
       connection.run(command, deadline);
-    } catch (ConnectionLostException | DeviceRefusedException e) {
-      connections.lost(connection, String.valueOf(e.getMessage()));
+    } catch (ConnectionLostException | UnusableDeviceException e) {
+      connections.onConnectionLost(connection, String.valueOf(e.getMessage()));
       throw e;
     }
   }
 
   /** An idempotent operation that may be retried. */
   @FunctionalInterface
-  private interface Attempt {
+  private interface RetryableOperation {
     void run() throws IOException;
   }
 
   /** Retries an attempt until it succeeds, fails permanently, or the deadline passes. */
-  private void repeat(long deadline, Attempt attempt) throws IOException {
-    if (!TimedLock.acquire(renewal.readLock(), deadline)) {
+  private void retry(long deadline, RetryableOperation attempt) throws IOException {
+    if (!TimedLock.acquire(reconnectLock.readLock(), deadline)) {
       throw timeout("its size is being checked");
     }
     try {
@@ -271,7 +275,7 @@ public final class RemoteDevice implements BlockDevice {
         pause = BACKOFF_NANOS.after(pause);
       }
     } finally {
-      renewal.readLock().unlock();
+      reconnectLock.readLock().unlock();
     }
   }
 
@@ -283,6 +287,6 @@ public final class RemoteDevice implements BlockDevice {
             + " s: "
             + reason
             + ". "
-            + connector.remedy());
+            + connector.troubleshootingHint());
   }
 }

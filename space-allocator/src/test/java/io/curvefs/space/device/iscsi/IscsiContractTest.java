@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.BlockDeviceContract;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.SparseFile;
@@ -35,7 +35,7 @@ class IscsiContractTest extends BlockDeviceContract {
 
   @Override
   protected BlockDevice open() throws IOException {
-    return BlockDevices.open(target.uri(), DeviceOptions.DEFAULT);
+    return BlockDeviceFactory.open(target.uri(), DeviceOptions.DEFAULT);
   }
 
   @Test

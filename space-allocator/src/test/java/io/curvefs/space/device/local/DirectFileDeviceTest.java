@@ -2,7 +2,7 @@ package io.curvefs.space.device.local;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.SparseFile;
 import java.io.IOException;
 
@@ -11,6 +11,6 @@ class DirectFileDeviceTest extends FileDeviceTest {
   @Override
   protected BlockDevice open() throws IOException {
     SparseFile.withSize(image(), BYTES);
-    return BlockDevices.open("file://" + image() + "?direct", DeviceOptions.DEFAULT);
+    return BlockDeviceFactory.open("file://" + image() + "?direct", DeviceOptions.DEFAULT);
   }
 }

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.BlockDeviceContract;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.ServerProcess;
@@ -26,7 +26,7 @@ class FileDeviceTest extends BlockDeviceContract {
   @Override
   protected BlockDevice open() throws IOException {
     SparseFile.withSize(image(), BYTES);
-    return BlockDevices.open("file://" + image(), DeviceOptions.DEFAULT);
+    return BlockDeviceFactory.open("file://" + image(), DeviceOptions.DEFAULT);
   }
 
   @Test

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.BlockDeviceContract;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;
@@ -35,7 +35,7 @@ class LoopDeviceTest extends BlockDeviceContract {
     if (loop == null) {
       loop = LoopDevice.over(SparseFile.withSize(image(), BYTES));
     }
-    return BlockDevices.open(loop.uri(), DeviceOptions.DEFAULT);
+    return BlockDeviceFactory.open(loop.uri(), DeviceOptions.DEFAULT);
   }
 
   @AfterEach
@@ -66,12 +66,12 @@ class LoopDeviceTest extends BlockDeviceContract {
   @Test
   void one_that_somebody_claims_is_not_taken_for_unused() throws IOException {
     DeviceOptions unused = DeviceOptions.DEFAULT.onlyUnused();
-    try (BlockDevice claimed = BlockDevices.open(loop.uri(), unused)) {
-      assertThatThrownBy(() -> BlockDevices.open(loop.uri(), unused))
+    try (BlockDevice claimed = BlockDeviceFactory.open(loop.uri(), unused)) {
+      assertThatThrownBy(() -> BlockDeviceFactory.open(loop.uri(), unused))
           .hasMessageContaining("It is mounted, held by another program");
       assertThat(claimed.size()).isEqualTo(BYTES);
     }
-    BlockDevices.open(loop.uri(), unused).close();
+    BlockDeviceFactory.open(loop.uri(), unused).close();
   }
 
   /** As another host would, which does not share our page cache: it changes what is beneath. */

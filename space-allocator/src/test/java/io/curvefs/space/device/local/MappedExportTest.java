@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceTimeoutException;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.BlockDeviceContract;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.MappedExport;
@@ -32,7 +32,7 @@ class MappedExportTest extends BlockDeviceContract {
     if (export == null) {
       export = new MappedExport(directory, SparseFile.withSize(directory.resolve("image"), BYTES));
     }
-    return BlockDevices.open(export.uri(), DeviceOptions.DEFAULT);
+    return BlockDeviceFactory.open(export.uri(), DeviceOptions.DEFAULT);
   }
 
   @AfterEach
@@ -46,7 +46,8 @@ class MappedExportTest extends BlockDeviceContract {
   @Test
   void a_flush_that_was_given_up_and_fails_later_still_counts() throws IOException {
     try (BlockDevice impatient =
-        BlockDevices.open(export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(1)))) {
+        BlockDeviceFactory.open(
+            export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(1)))) {
       impatient.write(Blocks.random(4096, 1), 0);
       export.process().suspend();
       assertThatThrownBy(impatient::flush).isInstanceOf(IOException.class);
@@ -66,7 +67,8 @@ class MappedExportTest extends BlockDeviceContract {
     device.write(content, 0);
     ByteBuffer into = ByteBuffer.allocateDirect(8192).alignedSlice(4096);
     try (BlockDevice impatient =
-        BlockDevices.open(export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(1)))) {
+        BlockDeviceFactory.open(
+            export.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(1)))) {
       export.process().suspend();
       try {
         assertThatThrownBy(() -> impatient.read(into.limit(4096), 0))

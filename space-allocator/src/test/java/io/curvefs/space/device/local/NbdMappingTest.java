@@ -5,11 +5,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;
 import io.curvefs.space.device.testing.SparseFile;
-import io.curvefs.space.volume.Rest;
+import io.curvefs.space.volume.QuarantinePeriod;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -82,7 +82,7 @@ class NbdMappingTest {
       device.write(Blocks.random(1 << 20, 1), 0);
       device.flush();
       assertThat(device.discard(0, 1 << 20)).isEqualTo(discards);
-      assertThat(device.lateWritesMax()).isEqualTo(lateWritesMax);
+      assertThat(device.writeDelayMax()).isEqualTo(lateWritesMax);
     }
     assertThat(SparseFile.allocated(image) < 1 << 20).isEqualTo(discards);
   }
@@ -121,15 +121,17 @@ class NbdMappingTest {
 
   @Test
   void any_device_can_be_said_to_take_no_discards() throws IOException {
-    try (BlockDevice device = BlockDevices.open(loop.uri() + "?nodiscard", DeviceOptions.DEFAULT)) {
+    try (BlockDevice device =
+        BlockDeviceFactory.open(loop.uri() + "?nodiscard", DeviceOptions.DEFAULT)) {
       assertThat(device.discard(0, 1 << 20)).isFalse();
     }
     String file = "file://" + image + "?direct&nodiscard";
-    try (BlockDevice device = BlockDevices.open(file, DeviceOptions.DEFAULT)) {
+    try (BlockDevice device = BlockDeviceFactory.open(file, DeviceOptions.DEFAULT)) {
       assertThat(device.discard(0, 1 << 20)).isFalse();
     }
-    BlockDevices.open(loop.uri() + "?direct", DeviceOptions.DEFAULT).close();
-    assertThatThrownBy(() -> BlockDevices.open(loop.uri() + "?nodiscards", DeviceOptions.DEFAULT))
+    BlockDeviceFactory.open(loop.uri() + "?direct", DeviceOptions.DEFAULT).close();
+    assertThatThrownBy(
+            () -> BlockDeviceFactory.open(loop.uri() + "?nodiscards", DeviceOptions.DEFAULT))
         .hasMessageContaining("'?nodiscard' and nothing else");
   }
 
@@ -137,14 +139,16 @@ class NbdMappingTest {
   void freed_space_must_rest_for_longer_than_a_write_can_be_late() throws IOException {
     servedBy("curve-nbd", "map", "cbd:pool//vol_user_");
     try (BlockDevice device = open()) {
-      assertThat(Rest.min(device)).isEqualTo(Duration.ofSeconds(5400));
-      Rest.require(device, Duration.ofSeconds(5400), "--quarantine");
-      assertThatThrownBy(() -> Rest.require(device, Duration.ofSeconds(180), "--quarantine"))
+      assertThat(QuarantinePeriod.min(device)).isEqualTo(Duration.ofSeconds(5400));
+      QuarantinePeriod.require(device, Duration.ofSeconds(5400), "--quarantine");
+      assertThatThrownBy(
+              () -> QuarantinePeriod.require(device, Duration.ofSeconds(180), "--quarantine"))
           .hasMessageContainingAll(loop.uri(), "3600 s", "--timeout 120", "--quarantine 5400");
     }
     servedBy("curve-nbd", "map", "cbd:pool//vol_user_", "--timeout", "0");
     try (BlockDevice device = open()) {
-      assertThatThrownBy(() -> Rest.min(device)).hasMessageContaining("never times out a write");
+      assertThatThrownBy(() -> QuarantinePeriod.min(device))
+          .hasMessageContaining("never times out a write");
     }
   }
 }

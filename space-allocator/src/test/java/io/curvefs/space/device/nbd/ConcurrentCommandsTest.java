@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.NbdServer;
 import java.nio.file.Path;
@@ -27,7 +27,7 @@ class ConcurrentCommandsTest {
     try (NbdServer server =
             NbdServer.nbdkitOnSocket(directory, "--filter=delay", "memory", "64M", "rdelay=1");
         BlockDevice device =
-            BlockDevices.open(server.uri(), DeviceOptions.DEFAULT.withConnectionsMax(1))) {
+            BlockDeviceFactory.open(server.uri(), DeviceOptions.DEFAULT.withConnectionsMax(1))) {
       long begin = System.nanoTime();
       List<Future<?>> reads = new ArrayList<>();
       for (int i = 0; i < threads; i++) {

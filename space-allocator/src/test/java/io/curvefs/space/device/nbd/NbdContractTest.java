@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.BlockDeviceContract;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.NbdServer;
@@ -31,7 +31,7 @@ class NbdContractTest {
       if (server == null) {
         server = start();
       }
-      return BlockDevices.open(server.uri(), DeviceOptions.DEFAULT);
+      return BlockDeviceFactory.open(server.uri(), DeviceOptions.DEFAULT);
     }
 
     @AfterEach

@@ -66,7 +66,7 @@ public final class FioComparison {
   }
 
   private static void compare(String kind, String uri, String... fio) throws Exception {
-    try (BlockDevice device = BlockDevices.open(uri, DeviceOptions.DEFAULT)) {
+    try (BlockDevice device = BlockDeviceFactory.open(uri, DeviceOptions.DEFAULT)) {
       List<Double> ours = new ArrayList<>(List.of(0.0, 0.0, 0.0));
       List<Double> theirs = new ArrayList<>(List.of(0.0, 0.0, 0.0));
       boolean many = !kind.equals("nbd"); // fio's engine has its own queue

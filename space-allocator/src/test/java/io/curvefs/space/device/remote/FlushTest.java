@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.NbdServer;
 import io.curvefs.space.device.testing.SparseFile;
@@ -41,7 +41,7 @@ class FlushTest {
   void a_flush_may_take_longer_than_other_operations_and_loses_nothing() throws Exception {
     try (NbdServer server = server("sleep 4");
         BlockDevice device =
-            BlockDevices.open(
+            BlockDeviceFactory.open(
                 server.uri(), DeviceOptions.DEFAULT.withTimeout(Duration.ofSeconds(3)))) {
       long epoch = device.epoch();
       ByteBuffer content = Blocks.random(BLOCK, 1);
@@ -59,7 +59,7 @@ class FlushTest {
     Path once = directory.resolve("once");
     try (NbdServer server =
             server("[ -e " + once + " ] && { echo EIO >&2; exit 1; }; touch " + once);
-        BlockDevice device = BlockDevices.open(server.uri(), DeviceOptions.DEFAULT)) {
+        BlockDevice device = BlockDeviceFactory.open(server.uri(), DeviceOptions.DEFAULT)) {
       long epoch = device.epoch();
       device.write(Blocks.random(BLOCK, 1), 0);
       assertThatThrownBy(device::refreshSize).isInstanceOf(IOException.class);

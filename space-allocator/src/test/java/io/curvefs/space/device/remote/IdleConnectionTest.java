@@ -17,7 +17,7 @@ class IdleConnectionTest {
   private static final LibC LIBC = LibC.INSTANCE;
 
   /** Its socket is an eventfd: what it counts are questions. */
-  private static final class Questions implements Wire {
+  private static final class Questions implements DeviceTransport {
     private final int descriptor = LIBC.eventfd(0, LibC.EFD_NONBLOCK | LibC.EFD_CLOEXEC);
     private final long memory = NativeMemory.allocate(Long.BYTES);
     private final CountDownLatch answered = new CountDownLatch(2);
@@ -31,8 +31,8 @@ class IdleConnectionTest {
     }
 
     @Override
-    public Export export() {
-      return new Export(64 << 20, 1 << 20, 0, false);
+    public ExportInfo export() {
+      return new ExportInfo(64 << 20, 1 << 20, 0, false);
     }
 
     @Override
@@ -46,7 +46,7 @@ class IdleConnectionTest {
     }
 
     @Override
-    public long submit(Command command) {
+    public long submit(DeviceCommand command) {
       throw new AssertionError("nobody asks for anything");
     }
 
@@ -80,20 +80,20 @@ class IdleConnectionTest {
   @Test
   void a_server_that_asks_while_the_device_is_idle_is_answered() throws Exception {
     Questions wire = new Questions();
-    Connector connector =
-        new Connector() {
+    DeviceConnector connector =
+        new DeviceConnector() {
           @Override
           public String name() {
             return "idle";
           }
 
           @Override
-          public Wire connect(long deadlineNanos) throws IOException {
+          public DeviceTransport connect(long deadlineNanos) throws IOException {
             return wire;
           }
 
           @Override
-          public String remedy() {
+          public String troubleshootingHint() {
             return "";
           }
         };

@@ -7,7 +7,7 @@ import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
-import io.curvefs.space.device.open.BlockDevices;
+import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.NbdServer;
 import io.curvefs.space.device.testing.SparseFile;
@@ -62,7 +62,7 @@ class ServerLossTest {
     private BlockDevice open(DeviceOptions options) throws IOException {
       Path image = SparseFile.withSize(directory.resolve("image"), BYTES);
       server = start(image);
-      device = BlockDevices.open(server.uri(), options);
+      device = BlockDeviceFactory.open(server.uri(), options);
       return device;
     }
 
@@ -201,7 +201,7 @@ class ServerLossTest {
       open(
           DeviceOptions.DEFAULT
               .withTimeout(timeout)
-              .leasedBy(
+              .withLeaseClock(
                   () -> {
                     looked.release();
                     return leaseNanos.get();

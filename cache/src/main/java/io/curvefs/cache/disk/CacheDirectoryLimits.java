@@ -1,0 +1,160 @@
+package io.curvefs.cache.disk;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.CacheFullException;
+import io.curvefs.cache.CacheUnit;
+import io.curvefs.cache.TierSpace;
+import java.io.IOException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+
+/**
+ * Computes this process's space and file limits for a cache directory, which other processes may
+ * share and whose disk may be full. Thread-safe.
+ */
+final class CacheDirectoryLimits {
+  /**
+   * Each process rescans after writing one part in this many of a limit, which bounds how much
+   * another process can write unnoticed.
+   */
+  private static final int RESCAN_DIVISOR = 64;
+
+  /** Maximum number of other processes for which such a part is set aside. */
+  private static final int OTHERS_MAX = 16;
+
+  private final CacheDirectory directory;
+  private final DiskIndex index;
+  private final DiskHangDetector hangDetector;
+  private final DiskHeadroom freeSpace;
+  private final long ownBytesMax;
+  private final int ownFilesMax;
+
+  private final AtomicLong bytesSinceScan = new AtomicLong();
+  private final AtomicInteger filesSinceScan = new AtomicInteger();
+  private volatile int otherProcesses;
+
+  /**
+   * The largest size limit among current and recent processes, so that no process evicts data that
+   * fits another's limit.
+   */
+  private volatile long bytesMax;
+
+  /**
+   * The largest size limit among current processes only; warmups cannot count on the limit of a
+   * process that has exited.
+   */
+  private volatile long bytesMaxNow;
+
+  CacheDirectoryLimits(
+      DiskTierOptions options,
+      CacheDirectory directory,
+      DiskIndex index,
+      DiskHangDetector hangDetector,
+      DiskHeadroom freeSpace) {
+    this.directory = directory;
+    this.index = index;
+    this.hangDetector = hangDetector;
+    this.freeSpace = freeSpace;
+    this.ownBytesMax = options.bytesMaxEach();
+    this.bytesMax = ownBytesMax;
+    this.bytesMaxNow = ownBytesMax;
+    this.ownFilesMax = options.filesMaxEach();
+  }
+
+  /** Returns this process's configured size limit. */
+  long ownBytesMax() {
+    return ownBytesMax;
+  }
+
+  /** Updates the limits from the other processes that write to the directory. */
+  void setOthers(MountHeartbeatFile.PeerMounts now) {
+    otherProcesses = Math.min(now.count(), OTHERS_MAX);
+    bytesMaxNow = Math.max(ownBytesMax, now.bytesMax());
+    bytesMax = Math.max(ownBytesMax, now.recentBytesMax());
+  }
+
+  /** Returns whether enough has been written to warrant a rescan for other processes' writes. */
+  boolean isScanDue() {
+    boolean due =
+        bytesSinceScan.get() > bytesMax / RESCAN_DIVISOR
+            || filesSinceScan.get() > ownFilesMax / RESCAN_DIVISOR;
+    if (!due || filesSinceScan.getAndSet(0) == 0) { // another thread will scan
+      return false;
+    }
+    bytesSinceScan.set(0);
+    return true;
+  }
+
+  /** Records a write for {@link #isScanDue}. */
+  void recordWrite(CacheUnit unit) {
+    bytesSinceScan.addAndGet(DiskIndex.chargedBytes(unit));
+    filesSinceScan.addAndGet(DiskIndex.weight(unit));
+  }
+
+  /** Returns the current size limit. Space that is reserved but not yet written counts as used. */
+  long limit() throws IOException {
+    long taken = index.bytes() - directory.copies().missingBytes();
+    return Math.min(share(), taken + spareBytes());
+  }
+
+  private long spareBytes() throws IOException {
+    return hangDetector.call(freeSpace::spareBytes);
+  }
+
+  /** Returns the size limit minus the margin for other processes' unnoticed writes. */
+  private long share() {
+    return shareOf(bytesMax);
+  }
+
+  private long shareOf(long most) {
+    return most - most / RESCAN_DIVISOR * otherProcesses;
+  }
+
+  /** Returns the current capacity and usage. */
+  TierSpace capacity() throws IOException {
+    return new TierSpace(
+        Math.max(0, Math.min(limit(), shareOf(bytesMaxNow))), index.bytes(), index.heldBytes());
+  }
+
+  /** Returns the current limit on the number of files. */
+  int filesMax() {
+    return Math.max(1, ownFilesMax - (ownFilesMax / RESCAN_DIVISOR + 1) * otherProcesses);
+  }
+
+  /** Returns whether the disk lacks space for the unit, which does not count as a disk fault. */
+  boolean isFull(CacheUnit id) {
+    try {
+      return spareBytes() < DiskIndex.chargedBytes(id);
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  /** Returns a message that explains why a block does not fit. */
+  String fullMessage(BlockId id) {
+    String giveUp = ", or release some with 'curvefs warmup evict' or 'curvefs warmup unpin'";
+    int filesMax = filesMax();
+    if (index.heldFiles() >= filesMax) {
+      return "%s is full: all of its %s files are pinned or being warmed; mount with a larger cache_files%s"
+          .formatted(directory.root(), filesMax, giveUp);
+    }
+    if (index.heldBytes() + DiskIndex.chargedBytes(id) > share()) {
+      return "%s is full: of its %s bytes, %s are pinned or being warmed; mount with a larger cache_size%s"
+          .formatted(directory.root(), share(), index.heldBytes(), giveUp);
+    }
+    return diskFullMessage();
+  }
+
+  /**
+   * Returns the exception to throw for a failed write; a full disk is not reported as a disk fault.
+   */
+  IOException translateWriteFailure(BlockId id, IOException failure) {
+    return isFull(id) ? new CacheFullException(diskFullMessage()) : failure;
+  }
+
+  private String diskFullMessage() {
+    return "the disk of "
+        + directory.root()
+        + " is full up to its cache_free limit: free some space, or mount with a smaller cache_free";
+  }
+}

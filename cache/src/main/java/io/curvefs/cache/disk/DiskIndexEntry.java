@@ -1,0 +1,62 @@
+package io.curvefs.cache.disk;
+
+import io.curvefs.cache.CacheUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The entry of a block or whole-file copy in a {@link DiskIndex}, and its node in the LRU queue.
+ * Guarded by the index.
+ */
+final class DiskIndexEntry {
+  final @Nullable CacheUnit id;
+  long lastUse;
+  int holds;
+  boolean pinned;
+  boolean plain;
+  boolean removed;
+
+  /** Whether its file is being deleted; it is then not in the queue. */
+  boolean deleting;
+
+  /** Number of the last scan that saw this block, or that was current when it was added. */
+  int lastSeenScan;
+
+  /** Neighbours in the queue; the entry itself when it is not queued. */
+  DiskIndexEntry newer = this;
+
+  DiskIndexEntry older = this;
+
+  DiskIndexEntry(@Nullable CacheUnit id) {
+    this.id = id;
+  }
+
+  CacheUnit id() {
+    if (id == null) {
+      throw new IllegalStateException("the ends of the queue are no block");
+    }
+    return id;
+  }
+
+  boolean isHeld() {
+    return holds > 0 || pinned;
+  }
+
+  boolean isInQueue() {
+    return older != this;
+  }
+
+  void unlink() {
+    newer.older = older;
+    older.newer = newer;
+    newer = this;
+    older = this;
+  }
+
+  /** Inserts this entry next to {@code other}, on its older side. */
+  void linkOlderThan(DiskIndexEntry other) {
+    older = other.older;
+    newer = other;
+    older.newer = this;
+    other.older = this;
+  }
+}

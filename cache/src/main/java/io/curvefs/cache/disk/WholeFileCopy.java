@@ -1,0 +1,499 @@
+package io.curvefs.cache.disk;
+
+import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
+import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
+import static java.nio.file.StandardOpenOption.CREATE_NEW;
+import static java.nio.file.StandardOpenOption.READ;
+import static java.nio.file.StandardOpenOption.WRITE;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.WholeFileId;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A file's contents cached as one plain local file, which the kernel can read directly. It is
+ * assembled from the file's blocks as they arrive, in its own directory:
+ *
+ * <ul>
+ *   <li>{@code <uuid>.part}: the content, at full length, with holes for missing blocks. The {@code
+ *       .part} suffix is removed once all blocks are written and synced.
+ *   <li>{@code <slice>_<index>_<length>@<offset>}: marks a block as present at that offset.
+ *       Contains the block's tail, see {@link BlockFormat}.
+ * </ul>
+ *
+ * Written data never changes, so a file that the kernel has opened always stays correct. Other
+ * processes may add blocks, complete the copy or delete it at any time. Thread-safe.
+ */
+final class WholeFileCopy {
+  private static final String PART = ".part";
+
+  /** Other files in a copy's directory, such as those of NFS or an editor, are ignored. */
+  private static final Pattern CONTENT_NAME =
+      Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}(\\.part)?");
+
+  private static final Pattern TAIL_NAME = Pattern.compile("([0-9_]+)@(0|[1-9][0-9]{0,17})");
+
+  /** Approximate disk overhead of the copy's directory and block marker files. */
+  private static final int DIRECTORY_BYTES = 8192;
+
+  private final WholeFileId file;
+  private final CopyContext context;
+
+  /**
+   * State shared by all copies of a cache directory.
+   *
+   * @param root the directory {@code files/}, which may not exist
+   * @param missing total bytes missing from the copies; a copy counts until {@link #unregistered}
+   *     is called
+   */
+  record CopyContext(Path root, UUID namespace, DirectFileWriter newFile, LongAdder missing) {}
+
+  /** The offset and state of one block within the copy. */
+  private static final class BlockSlot {
+    final long offset;
+    volatile boolean present;
+
+    /** Whether this process wrote or verified the block, so that it cannot be torn. */
+    volatile boolean verified;
+
+    BlockSlot(long offset) {
+      this.offset = offset;
+    }
+  }
+
+  /**
+   * Minimal initial capacity: there may be hundreds of thousands of copies, most with a single
+   * block.
+   */
+  private final Map<BlockId, BlockSlot> slots = new ConcurrentHashMap<>(1);
+
+  /** Number of blocks present. */
+  private final AtomicInteger count = new AtomicInteger();
+
+  /**
+   * Bytes of the file not yet present; negative if blocks overlap. Changes are propagated to the
+   * total over all copies.
+   */
+  private volatile long missing;
+
+  @GuardedBy("this")
+  private boolean unregistered;
+
+  /** Incremented whenever a block is added or removed. */
+  @GuardedBy("this")
+  private long changes;
+
+  /** The name of the content file. */
+  private volatile String content;
+
+  private WholeFileCopy(WholeFileId file, CopyContext context, String content) {
+    this.file = file;
+    this.context = context;
+    this.content = content;
+  }
+
+  /** Returns the disk space of a copy, which is reserved in full even while it is incomplete. */
+  static long diskBytes(WholeFileId file) {
+    return file.length() + file.length() / 1024 + DIRECTORY_BYTES;
+  }
+
+  /** Creates the content file in an empty directory, which the caller then renames. */
+  static void prepare(WholeFileId file, Path directory, DirectFileWriter newFile)
+      throws IOException {
+    newFile.createSparse(directory.resolve(UUID.randomUUID() + PART), file.length());
+  }
+
+  /** Loads a copy from disk; returns null if it does not exist or is being deleted. */
+  static @Nullable WholeFileCopy find(WholeFileId file, CopyContext context) throws IOException {
+    String content = contentOf(CacheDirectory.filesOf(context.root.resolve(file.toString())));
+    if (content == null) {
+      return null;
+    }
+    WholeFileCopy copy = new WholeFileCopy(file, context, content);
+    copy.refresh();
+    return copy;
+  }
+
+  private static @Nullable String contentOf(List<Path> files) {
+    for (Path file : files) {
+      String name = file.getFileName().toString();
+      if (CONTENT_NAME.matcher(name).matches()) {
+        return name;
+      }
+    }
+    return null;
+  }
+
+  /**
+   * Rereads the directory to pick up changes by other processes.
+   *
+   * @return whether the copy still exists
+   */
+  @CanIgnoreReturnValue
+  synchronized boolean refresh() throws IOException {
+    List<Path> files = CacheDirectory.filesOf(directory());
+    String now = contentOf(files);
+    Map<BlockId, Long> found = new HashMap<>();
+    for (Path path : now == null ? List.<Path>of() : files) {
+      Matcher name = TAIL_NAME.matcher(path.getFileName().toString());
+      BlockId id = name.matches() ? CacheDirectory.parseBlockName(name.group(1)) : null;
+      if (id != null) {
+        long offset = Long.parseLong(name.group(2));
+        if (offset + id.length() <= file.length()) {
+          found.put(id, offset);
+        }
+      }
+    }
+    boolean changed = false;
+    for (BlockId id : presentBlocks()) {
+      if (!found.containsKey(id)) {
+        changed |= now != null;
+        markAbsent(id);
+      }
+    }
+    for (Map.Entry<BlockId, Long> each : found.entrySet()) {
+      changed |= !has(each.getKey());
+      expect(each.getKey(), each.getValue());
+      markPresent(each.getKey());
+    }
+    changes += changed ? 1 : 0;
+    setMissing(file.length() - presentBlocks().stream().mapToLong(BlockId::length).sum());
+    if (now == null) {
+      return false;
+    }
+    if (!now.equals(content)) { // recreated: this process's writes went to the old file
+      slots.values().forEach(place -> place.verified = false);
+    }
+    content = now;
+    return true;
+  }
+
+  private List<BlockId> presentBlocks() {
+    return slots.entrySet().stream()
+        .filter(each -> each.getValue().present)
+        .map(Map.Entry::getKey)
+        .toList();
+  }
+
+  /** Marks the block as present; returns whether it was absent before. */
+  @GuardedBy("this")
+  private boolean markPresent(BlockId id) {
+    BlockSlot place = slotOf(id);
+    boolean isNew = !place.present;
+    place.present = true;
+    count.addAndGet(isNew ? 1 : 0);
+    return isNew;
+  }
+
+  /** Marks the block as absent; returns whether it was present before. */
+  @GuardedBy("this")
+  private boolean markAbsent(BlockId id) {
+    BlockSlot place = slotOf(id);
+    boolean was = place.present;
+    place.present = false;
+    place.verified = false;
+    count.addAndGet(was ? -1 : 0);
+    return was;
+  }
+
+  @GuardedBy("this")
+  private void setMissing(long bytes) {
+    long before = missing;
+    missing = bytes;
+    if (!unregistered) {
+      context.missing.add(Math.max(0, bytes) - Math.max(0, before));
+    }
+  }
+
+  /** Excludes this copy from the total of missing bytes, after it was replaced or deleted. */
+  synchronized void markUnregistered() {
+    if (!unregistered) {
+      unregistered = true;
+      context.missing.add(-Math.max(0, missing));
+    }
+  }
+
+  WholeFileId file() {
+    return file;
+  }
+
+  Path directory() {
+    return context.root.resolve(file.toString());
+  }
+
+  private Path pathOf(String name) {
+    return directory().resolve(name);
+  }
+
+  /** Registers the offset of an expected block. */
+  synchronized void expect(BlockId id, long offset) {
+    if (offset + id.length() > file.length()) {
+      throw new IllegalArgumentException(id + " at " + offset + " is not within " + file);
+    }
+    BlockSlot known = slots.get(id);
+    if (known == null || known.offset != offset) {
+      BlockSlot place = new BlockSlot(offset);
+      place.present = known != null && known.present;
+      place.verified = known != null && known.verified;
+      slots.put(id, place);
+    }
+  }
+
+  /**
+   * Returns the present blocks that overlap the given consecutive blocks, which replaced them
+   * through compaction. Empty if the given blocks are already known, or if the copy is complete and
+   * therefore still correct.
+   */
+  List<BlockId> replacedBy(long offset, List<BlockId> blocks) {
+    if (plainFile() != null || slots.keySet().containsAll(blocks)) {
+      return List.of();
+    }
+    long length = blocks.stream().mapToLong(BlockId::length).sum();
+    return presentBlocks().stream()
+        .filter(id -> overlaps(id, offset, length))
+        .filter(id -> !blocks.contains(id))
+        .toList();
+  }
+
+  private boolean overlaps(BlockId id, long offset, long length) {
+    return offsetOf(id) < offset + length && offsetOf(id) + id.length() > offset;
+  }
+
+  boolean has(BlockId id) {
+    BlockSlot place = slots.get(id);
+    return place != null && place.present;
+  }
+
+  /** Returns all blocks with a known offset. */
+  Set<BlockId> blocks() {
+    return slots.keySet();
+  }
+
+  boolean isEmpty() {
+    return count.get() == 0;
+  }
+
+  /** Returns the plain file, or null while the copy is incomplete. */
+  @Nullable Path plainFile() {
+    String now = content;
+    return now.endsWith(PART) ? null : pathOf(now);
+  }
+
+  private Path tailOf(BlockId id, long offset) {
+    return pathOf(id + "@" + offset);
+  }
+
+  /**
+   * Opens a present block.
+   *
+   * @throws NoSuchFileException if it has since been removed
+   */
+  BlockFile open(BlockId id) throws IOException {
+    long offset = offsetOf(id);
+    ByteBuffer tail = ByteBuffer.wrap(Files.readAllBytes(tailOf(id, offset)));
+    return new BlockFile(openContent(), offset, tail, false, false);
+  }
+
+  private long offsetOf(BlockId id) {
+    return slotOf(id).offset;
+  }
+
+  private BlockSlot slotOf(BlockId id) {
+    BlockSlot place = slots.get(id);
+    if (place == null) {
+      throw new IllegalStateException(id + " does not belong into " + file);
+    }
+    return place;
+  }
+
+  private FileChannel openContent() throws IOException {
+    try {
+      return FileChannel.open(pathOf(content), READ);
+    } catch (NoSuchFileException e) {
+      if (!refresh()) {
+        throw e;
+      }
+      return FileChannel.open(pathOf(content), READ); // another process has completed it
+    }
+  }
+
+  /**
+   * Adds an expected block.
+   *
+   * @throws NoSuchFileException if the copy was deleted
+   */
+  void write(BlockId id, List<ByteBuffer> bytes, ByteBuffer tail) throws IOException {
+    context.newFile.writeInto(pathOf(content), offsetOf(id), bytes);
+    add(id, tail);
+  }
+
+  private synchronized void add(BlockId id, ByteBuffer tail) throws IOException {
+    Path path = tailOf(id, offsetOf(id));
+    try (FileChannel out =
+        FileChannel.open(path, Set.of(CREATE_NEW, WRITE), context.newFile.permissions())) {
+      while (tail.hasRemaining()) {
+        out.write(tail);
+      }
+    } catch (FileAlreadyExistsException e) {
+      // Another process wrote it first; the data is identical.
+    }
+    slotOf(id).verified = true;
+    changes++;
+    if (markPresent(id)) {
+      setMissing(missing - id.length());
+    }
+  }
+
+  /** Removes a block. Open descriptors of the plain file remain readable. */
+  synchronized void remove(BlockId id) throws IOException {
+    Path whole = plainFile();
+    if (whole != null) {
+      String part = whole.getFileName() + PART;
+      Files.move(whole, pathOf(part), ATOMIC_MOVE);
+      content = part;
+    }
+    boolean twice = missing < 0;
+    drop(id);
+    if (twice) { // the copy was complete before a compaction, whose blocks were added on top
+      for (BlockId other : presentBlocks()) {
+        if (overlaps(other, offsetOf(id), id.length())) {
+          drop(other);
+        }
+      }
+    }
+  }
+
+  @GuardedBy("this")
+  private void drop(BlockId id) throws IOException {
+    changes++;
+    if (markAbsent(id)) {
+      setMissing(missing + id.length());
+    }
+    Files.deleteIfExists(tailOf(id, offsetOf(id)));
+  }
+
+  /** Returns whether all data is present and only {@link #complete} remains to be done. */
+  boolean isReadyToComplete() {
+    return content.endsWith(PART) && missing == 0 && count.get() > 0;
+  }
+
+  /**
+   * Returns whether every byte is in exactly one block. With blocks from before and after a
+   * compaction, the lengths may add up although part of the file is missing.
+   */
+  private boolean isCovered() {
+    long end = 0;
+    for (BlockId id :
+        presentBlocks().stream().sorted(Comparator.comparingLong(this::offsetOf)).toList()) {
+      if (offsetOf(id) != end) {
+        return false;
+      }
+      end += id.length();
+    }
+    return end == file.length();
+  }
+
+  /** Returns whether this process wrote or verified all present blocks. */
+  boolean isVerified() {
+    return slots.values().stream().allMatch(place -> place.verified || !place.present);
+  }
+
+  /**
+   * Finalizes the plain file if all data is present: verifies blocks that this process did not
+   * write, which a power loss may have torn, and syncs the file. This may take minutes, during
+   * which the copy stays in use; if it changes meanwhile, a later call must finalize it.
+   */
+  void complete() throws IOException {
+    long before;
+    synchronized (this) {
+      before = changes;
+    }
+    for (BlockId id : presentBlocks()) {
+      if (!slotOf(id).verified && !verifyBlock(id)) {
+        remove(id);
+      }
+    }
+    String part = content;
+    if (!isReadyToComplete()) {
+      return;
+    }
+    try (FileChannel out = FileChannel.open(pathOf(part), WRITE)) {
+      out.force(false);
+    }
+    completeForced(part, before);
+  }
+
+  private synchronized void completeForced(String part, long at) throws IOException {
+    if (changes != at || !isReadyToComplete()) {
+      return;
+    }
+    if (!isCovered()) {
+      for (BlockId id : presentBlocks()) {
+        remove(id);
+      }
+      return;
+    }
+    String whole = part.substring(0, part.length() - PART.length());
+    Files.move(pathOf(part), pathOf(whole), ATOMIC_MOVE);
+    content = whole;
+  }
+
+  private boolean verifyBlock(BlockId id) throws IOException {
+    ByteBuffer some = ByteBuffer.allocate(16 * BlockFormat.CHECKSUM_UNIT_BYTES);
+    try (BlockFile block = open(id)) {
+      for (int from = 0; from < id.length(); from += some.capacity()) {
+        some.clear().limit(Math.min(some.capacity(), id.length() - from));
+        BlockReader.read(block, context.namespace, id, from, List.of(some));
+      }
+      slotOf(id).verified = true;
+      return true;
+    } catch (CorruptBlockException | NoSuchFileException e) {
+      return false;
+    }
+  }
+
+  /**
+   * Returns whether the content file exists, possibly in a copy that another process has recreated.
+   */
+  boolean exists() throws IOException {
+    return Files.exists(pathOf(content), NOFOLLOW_LINKS) || refresh();
+  }
+
+  /** Returns whether the copy is pinned against eviction by any process. */
+  boolean isPinned() throws IOException {
+    return exists() && CacheDirectory.isPinned(pathOf(content));
+  }
+
+  /**
+   * Protects the copy, complete or not, from eviction by any process. The pin makes it read-only,
+   * but only root uses passthrough, and root can still write to it.
+   */
+  synchronized void pin() throws IOException {
+    CacheDirectory.makePinned(pathOf(content));
+  }
+
+  /** Reverts {@link #pin}, even another process's; returns whether the copy was pinned. */
+  synchronized boolean unpin() throws IOException {
+    return CacheDirectory.unpin(pathOf(content));
+  }
+}

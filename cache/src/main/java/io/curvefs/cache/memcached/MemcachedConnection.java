@@ -1,0 +1,423 @@
+package io.curvefs.cache.memcached;
+
+import com.google.code.yanf4j.buffer.IoBuffer;
+import com.google.code.yanf4j.config.Configuration;
+import com.google.code.yanf4j.core.Session;
+import com.google.code.yanf4j.core.SocketOption;
+import com.google.code.yanf4j.core.impl.StandardSocketOption;
+import io.curvefs.cache.BlockId;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.net.InetSocketAddress;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.LongAdder;
+import java.util.function.Consumer;
+import net.rubyeye.xmemcached.MemcachedClient;
+import net.rubyeye.xmemcached.MemcachedClientStateListener;
+import net.rubyeye.xmemcached.XMemcachedClient;
+import net.rubyeye.xmemcached.XMemcachedClientBuilder;
+import net.rubyeye.xmemcached.buffer.SimpleBufferAllocator;
+import net.rubyeye.xmemcached.command.Command;
+import net.rubyeye.xmemcached.command.CommandType;
+import net.rubyeye.xmemcached.command.TextCommandFactory;
+import net.rubyeye.xmemcached.exception.MemcachedException;
+import net.rubyeye.xmemcached.impl.ArrayMemcachedSessionLocator;
+import net.rubyeye.xmemcached.impl.IndexMemcachedSessionComparator;
+import net.rubyeye.xmemcached.impl.MemcachedTCPSession;
+import net.rubyeye.xmemcached.networking.MemcachedSession;
+import net.rubyeye.xmemcached.transcoders.SerializingTranscoder;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The pipelined connections to one server. Thread-safe. Never reconnects: {@link MemcachedNode}
+ * creates a new instance instead.
+ *
+ * <p>All methods time out according to {@link ResponseTimeouts} and then throw {@link
+ * MemcachedUnavailableException}.
+ */
+final class MemcachedConnection extends XMemcachedClient {
+  private static final int SOCKET_BUFFER_BYTES = 1 << 20;
+  private static final int READ_BUFFER_BYTES = 256 << 10;
+
+  /** Maximum number of requests sent before waiting for their responses. */
+  private static final int BATCH_MAX = 512;
+
+  private static final String TOO_LARGE = "SERVER_ERROR object too large for cache";
+
+  private final MemcachedServer server;
+  private final MemcachedOptions options;
+  private volatile ResponseTimeouts timeouts;
+
+  /** Null unless the server uses extstore. */
+  private volatile @Nullable FlushPacer pacer;
+
+  /** Latches of the threads currently waiting for responses. */
+  private final Set<CountDownLatch> waiting = ConcurrentHashMap.newKeySet();
+
+  private final LongAdder roundTrips = new LongAdder();
+
+  private volatile long lastByte;
+  private volatile boolean lost;
+  private volatile boolean closedWhileIdle;
+
+  @SuppressWarnings("deprecation") // the constructor takes no other allocator
+  private MemcachedConnection(
+      MemcachedServer server,
+      InetSocketAddress address,
+      MemcachedOptions options,
+      Consumer<MemcachedConnection> onLost)
+      throws IOException {
+    super(
+        new ArrayMemcachedSessionLocator(),
+        new IndexMemcachedSessionComparator(),
+        new SimpleBufferAllocator(),
+        configuration(),
+        socketOptions(),
+        new TextCommandFactory(),
+        new SerializingTranscoder(),
+        Collections.singletonMap(address, null), // no standby
+        List.of(),
+        Map.of(),
+        options.connections(),
+        options.connectTimeout().toMillis(),
+        server.toString(),
+        false,
+        true);
+    this.server = server;
+    this.options = options;
+    this.lastByte = System.nanoTime();
+    this.timeouts = new ResponseTimeouts(options.idleTimeout(), options.requestTimeout());
+    setEnableHealSession(false); // MemcachedNode handles reconnects
+    setEnableHeartBeat(false);
+    setOptimizeGet(false); // merging costs more than it saves with parts of this size
+    setOptimizeMergeBuffer(false);
+    addStateListener(
+        new DisconnectListener() {
+          @Override
+          public void onDisconnected(MemcachedClient client, InetSocketAddress from) {
+            closedWhileIdle = !lost && waiting.isEmpty();
+            failPendingRequests();
+            onLost.accept(MemcachedConnection.this);
+          }
+        });
+  }
+
+  /** Ignores all xmemcached events except disconnects. */
+  private interface DisconnectListener extends MemcachedClientStateListener {
+    @Override
+    default void onStarted(MemcachedClient client) {}
+
+    @Override
+    default void onShutDown(MemcachedClient client) {}
+
+    @Override
+    default void onConnected(MemcachedClient client, InetSocketAddress to) {}
+
+    @Override
+    default void onException(MemcachedClient client, Throwable thrown) {}
+  }
+
+  /**
+   * Connects to a server.
+   *
+   * @param onLost called, possibly at any time, when either side closes the connection
+   * @throws IOException if the connection times out
+   */
+  static MemcachedConnection open(
+      MemcachedServer server,
+      InetSocketAddress address,
+      MemcachedOptions options,
+      Consumer<MemcachedConnection> onLost)
+      throws IOException {
+    MemcachedConnection connection = new MemcachedConnection(server, address, options, onLost);
+    if (connection.getAvailableServers().isEmpty()) {
+      connection.close();
+      throw new MemcachedUnavailableException(server, "no connection");
+    }
+    // xmemcached reads into the heap, which costs the JDK another copy of every byte.
+    for (Session session : connection.connector.getSessionSet()) {
+      ((MemcachedTCPSession) session)
+          .setReadBuffer(IoBuffer.wrap(ByteBuffer.allocateDirect(READ_BUFFER_BYTES)));
+    }
+    return connection;
+  }
+
+  private static Configuration configuration() {
+    Configuration configuration = XMemcachedClientBuilder.getDefaultConfiguration();
+    configuration.setSessionReadBufferSize(READ_BUFFER_BYTES);
+    configuration.setSelectorPoolSize(1);
+    return configuration;
+  }
+
+  @SuppressWarnings("rawtypes") // required by xmemcached's API
+  private static Map<SocketOption, Object> socketOptions() {
+    Map<SocketOption, Object> options = new HashMap<>();
+    options.put(StandardSocketOption.TCP_NODELAY, true);
+    options.put(StandardSocketOption.SO_KEEPALIVE, true);
+    options.put(StandardSocketOption.SO_RCVBUF, SOCKET_BUFFER_BYTES);
+    options.put(StandardSocketOption.SO_SNDBUF, SOCKET_BUFFER_BYTES);
+    return options;
+  }
+
+  /** Asks the server for its capacity, and adapts timeouts and the pacing of writes to it. */
+  ServerCapacity configure() throws IOException {
+    ServerCapacity capacity;
+    try {
+      capacity = ServerCapacity.of(stats("stats"), stats("stats settings"));
+    } catch (NumberFormatException e) {
+      throw new MemcachedUnavailableException(server, e);
+    }
+    MemcachedOptions suited = options.suitedTo(capacity);
+    timeouts = new ResponseTimeouts(suited.idleTimeout(), suited.requestTimeout());
+    pacer = capacity.hasSsd() ? new FlushPacer(capacity, this::slabUsage) : null;
+    return capacity;
+  }
+
+  private SlabUsage slabUsage() throws IOException {
+    return SlabUsage.of(stats("stats"), stats("stats slabs"));
+  }
+
+  private Map<String, String> stats(String request) throws IOException {
+    ServerStatsCommand command = new ServerStatsCommand(request, this::onBytesReceived);
+    exchange(List.of(command), command.getLatch());
+    return command.values();
+  }
+
+  /** Fetches all the parts in one request; each part records its own outcome. */
+  void get(List<BlockPartReceiver> parts) throws IOException {
+    GetPartsCommand command = new GetPartsCommand(parts, this::onBytesReceived);
+    try {
+      exchange(List.of(command), command.getLatch());
+    } finally {
+      command.abandon(); // the caller may now release the pages
+    }
+  }
+
+  /**
+   * Stores all parts of a block with pipelined requests.
+   *
+   * @throws IOException if the server rejects a part; the message includes its response
+   */
+  void store(MemcachedPartFormat format, BlockId id, List<ByteBuffer> content) throws IOException {
+    int count = MemcachedPartLayout.count(id);
+    CountDownLatch answered = new CountDownLatch(count);
+    List<SingleLineCommand> commands = new ArrayList<>();
+    for (int part = 0; part < count; part++) {
+      List<ByteBuffer> piece = MemcachedPartLayout.slice(content, part);
+      commands.add(SingleLineCommand.set(format, id, part, piece, answered, this::onBytesReceived));
+    }
+    for (String answer : sendAndCollect(commands, answered)) {
+      if (!answer.equals("STORED")) {
+        throw new IOException(
+            "memcached server %s rejected block %s: %s".formatted(server, id, answer));
+      }
+    }
+  }
+
+  /**
+   * Stores and reads back a dummy part, because a server that responds quickly to small requests
+   * may still be slow for large values, or reject them.
+   *
+   * @return latency of the read in nanoseconds
+   * @throws MemcachedUnavailableException if the server fails or parts exceed its item size limit
+   */
+  long probeWithPart(UUID namespace) throws IOException {
+    // the returned data is not verified
+    MemcachedPartFormat format = MemcachedPartFormat.unsigned(namespace);
+    int any = ThreadLocalRandom.current().nextInt(Integer.MAX_VALUE); // other mounts probe too
+    BlockId id = new BlockId(0, any, MemcachedPartLayout.BYTES);
+    List<ByteBuffer> content = List.of(ByteBuffer.allocate(MemcachedPartLayout.BYTES));
+    CountDownLatch answered = new CountDownLatch(1);
+    SingleLineCommand set =
+        SingleLineCommand.set(format, id, 0, content, answered, this::onBytesReceived);
+    // Other errors are ignored: a full server with eviction disabled also rejects the part, but is
+    // still usable.
+    if (sendAndCollect(List.of(set), answered).contains(TOO_LARGE)) {
+      throw new MemcachedUnavailableException(
+          server, "its item size limit is too small: start it with '-I 1m' or more");
+    }
+    BlockPartReceiver part = new BlockPartReceiver(format, id, 0, content);
+    long sentAt = System.nanoTime();
+    get(List.of(part));
+    long nanos = System.nanoTime() - sentAt;
+    delete(List.of(part.key()));
+    return nanos;
+  }
+
+  /** Returns whether the server has each value, and refreshes their LRU position. */
+  List<Boolean> touch(List<String> keys) throws IOException {
+    return sendForEachKey(keys, SingleLineCommand::touch, "TOUCHED");
+  }
+
+  /** Deletes the values; returns whether each existed. */
+  List<Boolean> delete(List<String> keys) throws IOException {
+    return sendForEachKey(keys, SingleLineCommand::delete, "DELETED");
+  }
+
+  /** Sets the values' time to live; returns whether the server has each. */
+  List<Boolean> expireIn(List<String> keys, int seconds) throws IOException {
+    KeyCommandFactory touch =
+        (key, answered, onBytes) ->
+            SingleLineCommand.of(key, "touch " + key + " " + seconds, answered, onBytes);
+    return sendForEachKey(keys, touch, "TOUCHED");
+  }
+
+  /** Sends a request about one key and returns the line that the server responds with. */
+  String request(String key, String request) throws IOException {
+    CountDownLatch answered = new CountDownLatch(1);
+    return sendAndCollect(
+            List.of(SingleLineCommand.of(key, request, answered, this::onBytesReceived)), answered)
+        .get(0);
+  }
+
+  private interface KeyCommandFactory {
+    SingleLineCommand of(String key, CountDownLatch answered, Runnable onBytes);
+  }
+
+  private List<Boolean> sendForEachKey(List<String> keys, KeyCommandFactory request, String yes)
+      throws IOException {
+    List<Boolean> answers = new ArrayList<>();
+    for (int from = 0; from < keys.size(); from += BATCH_MAX) {
+      List<String> batch = keys.subList(from, Math.min(keys.size(), from + BATCH_MAX));
+      CountDownLatch answered = new CountDownLatch(batch.size());
+      List<SingleLineCommand> commands =
+          batch.stream().map(key -> request.of(key, answered, this::onBytesReceived)).toList();
+      for (String answer : sendAndCollect(commands, answered)) {
+        if (!answer.equals(yes) && !answer.equals("NOT_FOUND")) {
+          throw new IOException("memcached server " + server + " responded: " + answer);
+        }
+        answers.add(answer.equals(yes));
+      }
+    }
+    return answers;
+  }
+
+  private List<String> sendAndCollect(List<SingleLineCommand> commands, CountDownLatch answered)
+      throws IOException {
+    exchange(commands, answered);
+    return commands.stream().map(SingleLineCommand::response).toList();
+  }
+
+  /** Sends all commands and waits for all responses. */
+  private void exchange(List<? extends Command> commands, CountDownLatch answered)
+      throws IOException {
+    waiting.add(answered);
+    roundTrips.increment();
+    try {
+      send(commands);
+      // If the connection was lost before the latch was registered, the latch would never open.
+      if (!lost) {
+        await(answered);
+      }
+    } catch (MemcachedException e) {
+      throw new MemcachedUnavailableException(server, e);
+    } catch (InterruptedException e) {
+      throw interrupted();
+    } finally {
+      waiting.remove(answered);
+    }
+    if (lost) {
+      throw new MemcachedUnavailableException(server, "connection lost");
+    }
+    for (Command command : commands) {
+      Exception why = command.getException();
+      if (why != null) {
+        throw new MemcachedUnavailableException(server, why);
+      }
+    }
+  }
+
+  private void send(List<? extends Command> commands)
+      throws IOException, InterruptedException, MemcachedException {
+    FlushPacer paced = pacer;
+    long deadline = System.nanoTime() + options.requestTimeout().toNanos();
+    for (Command command : commands) {
+      if (paced != null && command.getCommandType() == CommandType.SET) {
+        paced.send(command.getIoBuffer().remaining(), deadline, () -> sendCommand(command));
+      } else {
+        sendCommand(command);
+      }
+    }
+  }
+
+  private void await(CountDownLatch answered)
+      throws MemcachedUnavailableException, InterruptedException {
+    long sentAt = System.nanoTime();
+    long left = timeouts.nanosLeft(sentAt, lastByte, sentAt);
+    while (!answered.await(left, TimeUnit.NANOSECONDS)) {
+      left = timeouts.nanosLeft(sentAt, lastByte, System.nanoTime());
+      if (left <= 0) {
+        throw new MemcachedUnavailableException(server, "timed out");
+      }
+    }
+  }
+
+  /** Returns the number of round trips; a pipelined batch counts as one. */
+  long roundTrips() {
+    return roundTrips.sum();
+  }
+
+  /**
+   * Returns whether the connection closed with no request in flight. A healthy server with an
+   * idle_timeout closes such connections.
+   */
+  boolean closedWhileIdle() {
+    return closedWhileIdle;
+  }
+
+  private void onBytesReceived() {
+    lastByte = System.nanoTime();
+  }
+
+  /** Immediately fails all requests that are waiting for a response. */
+  void failPendingRequests() {
+    lost = true;
+    for (CountDownLatch answered : waiting) {
+      while (answered.getCount() > 0) {
+        answered.countDown();
+      }
+    }
+  }
+
+  private InterruptedIOException interrupted() {
+    Thread.currentThread().interrupt();
+    return new InterruptedIOException("interrupted while waiting for memcached server " + server);
+  }
+
+  /**
+   * Returns one of the server's statistics.
+   *
+   * @throws MemcachedUnavailableException if the server fails or has no such statistic
+   */
+  long counter(String name) throws IOException {
+    try {
+      return ServerCapacity.number(stats("stats"), name);
+    } catch (NumberFormatException e) {
+      throw new MemcachedUnavailableException(server, e);
+    }
+  }
+
+  /** Closes the connections and fails requests in flight. May take seconds if the server hangs. */
+  void close() {
+    for (Session session : connector.getSessionSet()) {
+      ((MemcachedSession) session).setAllowReconnect(false);
+      session.close();
+    }
+    try {
+      shutdown();
+    } catch (IOException e) {
+      // Nothing is left to close.
+    }
+  }
+}

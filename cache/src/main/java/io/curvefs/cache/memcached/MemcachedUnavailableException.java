@@ -1,0 +1,24 @@
+package io.curvefs.cache.memcached;
+
+import java.io.IOException;
+
+/**
+ * Thrown when a server does not respond, or violates the memcached protocol. The message names the
+ * server.
+ */
+final class MemcachedUnavailableException extends IOException {
+  private static final long serialVersionUID = 1;
+
+  MemcachedUnavailableException(MemcachedServer server, Throwable why) {
+    super("memcached server " + server + ": " + describe(why), why);
+  }
+
+  MemcachedUnavailableException(MemcachedServer server, String why) {
+    super("memcached server " + server + ": " + why);
+  }
+
+  private static String describe(Throwable why) {
+    String message = why.getMessage();
+    return message == null ? why.getClass().getSimpleName() : message;
+  }
+}

@@ -1,0 +1,280 @@
+package io.curvefs.cache.readahead;
+
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.function.BiPredicate;
+
+/**
+ * Detects the access pattern of a file and decides what to read ahead.
+ *
+ * <p>Each read continues the {@link SequentialReadRun} whose end is nearest, or starts a new one.
+ * This handles many concurrent streams, out-of-order requests and backward copies from a memory
+ * mapping. Runs that meet are merged. A sequential run is prefetched by a window that grows
+ * whenever a reader has to wait for data. When long runs jump back and forth, as when the tensors
+ * of a checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
+ *
+ * <p>Not thread-safe: the owner of the open file must synchronize access.
+ */
+public final class ReadAheadPlanner {
+  static final long WINDOW_INITIAL = 4L << 20;
+  private static final int GROWTH = 8;
+
+  /** A run is prefetched by at most this multiple of its length, in case it ends soon. */
+  static final int LENGTHS_AHEAD_MAX = 32;
+
+  static final int SHORT_LENGTHS_AHEAD_MAX = 4;
+
+  /**
+   * Limits on tracked runs: sequential ones, and separately candidates, so that candidates cannot
+   * displace them.
+   */
+  static final int STREAMS_MAX = 1024;
+
+  private static final int CANDIDATES_MAX = 1024;
+
+  /** A run that is not sequential yet tolerates gaps only within this many reads of the file. */
+  private static final int RECENT_READS = 8;
+
+  /** A stream has ended after this many other reads, if a second has passed too. */
+  private static final int ACTIVE_READS_MIN = 64;
+
+  private static final long ACTIVE_NANOS = 1_000_000_000;
+
+  /**
+   * The rest of a file is fetched once this many long runs have covered the fraction of it given by
+   * the next constant.
+   */
+  private static final int SHUFFLED_RUNS = 3;
+
+  private static final int SHUFFLED_PART = 64;
+  private static final long SHUFFLED_RUN_BYTES = 2L << 20;
+
+  /** Least recently read first. */
+  private final List<SequentialReadRun> streams = new ArrayList<>();
+
+  private final List<SequentialReadRun> candidates = new ArrayList<>();
+  private long window = WINDOW_INITIAL;
+  private long reads;
+  private long nowNanos;
+
+  /** The largest number of reads of the file seen between two reads of one stream. */
+  private long longestPause;
+
+  private int longRuns;
+  private long lastLongStart;
+  private long longRunBytes;
+  private boolean hasJumpedBack;
+  private boolean fetchesWholeFile;
+
+  /**
+   * The read-ahead decision for one read.
+   *
+   * @param ahead ranges to fetch in the background
+   * @param sequential whether whole blocks are worth fetching from a remote tier
+   * @param isLongRun whether the run is long enough that whole blocks are worth reading from a
+   *     local disk
+   */
+  public record ReadAheadAdvice(List<FileRange> ahead, boolean sequential, boolean isLongRun) {
+    static final ReadAheadAdvice NONE = new ReadAheadAdvice(List.of(), false, false);
+  }
+
+  /**
+   * The current limits on read-ahead.
+   *
+   * @param windowBytes the largest useful prefetch distance for one stream; 0 disables read-ahead
+   * @param memoryBytes total memory for all streams of the file
+   * @param streamBytes memory that each stream needs besides its window
+   * @param wholeFileBytes the longest file that may be fetched whole
+   */
+  public record ReadAheadLimits(
+      long windowBytes, long memoryBytes, long streamBytes, long wholeFileBytes) {}
+
+  /**
+   * Records a read.
+   *
+   * @param nanos the time on a monotonic clock
+   */
+  public ReadAheadAdvice onRead(
+      long offset, long length, long fileLength, ReadAheadLimits limits, long nanos) {
+    if (offset < 0 || length < 0) {
+      throw new IllegalArgumentException("bad read: " + offset + "+" + length);
+    }
+    if (length == 0 || offset >= fileLength) {
+      return ReadAheadAdvice.NONE;
+    }
+    reads++;
+    nowNanos = nanos;
+    SequentialReadRun read =
+        new SequentialReadRun(offset, offset + Math.min(length, fileLength - offset));
+    long readBytes = read.covered;
+    long end = read.end;
+    SequentialReadRun run = joinNeighbour(read, offset, end);
+    if (run.lastRead == reads) { // it may have closed the gap to another run
+      run = joinNeighbour(run, offset, end);
+    }
+    run.lastRead = reads;
+    run.lastNanos = nanos;
+    if (!run.isSequential()) {
+      track(candidates, run, CANDIDATES_MAX);
+      return ReadAheadAdvice.NONE;
+    }
+    track(streams, run, STREAMS_MAX);
+    List<FileRange> ahead =
+        isShuffledScan(run, readBytes, fileLength, limits)
+            ? unread(fileLength)
+            : ahead(run, fileLength, limits);
+    return new ReadAheadAdvice(ahead, true, run.isLong());
+  }
+
+  /**
+   * Grows the window because the latest read has to wait for its data.
+   *
+   * @return additional ranges to fetch
+   */
+  public List<FileRange> onStall(long fileLength, ReadAheadLimits limits) {
+    window = Math.max(WINDOW_INITIAL, Math.min(window * GROWTH, limits.windowBytes));
+    return streams.isEmpty()
+        ? List.of()
+        : ahead(streams.get(streams.size() - 1), fileLength, limits);
+  }
+
+  /**
+   * Returns a predicate that tests whether an active stream will still read a range, given by start
+   * and end.
+   */
+  public BiPredicate<Long, Long> needed() {
+    if (fetchesWholeFile) {
+      return (from, to) -> true;
+    }
+    List<SequentialReadRun> active = streams.stream().filter(this::isActive).toList();
+    return (from, to) -> active.stream().anyMatch(run -> run.needs(from, to));
+  }
+
+  private static void track(List<SequentialReadRun> runs, SequentialReadRun run, int max) {
+    runs.add(run);
+    if (runs.size() > max) {
+      runs.remove(0);
+    }
+  }
+
+  /**
+   * Merges a run with the tracked run adjacent to its latest read, and removes that run from its
+   * list.
+   */
+  private SequentialReadRun joinNeighbour(SequentialReadRun run, long from, long to) {
+    SequentialReadRun nearest = null;
+    for (boolean sequential : new boolean[] {true, false}) {
+      List<SequentialReadRun> some = sequential ? streams : candidates;
+      for (int i = some.size() - 1; i >= 0; i--) {
+        SequentialReadRun other = some.get(i);
+        long distance = other.distance(from, to);
+        boolean toleratesGaps = sequential || reads - other.lastRead <= RECENT_READS;
+        if (distance <= (toleratesGaps ? SequentialReadRun.NEAR_BYTES : 0)
+            && (nearest == null || distance < nearest.distance(from, to))) {
+          nearest = other;
+        }
+      }
+    }
+    if (nearest == null) {
+      return run;
+    }
+    if (!streams.remove(nearest)) {
+      candidates.remove(nearest);
+    }
+    if (run.lastRead == 0 && (nearest.isSequential() || nearest.distance(from, to) == 0)) {
+      longestPause = Math.max(longestPause, Math.min(reads - nearest.lastRead, 4L * STREAMS_MAX));
+    }
+    SequentialReadRun longer = run.covered > nearest.covered ? run : nearest;
+    longer.absorb(longer == run ? nearest : run);
+    longer.lastRead = reads;
+    return longer;
+  }
+
+  private boolean isActive(SequentialReadRun run) {
+    return reads - run.lastRead <= Math.max(ACTIVE_READS_MIN, 2 * longestPause)
+        || nowNanos - run.lastNanos < ACTIVE_NANOS;
+  }
+
+  /**
+   * Returns the next range to prefetch. The window ends at the next stream, whose data has already
+   * been read.
+   */
+  private List<FileRange> ahead(SequentialReadRun run, long fileLength, ReadAheadLimits limits) {
+    long floor = 0;
+    long ceiling = fileLength;
+    int active = 0;
+    for (SequentialReadRun other : streams) {
+      active += isActive(other) ? 1 : 0;
+      if (other.start >= run.end) {
+        ceiling = Math.min(ceiling, other.start);
+      } else if (other.end <= run.start) {
+        floor = Math.max(floor, other.end);
+      }
+    }
+    long share = limits.memoryBytes / Math.max(1, active) - limits.streamBytes;
+    long bytes =
+        Math.min(
+            Math.min(window, limits.windowBytes),
+            Math.min(
+                share, run.covered * (run.isLong() ? LENGTHS_AHEAD_MAX : SHORT_LENGTHS_AHEAD_MAX)));
+    if (bytes <= 0 || run.covered <= SequentialReadRun.FROM_START_BYTES) {
+      return List.of();
+    }
+    long step = Math.min(bytes / 2, SequentialReadRun.LONG_BYTES);
+    if (run.backward) {
+      long from = Math.max(floor, run.start - bytes);
+      long length = run.requestedStart - from;
+      if (length <= 0 || (length < step && from > floor)) {
+        return List.of();
+      }
+      run.requestedStart = from;
+      return List.of(new FileRange(from, length));
+    }
+    long to = run.end + Math.min(bytes, ceiling - run.end);
+    long length = to - run.requestedEnd;
+    if (length <= 0 || (length < step && to < ceiling)) {
+      return List.of();
+    }
+    run.requestedEnd = to;
+    return List.of(new FileRange(to - length, length));
+  }
+
+  /** Returns true once, on detecting that the file is read in large parts in random order. */
+  private boolean isShuffledScan(
+      SequentialReadRun run, long readBytes, long fileLength, ReadAheadLimits limits) {
+    if (fetchesWholeFile || run.covered < SHUFFLED_RUN_BYTES) {
+      return false;
+    }
+    longRunBytes += run.isCounted ? readBytes : run.covered;
+    if (!run.isCounted) {
+      run.isCounted = true;
+      longRuns++;
+      hasJumpedBack |= run.start < lastLongStart;
+      lastLongStart = run.start;
+    }
+    fetchesWholeFile =
+        hasJumpedBack
+            && longRuns >= SHUFFLED_RUNS
+            && longRunBytes >= fileLength / SHUFFLED_PART
+            && fileLength <= Math.min(limits.memoryBytes, limits.wholeFileBytes);
+    return fetchesWholeFile;
+  }
+
+  /** Returns the parts of the file that no stream has read. */
+  private List<FileRange> unread(long fileLength) {
+    List<FileRange> gaps = new ArrayList<>();
+    long at = 0;
+    for (SequentialReadRun run :
+        streams.stream().sorted(Comparator.comparingLong(each -> each.start)).toList()) {
+      if (Math.min(run.start, fileLength) > at) {
+        gaps.add(new FileRange(at, Math.min(run.start, fileLength) - at));
+      }
+      at = Math.max(at, run.end);
+    }
+    if (at < fileLength) {
+      gaps.add(new FileRange(at, fileLength - at));
+    }
+    return gaps;
+  }
+}

@@ -1,0 +1,36 @@
+package io.curvefs.client.fuse.jnr;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import java.io.IOException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** The single place that maps failures to the errno that an application sees. */
+final class ErrnoMapper {
+  private static final Logger log = LoggerFactory.getLogger(ErrnoMapper.class);
+
+  private ErrnoMapper() {}
+
+  /**
+   * Returns a failure's own errno if it has one. Anything else becomes EIO, and its cause is
+   * logged.
+   *
+   * @param operation used in the log message
+   */
+  static int of(FuseCallbackTable.FuseOperation operation, Throwable failure) {
+    if (failure instanceof StatusException refused) {
+      if (refused.errorCode() == ErrorCode.EIO || !refused.errorCode().isErrno()) {
+        log.error("{}: {}", operation, refused.getMessage());
+        return ErrorCode.EIO.code();
+      }
+      return refused.errorCode().code();
+    }
+    if (failure instanceof IOException) {
+      log.error("{}: {}", operation, failure.getMessage());
+    } else {
+      log.error("{} failed: internal error", operation, failure);
+    }
+    return ErrorCode.EIO.code();
+  }
+}

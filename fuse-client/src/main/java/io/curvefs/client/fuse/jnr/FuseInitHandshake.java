@@ -1,0 +1,210 @@
+package io.curvefs.client.fuse.jnr;
+
+import io.curvefs.libc.LibC;
+import io.curvefs.libc.NativeMemory;
+import java.io.IOException;
+
+/**
+ * Handles the kernel's first request, INIT, which negotiates capabilities. libfuse 2.9 replies with
+ * protocol 7.19, and neither asks for requests above 128 KiB nor has buffers for them, although it
+ * otherwise handles them correctly. This class therefore enlarges the channel's buffer size, has
+ * libfuse reply into a pipe, and adds the missing fields before forwarding the reply. See struct
+ * fuse_init_in and fuse_init_out of linux/fuse.h.
+ */
+final class FuseInitHandshake {
+  /** Requests may have as many pages as the reply specifies, since Linux 4.20. */
+  private static final int MAX_PAGES = 1 << 22;
+
+  /** There is a second word of flags, since Linux 5.17. */
+  private static final int MORE_FLAGS = 1 << 30;
+
+  /** In the second word: the kernel may read backing files directly, since Linux 6.9. */
+  private static final int PASSTHROUGH = 1 << 5;
+
+  /** Lookups in one directory may run concurrently, since Linux 4.7. */
+  private static final int PARALLEL_DIROPS = 1 << 18;
+
+  /**
+   * Listings always include attributes, since Linux 3.9. With READDIRPLUS_AUTO as well, only the
+   * first entries of a directory would.
+   */
+  private static final int DO_READDIRPLUS = 1 << 13;
+
+  /**
+   * The mount clears setuid and setgid on write, since Linux 5.12, so the kernel need not query
+   * security.capability before each write.
+   */
+  private static final int HANDLE_KILLPRIV_V2 = 1 << 28;
+
+  /** The kernel submits direct I/O without waiting for each request, since Linux 3.10. */
+  private static final int ASYNC_DIO = 1 << 15;
+
+  /**
+   * The mount supports lookups of "." and "..", which find an inode by its number and a directory's
+   * parent.
+   */
+  private static final int EXPORT_SUPPORT = 1 << 4;
+
+  /**
+   * The kernel enforces ACLs, since Linux 4.9, and leaves the umask to the mount because of default
+   * ACLs.
+   */
+  private static final int POSIX_ACL = 1 << 20;
+
+  private static final int DONT_MASK = 1 << 6;
+
+  /** The first minor protocol version (Linux 3.15) in which the kernel sends RENAME2. */
+  private static final int MINOR_WITH_RENAME2 = 23;
+
+  private static final int PAGE_BYTES = 4096;
+
+  /** The maximum size of a request's headers. */
+  private static final int HEADERS_BYTES_MAX = 4096;
+
+  /** The smallest request buffer that the kernel accepts (FUSE_MIN_READ_BUFFER). */
+  private static final int FIRST_REQUEST_BYTES = 8192;
+
+  /**
+   * The offset at which libfuse 2.9 stores the value of {@link LibFuse#fuse_chan_bufsize}: after
+   * three function pointers, the session and the descriptor.
+   */
+  private static final int BUFSIZE_OFFSET = 5 * Long.BYTES;
+
+  /** struct fuse_in_header; then fuse_init_in: major, minor, max_readahead, flags, ... */
+  private static final int IN_HEADER_BYTES = 40;
+
+  private static final int IN_MINOR = IN_HEADER_BYTES + 4;
+  private static final int IN_FLAGS = IN_HEADER_BYTES + 12;
+  private static final int IN_MORE_FLAGS = IN_HEADER_BYTES + 16;
+
+  /** struct fuse_out_header: len, error, unique. */
+  private static final int OUT_HEADER_BYTES = 16;
+
+  private static final int OUT_LENGTH = 0;
+  private static final int OUT_ERROR = 4;
+
+  /** The full size of fuse_init_out since 7.23. libfuse sends only the first 24 bytes. */
+  private static final int INIT_OUT_BYTES = 64;
+
+  private static final int OUT_MINOR = OUT_HEADER_BYTES + 4;
+  private static final int OUT_FLAGS = OUT_HEADER_BYTES + 12;
+  private static final int OUT_MAX_WRITE = OUT_HEADER_BYTES + 20;
+
+  /** Two shorts: max_pages, map_alignment. */
+  private static final int OUT_MAX_PAGES = OUT_HEADER_BYTES + 28;
+
+  private static final int OUT_MORE_FLAGS = OUT_HEADER_BYTES + 32;
+
+  /** The maximum depth of stacked file systems, including this one and that of a backing file. */
+  private static final int OUT_MAX_STACK_DEPTH = OUT_HEADER_BYTES + 36;
+
+  private final LibFuse libFuse;
+  private final long session;
+  private final long channel;
+
+  FuseInitHandshake(LibFuse libFuse, long session, long channel) {
+    this.libFuse = libFuse;
+    this.session = session;
+    this.channel = channel;
+  }
+
+  /**
+   * Enlarges the channel's buffer size if libfuse has the expected struct layout, and otherwise
+   * leaves it unchanged.
+   *
+   * @return whether it was enlarged
+   */
+  private boolean enlargeBuffer(long bytes) {
+    long before = libFuse.fuse_chan_bufsize(channel);
+    if (NativeMemory.getLong(channel + BUFSIZE_OFFSET) != before) {
+      return false;
+    }
+    NativeMemory.putLong(channel + BUFSIZE_OFFSET, bytes);
+    if (libFuse.fuse_chan_bufsize(channel) != bytes) {
+      NativeMemory.putLong(channel + BUFSIZE_OFFSET, before);
+      return false;
+    }
+    return true;
+  }
+
+  /**
+   * Reads the INIT request and replies to it. Must run before any other request is read.
+   *
+   * @param dataBytesMax the maximum size of one read or write, if the kernel and libfuse support
+   *     it; a multiple of the page size
+   * @param localFiles whether to enable passthrough reads
+   * @param acls whether the kernel should enforce ACLs
+   * @throws IOException if the kernel has aborted the mount, rejects the reply, or does not support
+   *     passthrough
+   */
+  void run(int dataBytesMax, boolean localFiles, boolean acls) throws IOException {
+    boolean isEnlarged = enlargeBuffer(dataBytesMax + HEADERS_BYTES_MAX);
+    long buffer = NativeMemory.allocate(FIRST_REQUEST_BYTES);
+    long holder = NativeMemory.allocate(Long.BYTES);
+    NativeMemory.putLong(holder, channel);
+    int received = libFuse.fuse_chan_recv(holder, buffer, FIRST_REQUEST_BYTES);
+    if (received <= IN_FLAGS) {
+      throw new IOException(
+          "the kernel aborted the mount (" + received + "): unmount it and mount it again");
+    }
+    int offeredMinor = NativeMemory.getInt(buffer + IN_MINOR);
+    int offered = NativeMemory.getInt(buffer + IN_FLAGS);
+    int offeredMore = (offered & MORE_FLAGS) == 0 ? 0 : NativeMemory.getInt(buffer + IN_MORE_FLAGS);
+    if (localFiles && (offeredMore & PASSTHROUGH) == 0) {
+      throw new IOException(
+          "option passthrough needs Linux 6.9 or later, built with FUSE_PASSTHROUGH: mount without"
+              + " it");
+    }
+    int[] pipe = new int[2];
+    if (LibC.INSTANCE.pipe(pipe) != 0) {
+      throw new IOException("cannot create a pipe: too many open files; see ulimit -n");
+    }
+    long pipeChannel = libFuse.fuse_kern_chan_new(pipe[1]);
+    try {
+      libFuse.fuse_session_process(session, buffer, received, pipeChannel);
+      long length = OUT_HEADER_BYTES + INIT_OUT_BYTES;
+      NativeMemory.clear(buffer, length);
+      long replyBytes = LibC.INSTANCE.read(pipe[0], buffer, length);
+      if (replyBytes <= OUT_MAX_WRITE) {
+        throw new IOException(
+            "libfuse rejected the kernel's FUSE_INIT request ("
+                + replyBytes
+                + "): install libfuse 2.9 (Debian, Ubuntu: libfuse2)");
+      }
+      if (NativeMemory.getInt(buffer + OUT_ERROR) == 0) {
+        NativeMemory.putInt(buffer + OUT_LENGTH, (int) length);
+        replyBytes = length;
+        if (offeredMinor >= MINOR_WITH_RENAME2) {
+          NativeMemory.putInt(buffer + OUT_MINOR, MINOR_WITH_RENAME2);
+        }
+        addFlags(
+            buffer + OUT_FLAGS,
+            offered & (DO_READDIRPLUS | HANDLE_KILLPRIV_V2 | EXPORT_SUPPORT | ASYNC_DIO));
+        if (acls) {
+          addFlags(buffer + OUT_FLAGS, offered & (POSIX_ACL | DONT_MASK));
+        }
+        if (isEnlarged && (offered & MAX_PAGES) != 0) {
+          addFlags(buffer + OUT_FLAGS, offered & (MAX_PAGES | PARALLEL_DIROPS));
+          NativeMemory.putInt(buffer + OUT_MAX_WRITE, dataBytesMax);
+          NativeMemory.putInt(buffer + OUT_MAX_PAGES, dataBytesMax / PAGE_BYTES);
+        }
+        if (localFiles) {
+          addFlags(buffer + OUT_FLAGS, MORE_FLAGS);
+          addFlags(buffer + OUT_MORE_FLAGS, PASSTHROUGH);
+          NativeMemory.putInt(buffer + OUT_MAX_STACK_DEPTH, 1);
+        }
+      }
+      if (LibC.INSTANCE.write(libFuse.fuse_chan_fd(channel), buffer, replyBytes) != replyBytes) {
+        throw new IOException(
+            "the kernel rejected the FUSE_INIT reply: check the kernel log (dmesg)");
+      }
+    } finally {
+      libFuse.fuse_chan_destroy(pipeChannel); // closes its end of the pipe
+      LibC.INSTANCE.close(pipe[0]);
+    }
+  }
+
+  private static void addFlags(long address, int flags) {
+    NativeMemory.putInt(address, NativeMemory.getInt(address) | flags);
+  }
+}

@@ -1,0 +1,521 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.page.PagedRange;
+import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.libc.NativeMemory;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.time.WallClock;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Maps FUSE requests to VFS calls. Thread-safe. */
+final class FuseOperations {
+  private static final Logger log = LoggerFactory.getLogger(FuseOperations.class);
+
+  /** O_ACCMODE and its O_RDONLY, open(2). */
+  private static final int ACCESS_MODE = 3;
+
+  private static final int READ_ONLY = 0;
+
+  /** O_APPEND. */
+  private static final int APPEND = 02000;
+
+  /** O_DIRECT. */
+  private static final int DIRECT =
+      System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
+
+  private static final int EXCLUSIVE = 0200;
+
+  /** RENAME_NOREPLACE and RENAME_EXCHANGE, renameat2(2). */
+  private static final int NO_REPLACE = 1;
+
+  private static final int EXCHANGE = 2;
+
+  private static final ByteString DOT = ByteString.copyFromUtf8(".");
+  private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
+
+  /** A bucket has no capacity limit, but df needs a total: 1 PiB and 2^40 files. */
+  private static final long TOTAL_BYTES = 1L << 50;
+
+  private static final long TOTAL_FILES = 1L << 40;
+
+  private final Vfs vfs;
+  private final FuseReplies replies;
+  private final FuseMetrics metrics;
+  private final FuseRequestRunner requests;
+  private final WallClock clock;
+  private final AttributeInvalidator invalidator;
+  private final PageInvalidator pages;
+  private final boolean noOpen;
+  private final @Nullable PassthroughFiles passthroughFiles;
+  private final OpcodeShim opcodeShim;
+  private final RecentReads recentReads = new RecentReads();
+
+  /** Invalidates the kernel's cached attributes of an inode. */
+  @FunctionalInterface
+  interface AttributeInvalidator {
+    void invalidateAttributes(long kernelInode);
+  }
+
+  /**
+   * Creates the request handlers.
+   *
+   * @param pages invalidates stale pages in the kernel
+   * @param noOpen whether the kernel skips open requests
+   * @param passthroughFiles the passthrough files, or null if passthrough is disabled
+   * @param opcodeShim supplies the request fields that libfuse does not know
+   */
+  FuseOperations(
+      Vfs vfs,
+      FuseReplies replies,
+      FuseMetrics metrics,
+      FuseRequestRunner requests,
+      WallClock clock,
+      AttributeInvalidator invalidator,
+      PageInvalidator pages,
+      boolean noOpen,
+      @Nullable PassthroughFiles passthroughFiles,
+      OpcodeShim opcodeShim) {
+    this.vfs = vfs;
+    this.replies = replies;
+    this.metrics = metrics;
+    this.requests = requests;
+    this.clock = clock;
+    this.invalidator = invalidator;
+    this.pages = pages;
+    this.noOpen = noOpen;
+    this.passthroughFiles = passthroughFiles;
+    this.opcodeShim = opcodeShim;
+  }
+
+  /**
+   * Releases a handle that was never delivered to the caller. The request may already have been
+   * replied to and freed, so a failure is only logged and never causes a second reply.
+   */
+  private static void abortOpen(FuseOperation operation, FuseRequestRunner.RequestAction release) {
+    try {
+      release.run();
+    } catch (IOException | RuntimeException e) {
+      log.error("{}: cannot release the file of an interrupted open", operation, e);
+    }
+  }
+
+  void install(FuseCallbackTable callbacks) {
+    callbacks.set(FuseOperation.LOOKUP, this::lookup);
+    callbacks.set(FuseOperation.GETATTR, this::getattr);
+    callbacks.set(FuseOperation.SETATTR, this::setattr);
+    callbacks.set(FuseOperation.READLINK, this::readlink);
+    callbacks.set(FuseOperation.MKNOD, this::mknod);
+    callbacks.set(FuseOperation.MKDIR, this::mkdir);
+    callbacks.set(FuseOperation.UNLINK, this::unlink);
+    callbacks.set(FuseOperation.RMDIR, this::rmdir);
+    callbacks.set(FuseOperation.SYMLINK, this::symlink);
+    callbacks.set(FuseOperation.RENAME, this::rename);
+    callbacks.set(FuseOperation.LINK, this::link);
+    callbacks.set(FuseOperation.OPEN, this::open);
+    callbacks.set(FuseOperation.READ, this::read);
+    callbacks.set(FuseOperation.WRITE, this::write);
+    callbacks.set(FuseOperation.FLUSH, this::flush);
+    callbacks.set(FuseOperation.RELEASE, this::release);
+    callbacks.set(FuseOperation.FSYNC, this::fsync);
+    callbacks.set(FuseOperation.OPENDIR, this::opendir);
+    callbacks.set(FuseOperation.READDIR, this::readdir);
+    callbacks.set(FuseOperation.RELEASEDIR, this::releasedir);
+    callbacks.set(FuseOperation.FSYNCDIR, this::fsyncdir);
+    callbacks.set(FuseOperation.STATFS, this::statfs);
+    callbacks.set(FuseOperation.CREATE, this::create);
+  }
+
+  // ---- namespace ----
+
+  private void lookup(long request, long parent, long nameAddress) throws IOException {
+    InodeId directory = requests.inode(parent);
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    boolean isDots = name.equals(DOT) || name.equals(DOT_DOT);
+    Attributes found;
+    try {
+      found =
+          isDots
+              ? vfs.lookupDots(directory, name.equals(DOT_DOT))
+              : vfs.paths().lookup(directory, name, replies.callerThread(request));
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      replies.negativeEntry(request);
+      return;
+    }
+    if (noOpen) {
+      pages.await();
+    }
+    if (found.id().equals(vfs.root())) {
+      replies.rootEntry(request, found);
+    } else {
+      replies.entry(request, found, isDots || vfs.paths().mayCache(directory, name, found));
+    }
+  }
+
+  /** Replies with the entry that a request has created. */
+  private void replyEntry(long request, long parent, long nameAddress, Attributes child) {
+    replies.entry(request, child, mayCache(parent, nameAddress, child));
+  }
+
+  private boolean mayCache(long parent, long nameAddress, Attributes child) {
+    return vfs.paths().mayCache(requests.inode(parent), FuseRequestRunner.name(nameAddress), child);
+  }
+
+  private void mknod(long request, long parent, long nameAddress, long mode, long device)
+      throws IOException {
+    replyEntry(
+        request,
+        parent,
+        nameAddress,
+        vfs.make(
+            replies.caller(request),
+            requests.inode(parent),
+            FuseRequestRunner.name(nameAddress),
+            StatLayout.typeOf((int) mode),
+            StatLayout.permissions((int) mode),
+            (int) device));
+  }
+
+  private void mkdir(long request, long parent, long nameAddress, long mode) throws IOException {
+    replyEntry(
+        request,
+        parent,
+        nameAddress,
+        vfs.make(
+            replies.caller(request),
+            requests.inode(parent),
+            FuseRequestRunner.name(nameAddress),
+            FileType.DIRECTORY,
+            StatLayout.permissions((int) mode),
+            0));
+  }
+
+  private void symlink(long request, long target, long parent, long nameAddress)
+      throws IOException {
+    replyEntry(
+        request,
+        parent,
+        nameAddress,
+        vfs.symlink(
+            replies.caller(request),
+            requests.inode(parent),
+            FuseRequestRunner.name(nameAddress),
+            FuseRequestRunner.name(target)));
+  }
+
+  private void link(long request, long inode, long newParent, long newName) throws IOException {
+    vfs.renames()
+        .link(requests.inode(inode), requests.inode(newParent), FuseRequestRunner.name(newName));
+    // The kernel takes the file length from this reply, so the attributes must include uncommitted
+    // writes.
+    replyEntry(request, newParent, newName, attributes(requests.inode(inode)));
+  }
+
+  private void unlink(long request, long parent, long nameAddress) throws IOException {
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    vfs.unlink(requests.inode(parent), name);
+    vfs.paths().removed(requests.inode(parent), name);
+    replies.done(request);
+  }
+
+  private void rmdir(long request, long parent, long nameAddress) throws IOException {
+    ByteString name = FuseRequestRunner.name(nameAddress);
+    vfs.removeDirectory(requests.inode(parent), name);
+    vfs.paths().removed(requests.inode(parent), name);
+    replies.done(request);
+  }
+
+  private void rename(long request, long parent, long nameAddress, long newParent, long newName)
+      throws IOException {
+    InodeId from = requests.inode(parent);
+    InodeId to = requests.inode(newParent);
+    ByteString source = FuseRequestRunner.name(nameAddress);
+    ByteString target = FuseRequestRunner.name(newName);
+    switch (opcodeShim.renameFlags()) {
+      case 0 -> vfs.renames().rename(from, source, to, target);
+      case NO_REPLACE -> vfs.renames().renameNoReplace(from, source, to, target);
+      case EXCHANGE -> vfs.renames().exchange(from, source, to, target);
+      default -> throw new StatusException(ErrorCode.EINVAL);
+    }
+    vfs.paths().renamed(from, source, to, target, opcodeShim.renameFlags() == EXCHANGE);
+    replies.done(request);
+  }
+
+  private void readlink(long request, long inode) throws IOException {
+    ByteString target = vfs.readLink(requests.inode(inode));
+    vfs.paths().validate(requests.inode(inode), replies.callerThread(request));
+    replies.link(request, target.toByteArray());
+  }
+
+  // ---- attributes ----
+
+  private void getattr(long request, long inode, long fileInfo) throws IOException {
+    replies.attributes(request, attributes(requests.inode(inode)));
+  }
+
+  /**
+   * Returns the current attributes. Stale pages are invalidated before the caller can see the new
+   * attributes.
+   */
+  private Attributes attributes(InodeId inode) throws StatusException {
+    Attributes found = vfs.attributes(inode);
+    if (noOpen) {
+      pages.await();
+    }
+    return found;
+  }
+
+  private void setattr(long request, long inode, long stat, long toSet, long fileInfo)
+      throws IOException {
+    long id = requests.inode(inode).value();
+    SetAttributes.Builder set = StatLayout.read(id, stat, (int) toSet, clock.now());
+    // The kernel leaves it to the file system to clear setuid and setgid on an owner change. An
+    // empty setattr, sent before a write or fallocate, requests only that.
+    if (opcodeShim.clearsSetuid() || set.hasUid() || set.hasGid() || toSet == 0) {
+      vfs.clearSetuidBits(set, replies.credentials(request));
+    }
+    vfs.setAttributes(set);
+    replies.attributes(request, vfs.attributes(requests.inode(inode)));
+  }
+
+  private void statfs(long request, long inode) throws IOException {
+    MetaClient.FileSystemUsage usage = vfs.usage(requests.inode(inode));
+    long total = usage.bytesMax() == 0 ? TOTAL_BYTES : usage.bytesMax();
+    long files = usage.inodesMax() == 0 ? TOTAL_FILES : usage.inodesMax();
+    replies.usage(request, total, usage.bytes(), files, usage.inodes());
+  }
+
+  // ---- files ----
+
+  private void create(long request, long parent, long nameAddress, long mode, long fileInfo)
+      throws IOException {
+    Vfs.OpenResult opened;
+    try {
+      opened =
+          vfs.createOpen(
+              replies.caller(request),
+              requests.inode(parent),
+              FuseRequestRunner.name(nameAddress),
+              StatLayout.permissions((int) mode));
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.EEXIST || (FuseReplies.flags(fileInfo) & EXCLUSIVE) != 0) {
+        throw e;
+      }
+      // Another host created the file first: ESTALE makes the kernel repeat the lookup and open the
+      // existing file.
+      vfs.invalidateName(requests.inode(parent), FuseRequestRunner.name(nameAddress));
+      throw new StatusException(ErrorCode.ESTALE);
+    }
+    long handle = opened.handle();
+    boolean delivered = false;
+    try {
+      Attributes attributes = vfs.attributes(vfs.inodeOf(handle));
+      delivered =
+          replies.created(
+              request, fileInfo, handle, attributes, mayCache(parent, nameAddress, attributes));
+    } finally {
+      if (!delivered) {
+        abortOpen(FuseOperation.CREATE, () -> vfs.release(handle));
+      }
+    }
+  }
+
+  private static Vfs.OpenMode access(int flags) {
+    if ((flags & ACCESS_MODE) == READ_ONLY) {
+      return Vfs.OpenMode.READ;
+    }
+    return (flags & APPEND) != 0 ? Vfs.OpenMode.APPEND : Vfs.OpenMode.WRITE;
+  }
+
+  private void open(long request, long inode, long fileInfo) throws IOException {
+    if (noOpen) {
+      replies.notImplemented(request); // the kernel sends no further open requests
+      return;
+    }
+    int thread = replies.callerThread(request);
+    Vfs.OpenMode access = access(FuseReplies.flags(fileInfo));
+    if (requests.isRetry(thread) && access == Vfs.OpenMode.APPEND) {
+      access = Vfs.OpenMode.WRITE; // the kernel retries the path walk only once; see write()
+    }
+    Vfs.OpenResult opened = vfs.open(requests.inode(inode), access, thread);
+    if (opened.lengthChanged()) {
+      invalidator.invalidateAttributes(inode);
+    }
+    long handle = opened.handle();
+    boolean delivered = false;
+    int local =
+        passthroughFiles == null ? 0 : passthroughFiles.open(inode, () -> vfs.localCopy(handle));
+    try {
+      delivered =
+          access == Vfs.OpenMode.READ
+              ? replies.openedReadOnly(
+                  request,
+                  fileInfo,
+                  handle,
+                  opened.keepPages(),
+                  local,
+                  vfs.locks().areHeldOn(requests.inode(inode)))
+              : replies.opened(request, fileInfo, handle, opened.keepPages());
+    } finally {
+      if (!delivered) {
+        abortOpen(FuseOperation.OPEN, () -> close(inode, handle));
+      }
+    }
+  }
+
+  private void read(long request, long inode, long size, long offset, long fileInfo)
+      throws IOException {
+    if (!isDirect(fileInfo)) {
+      recentReads.add(opcodeShim.uniqueId(), inode, offset, size);
+    }
+    try (PagedRange cached =
+        noOpen ? null : vfs.borrow(FuseReplies.handle(fileInfo), offset, (int) size)) {
+      if (cached != null) {
+        metrics.read(cached.length());
+        replies.data(request, cached.buffers());
+        return;
+      }
+    }
+    ByteBuffer data = replies.dataBuffer();
+    data.limit((int) Math.min(size, data.capacity()));
+    if (noOpen) {
+      vfs.readUnopened(requests.inode(inode), offset, data);
+    } else {
+      vfs.read(FuseReplies.handle(fileInfo), offset, data);
+    }
+    metrics.read(data.position());
+    replies.data(request);
+  }
+
+  private void write(long request, long inode, long buffer, long size, long offset, long fileInfo)
+      throws IOException {
+    long handle = FuseReplies.handle(fileInfo);
+    ByteBuffer data = NativeMemory.buffer(buffer, (int) size);
+    if (opcodeShim.clearsSetuid()
+        && vfs.clearSetuidBits(requests.inode(inode), replies.credentials(request))) {
+      invalidator.invalidateAttributes(inode);
+    }
+    int written = (int) size;
+    if (FuseReplies.isMmapWriteback(fileInfo)) {
+      vfs.writeFully(handle, offset, data);
+    } else {
+      // The parts of a direct write arrive in any order, so they must keep the offsets that the
+      // kernel assigned.
+      boolean appends = (FuseReplies.flags(fileInfo) & APPEND) != 0 && !isDirect(fileInfo);
+      long at = appends ? vfs.appendOffset(handle, offset) : offset;
+      written = vfs.write(handle, at, data);
+      if (at != offset) {
+        pages.onStale(requests.inode(inode)); // the kernel cached the data at the wrong offset
+      } else if (!isDirect(fileInfo)
+          && recentReads.hasOvertaken(opcodeShim.uniqueId(), inode, at, size)) {
+        pages.onStale(requests.inode(inode));
+        pages.await();
+      }
+    }
+    metrics.written(written);
+    replies.written(request, written);
+  }
+
+  private static boolean isDirect(long fileInfo) {
+    return (FuseReplies.flags(fileInfo) & DIRECT) != 0;
+  }
+
+  private void flush(long request, long inode, long fileInfo) throws IOException {
+    if (noOpen) {
+      replies.notImplemented(request);
+      return;
+    }
+    try {
+      vfs.flushOnClose(FuseReplies.handle(fileInfo));
+    } finally {
+      vfs.locks().closed(requests.inode(inode), FuseReplies.lockOwner(fileInfo));
+    }
+    replies.done(request);
+  }
+
+  private void fsync(long request, long inode, long dataOnly, long fileInfo) throws IOException {
+    if (!noOpen) {
+      vfs.flush(FuseReplies.handle(fileInfo));
+    }
+    replies.done(request);
+  }
+
+  private void release(long request, long inode, long fileInfo) throws IOException {
+    close(inode, FuseReplies.handle(fileInfo));
+    replies.done(request);
+  }
+
+  private void close(long inode, long handle) throws IOException {
+    if (passthroughFiles != null) {
+      passthroughFiles.close(inode);
+    }
+    vfs.release(handle);
+  }
+
+  // ---- directories ----
+
+  private void opendir(long request, long inode, long fileInfo) throws IOException {
+    vfs.paths().validate(requests.inode(inode), replies.callerThread(request));
+    long handle = vfs.directories().open(requests.inode(inode));
+    if (!replies.opened(request, fileInfo, handle, false)) {
+      abortOpen(FuseOperation.OPENDIR, () -> vfs.directories().release(handle));
+    }
+  }
+
+  private void readdir(long request, long inode, long size, long offset, long fileInfo)
+      throws IOException {
+    ByteBuffer data = replies.dataBuffer().order(ByteOrder.nativeOrder());
+    data.limit((int) Math.min(size, data.capacity()));
+    long handle = FuseReplies.handle(fileInfo);
+    if (opcodeShim.wantsAttributes()) {
+      vfs.directories()
+          .readWithAttributes(
+              handle,
+              offset,
+              (name, child, type, next, attributes) ->
+                  replies.putDirectoryEntry(
+                      data,
+                      name,
+                      child,
+                      type,
+                      next,
+                      attributes,
+                      found -> vfs.paths().mayCache(requests.inode(inode), name, found)));
+      if (noOpen) {
+        pages.await();
+      }
+    } else {
+      vfs.directories()
+          .read(
+              handle,
+              offset,
+              (name, child, type, next) -> DirentLayout.put(data, name, child, type, next));
+    }
+    replies.data(request);
+  }
+
+  private void releasedir(long request, long inode, long fileInfo) throws IOException {
+    vfs.directories().release(FuseReplies.handle(fileInfo));
+    replies.done(request);
+  }
+
+  /** Does nothing: directory operations are in the Raft log before they are acknowledged. */
+  private void fsyncdir(long request, long inode, long dataOnly, long fileInfo) throws IOException {
+    replies.done(request);
+  }
+}

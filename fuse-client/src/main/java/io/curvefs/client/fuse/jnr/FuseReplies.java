@@ -1,0 +1,386 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.ControlAttributes;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.libc.NativeMemory;
+import io.curvefs.proto.FileType;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.function.IntConsumer;
+import java.util.function.Predicate;
+import java.util.stream.IntStream;
+import jnr.ffi.Pointer;
+import jnr.ffi.Runtime;
+import jnr.ffi.Struct;
+import org.jspecify.annotations.Nullable;
+import ru.serce.jnrfuse.struct.FuseFileInfo;
+import ru.serce.jnrfuse.struct.Statvfs;
+
+/**
+ * Sends replies to FUSE requests. Each request gets exactly one reply. Thread-safe: each thread has
+ * its own scratch memory.
+ */
+final class FuseReplies {
+  /** struct fuse_entry_param: ino, generation, attr, attr_timeout, entry_timeout. */
+  private static final int ENTRY_ATTR = 16;
+
+  private static final int ENTRY_BYTES = ENTRY_ATTR + StatLayout.BYTES + 16;
+
+  /** The maximum size in bytes of one read, write or readdir request. */
+  static final int DATA_BYTES_MAX = 1 << 20;
+
+  /** Used only to obtain field offsets. */
+  private static final FuseFileInfo FILE_INFO =
+      FuseFileInfo.of(Pointer.wrap(Runtime.getSystemRuntime(), 0L));
+
+  private static final long FLAGS = FILE_INFO.flags.offset();
+  private static final long HANDLE = FILE_INFO.fh.offset();
+
+  /** Offset of the bit field just before the handle, which jnr-fuse models as padding. */
+  private static final long BITS = HANDLE - 4;
+
+  /** Offset of the writepage field, which jnr-fuse does not expose. */
+  private static final long WRITE_PAGE = HANDLE - 8;
+
+  private static final int KEEP_CACHE = 1 << 1;
+
+  /** The kernel's struct fuse_open_out: handle, flags, backing file id. */
+  private static final int OPEN_OUT_BYTES = 16;
+
+  private static final int FOPEN_KEEP_CACHE = 1 << 1;
+
+  /** Added in Linux 5.16 and unknown to libfuse 2. Older kernels ignore it. */
+  private static final int FOPEN_NO_FLUSH = 1 << 5;
+
+  /** Makes the kernel read from a local backing file; see {@link PassthroughFiles}. */
+  private static final int FOPEN_PASSTHROUGH = 1 << 7;
+
+  private static final int USAGE_BLOCK_BYTES = 4096;
+
+  /** See errno(3). */
+  private static final int ENOSYS = 38;
+
+  private static final int NAME_BYTES_MAX = 255;
+
+  /** The maximum number of supplementary groups checked; more are very rare. */
+  private static final int GROUPS_MAX = 1024;
+
+  private final LibFuse libFuse;
+  private final double attributeSeconds;
+  private final double entrySeconds;
+  private final double negativeSeconds;
+  private final FuseMetrics metrics;
+  private final IntConsumer errorListener;
+  private final ThreadLocal<ScratchBuffers> scratch = ThreadLocal.withInitial(ScratchBuffers::new);
+
+  /** Per-thread native buffers. */
+  private static final class ScratchBuffers {
+    final long entry = NativeMemory.allocate(ENTRY_BYTES);
+    final long statvfs =
+        NativeMemory.allocate(Struct.size(new Statvfs(Runtime.getSystemRuntime())));
+    final long data = NativeMemory.allocateUninitialized(DATA_BYTES_MAX);
+    final ByteBuffer dataBuffer = NativeMemory.buffer(data, DATA_BYTES_MAX);
+  }
+
+  /**
+   * Creates the reply sender for one mount.
+   *
+   * @param errorListener called with each errno before the reply is sent
+   */
+  FuseReplies(
+      LibFuse libFuse,
+      double attributeSeconds,
+      double entrySeconds,
+      double negativeSeconds,
+      FuseMetrics metrics,
+      IntConsumer errorListener) {
+    this.libFuse = libFuse;
+    this.metrics = metrics;
+    this.errorListener = errorListener;
+    this.attributeSeconds = attributeSeconds;
+    this.entrySeconds = entrySeconds;
+    this.negativeSeconds = negativeSeconds;
+  }
+
+  /** Marks the request as done in the metrics. Every reply goes through this method. */
+  private LibFuse completeRequest() {
+    metrics.done();
+    return libFuse;
+  }
+
+  void error(long request, int errno) {
+    errorListener.accept(errno);
+    completeRequest().fuse_reply_err(request, errno);
+  }
+
+  /** Replies ENOSYS, after which the kernel stops sending this operation. */
+  void notImplemented(long request) {
+    completeRequest().fuse_reply_err(request, ENOSYS);
+  }
+
+  void done(long request) {
+    completeRequest().fuse_reply_err(request, 0);
+  }
+
+  /**
+   * Replies with a directory entry.
+   *
+   * @param cached whether the kernel may cache the entry
+   */
+  void entry(long request, Attributes attributes, boolean cached) {
+    completeRequest().fuse_reply_entry(request, entry(attributes, cached));
+  }
+
+  private long entry(Attributes attributes, boolean cached) {
+    long entry = scratch.get().entry;
+    NativeMemory.putLong(entry, attributes.id().value());
+    NativeMemory.putLong(entry + 8, attributes.generation()); // the kernel compares 32 bits
+    StatLayout.write(entry + ENTRY_ATTR, attributes);
+    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES, attributeSeconds);
+    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, cached ? entrySeconds : 0);
+    return entry;
+  }
+
+  /** Replies with the entry of the mount's root, for which the kernel uses a fixed inode number. */
+  void rootEntry(long request, Attributes attributes) {
+    long entry = entry(attributes, true);
+    NativeMemory.putLong(entry, FuseRequestRunner.KERNEL_ROOT);
+    NativeMemory.putLong(entry + 8, 0);
+    completeRequest().fuse_reply_entry(request, entry);
+  }
+
+  /** Replies that the name does not exist. The kernel may cache the negative entry. */
+  void negativeEntry(long request) {
+    if (negativeSeconds <= 0) {
+      error(request, ErrorCode.ENOENT.code());
+      return;
+    }
+    errorListener.accept(ErrorCode.ENOENT.code());
+    long entry = scratch.get().entry;
+    NativeMemory.clear(entry, ENTRY_BYTES);
+    NativeMemory.putDouble(entry + ENTRY_ATTR + StatLayout.BYTES + 8, negativeSeconds);
+    completeRequest().fuse_reply_entry(request, entry);
+  }
+
+  void attributes(long request, Attributes attributes) {
+    long stat = scratch.get().entry + ENTRY_ATTR;
+    StatLayout.write(stat, attributes);
+    completeRequest().fuse_reply_attr(request, stat, attributeSeconds);
+  }
+
+  void link(long request, byte[] target) {
+    long data = scratch.get().data;
+    NativeMemory.putString(data, target);
+    completeRequest().fuse_reply_readlink(request, data);
+  }
+
+  /**
+   * Replies to an open request.
+   *
+   * @return whether the reply was delivered; false if the calling process was interrupted or has
+   *     exited
+   */
+  boolean opened(long request, long fileInfo, long handle, boolean keepPages) {
+    setHandle(fileInfo, handle, keepPages);
+    return completeRequest().fuse_reply_open(request, fileInfo) == 0;
+  }
+
+  /**
+   * Like {@link #opened}, for a read-only open: the kernel need not send a flush on each close.
+   *
+   * @param localFile the id of the passthrough backing file, or 0 for none
+   * @param isLocked whether a close may release locks, in which case the flush is still required
+   */
+  boolean openedReadOnly(
+      long request,
+      long fileInfo,
+      long handle,
+      boolean keepPages,
+      int localFile,
+      boolean isLocked) {
+    setHandle(fileInfo, handle, keepPages);
+    int kind = localFile > 0 ? FOPEN_PASSTHROUGH : keepPages ? FOPEN_KEEP_CACHE : 0;
+    long out = scratch.get().entry;
+    NativeMemory.putLong(out, handle);
+    NativeMemory.putInt(out + 8, isLocked ? kind : kind | FOPEN_NO_FLUSH);
+    NativeMemory.putInt(out + 12, localFile);
+    return completeRequest().fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
+  }
+
+  /** Replies to a create request; see {@link #opened}. */
+  boolean created(long request, long fileInfo, long handle, Attributes attributes, boolean cached) {
+    setHandle(fileInfo, handle, true);
+    return completeRequest().fuse_reply_create(request, entry(attributes, cached), fileInfo) == 0;
+  }
+
+  private static void setHandle(long fileInfo, long handle, boolean keepPages) {
+    NativeMemory.putLong(fileInfo + HANDLE, handle);
+    int bits = NativeMemory.getInt(fileInfo + BITS);
+    NativeMemory.putInt(fileInfo + BITS, keepPages ? bits | KEEP_CACHE : bits & ~KEEP_CACHE);
+  }
+
+  static long handle(long fileInfo) {
+    return NativeMemory.getLong(fileInfo + HANDLE);
+  }
+
+  /** Returns the id of the process or open file that is locking or closing. */
+  static long lockOwner(long fileInfo) {
+    return NativeMemory.getLong(fileInfo + HANDLE + Long.BYTES);
+  }
+
+  /**
+   * Replies to a getlk request.
+   *
+   * @param lock the address of a struct flock
+   */
+  void lock(long request, long lock) {
+    completeRequest().fuse_reply_lock(request, lock);
+  }
+
+  /** Whether a signal has interrupted the process that waits for the reply. */
+  boolean isInterrupted(long request) {
+    return libFuse.fuse_req_interrupted(request) != 0;
+  }
+
+  void offset(long request, long offset) {
+    completeRequest().fuse_reply_bmap(request, offset);
+  }
+
+  /** O_ flags of open(2). */
+  static int flags(long fileInfo) {
+    return NativeMemory.getInt(fileInfo + FLAGS);
+  }
+
+  /** Whether the kernel issued the write to flush pages of a memory-mapped file. */
+  static boolean isMmapWriteback(long fileInfo) {
+    return NativeMemory.getInt(fileInfo + WRITE_PAGE) != 0;
+  }
+
+  void written(long request, int count) {
+    completeRequest().fuse_reply_write(request, count);
+  }
+
+  /** This thread's buffer for {@link #data}, empty and writable to its end. */
+  ByteBuffer dataBuffer() {
+    return scratch.get().dataBuffer.clear();
+  }
+
+  /** Replies with the content of {@link #dataBuffer}. */
+  void data(long request) {
+    ScratchBuffers own = scratch.get();
+    completeRequest().fuse_reply_buf(request, own.data, own.dataBuffer.position());
+  }
+
+  /** Replies with the content of direct buffers, without an intermediate copy. */
+  void data(long request, List<ByteBuffer> buffers) {
+    long vector = scratch.get().data; // struct iovec: base, length
+    for (int i = 0; i < buffers.size(); i++) {
+      NativeMemory.putLong(vector + 16L * i, NativeMemory.address(buffers.get(i)));
+      NativeMemory.putLong(vector + 16L * i + 8, buffers.get(i).remaining());
+    }
+    completeRequest().fuse_reply_iov(request, vector, buffers.size());
+  }
+
+  /**
+   * Appends a directory entry and its lookup result to {@link #dataBuffer}. The entry expires no
+   * later than its attributes, so the kernel refreshes it with a lookup rather than a getattr; a
+   * lookup also prefetches the adjacent entries.
+   *
+   * @param mayCache whether the kernel may cache the entry; called only if the entry fits
+   * @see DirentLayout#putWithAttributes
+   */
+  boolean putDirectoryEntry(
+      ByteBuffer data,
+      ByteString name,
+      InodeId inode,
+      FileType type,
+      long next,
+      @Nullable Attributes attributes,
+      Predicate<Attributes> mayCache) {
+    boolean cached =
+        attributes != null
+            && DirentLayout.fitsWithAttributes(data, name)
+            && mayCache.test(attributes);
+    return DirentLayout.putWithAttributes(
+        data,
+        name,
+        inode,
+        type,
+        next,
+        cached ? attributes : null,
+        Math.min(attributeSeconds, entrySeconds));
+  }
+
+  /** Frees the calling thread's scratch memory before the thread exits. */
+  void releaseScratch() {
+    ScratchBuffers own = scratch.get();
+    scratch.remove();
+    NativeMemory.free(own.entry);
+    NativeMemory.free(own.statvfs);
+    NativeMemory.free(own.data);
+  }
+
+  void xattrBytes(long request, int count) {
+    completeRequest().fuse_reply_xattr(request, count);
+  }
+
+  /** Replies with the file system's capacity and usage; see statvfs(3). */
+  void usage(long request, long totalBytes, long usedBytes, long totalFiles, long usedFiles) {
+    long address = scratch.get().statvfs;
+    Statvfs statvfs = Statvfs.of(Pointer.wrap(Runtime.getSystemRuntime(), address));
+    statvfs.f_bsize.set(USAGE_BLOCK_BYTES);
+    statvfs.f_frsize.set(USAGE_BLOCK_BYTES);
+    long total = totalBytes / USAGE_BLOCK_BYTES;
+    long used = (usedBytes + USAGE_BLOCK_BYTES - 1) / USAGE_BLOCK_BYTES;
+    statvfs.f_blocks.set(total);
+    statvfs.f_bfree.set(Math.max(0, total - used));
+    statvfs.f_bavail.set(Math.max(0, total - used));
+    statvfs.f_files.set(totalFiles);
+    statvfs.f_ffree.set(Math.max(0, totalFiles - usedFiles));
+    statvfs.f_favail.set(Math.max(0, totalFiles - usedFiles));
+    statvfs.f_namemax.set(NAME_BYTES_MAX);
+    completeRequest().fuse_reply_statfs(request, address);
+  }
+
+  /** Returns the kernel thread id of the caller. */
+  int callerThread(long request) {
+    return NativeMemory.getInt(libFuse.fuse_req_ctx(request) + 8);
+  }
+
+  /** Returns the caller's identity from struct fuse_ctx: uid, gid, pid and umask. */
+  CallerIdentity caller(long request) {
+    long context = libFuse.fuse_req_ctx(request);
+    return new CallerIdentity(
+        NativeMemory.getInt(context),
+        NativeMemory.getInt(context + 4),
+        NativeMemory.getInt(context + 12) & 0777);
+  }
+
+  /**
+   * Returns the caller's identity including its supplementary groups, which are looked up on
+   * demand.
+   */
+  ControlAttributes.CallerCredentials credentials(long request) {
+    CallerIdentity caller = caller(request);
+    return new ControlAttributes.CallerCredentials() {
+      @Override
+      public int uid() {
+        return caller.uid();
+      }
+
+      @Override
+      public boolean isInGroup(int gid) {
+        if (caller.gid() == gid) {
+          return true;
+        }
+        int[] groups = new int[GROUPS_MAX];
+        int count = Math.min(GROUPS_MAX, libFuse.fuse_req_getgroups(request, GROUPS_MAX, groups));
+        return IntStream.range(0, Math.max(0, count)).anyMatch(i -> groups[i] == gid);
+      }
+    };
+  }
+}

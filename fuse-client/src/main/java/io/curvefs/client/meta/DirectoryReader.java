@@ -1,0 +1,403 @@
+package io.curvefs.client.meta;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
+import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.ReadReply;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Looks up names and lists directories, from the cache where allowed. Batches requests when names
+ * are accessed sequentially. Thread-safe.
+ */
+final class DirectoryReader {
+  /** The number of entries prefetched for a process that iterates slowly over a directory. */
+  private static final int PREFETCH_ENTRIES = 256;
+
+  /** How long a listing waits for attributes stored in another Raft group. */
+  private static final Duration REMOTE_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(1);
+
+  private final MetaClient meta;
+  private final MetadataCache cache;
+  private final DirectoryCache names;
+
+  /** Whether responses stay valid for a long time even without a lease. */
+  private final boolean hasLongTimeouts;
+
+  /** Whether only leased attributes prove that an inode is unchanged. */
+  private final boolean needsLeases;
+
+  private final Predicate<InodeId> isRemoved;
+
+  /**
+   * Creates the reader.
+   *
+   * @param isRemoved whether this mount removed a directory, which may still be a process's working
+   *     directory
+   */
+  DirectoryReader(
+      MetaClient meta, MetaOptions options, MetadataCache cache, Predicate<InodeId> isRemoved) {
+    this.meta = meta;
+    this.cache = cache;
+    this.hasLongTimeouts = options.hasLongTimeouts();
+    this.needsLeases = options.validatesWholePaths();
+    this.isRemoved = isRemoved;
+    this.names =
+        new DirectoryCache(
+            this::prefetchPage, options.entryTimeout(), options.knownFiles(), System::nanoTime);
+  }
+
+  /** Returns the listing cache, which must be notified of this mount's changes. */
+  DirectoryCache directoryCache() {
+    return names;
+  }
+
+  /** Whether a response stays valid long enough for prefetched data to be used. */
+  private boolean staysValid(HeldLeases.@Nullable LeaseStamp leased) {
+    return leased != null || hasLongTimeouts;
+  }
+
+  /** See {@link NamespaceClient#child}. */
+  InodeId child(InodeId parent, ByteString name) throws StatusException {
+    MetadataCache.ListingState slow = cache.slowListingOf(parent, name);
+    if (slow != null) {
+      listFrom(parent, name, slow);
+    }
+    MetadataCache.LookupResult known = cache.name(parent, name);
+    if (known == null) {
+      known = leased(parent, name);
+      if (known == null && names.prefetchOnMiss(parent)) {
+        known = cache.name(parent, name);
+        known = known != null ? known : names.find(parent, name);
+      }
+    }
+    if (known == null) {
+      return fetchChild(parent, name);
+    }
+    if (known.child() == null) {
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    if (known.listing() != null) {
+      fetchWithSiblings(known.child(), known.listing(), meta.operationTimeout());
+    }
+    return known.child();
+  }
+
+  /** Returns the lookup result covered by a lease, or null if no lease covers the name. */
+  MetadataCache.@Nullable LookupResult leased(InodeId parent, ByteString name) {
+    MetadataCache.LookupResult found = cache.leasedName(parent, name);
+    return found != null ? found : names.find(parent, name);
+  }
+
+  /** See {@link NamespaceClient#versionWithName}. */
+  long versionWithName(InodeId parent, ByteString name, Attributes child) {
+    MetadataCache.LookupResult found = leased(parent, name);
+    return found != null && child.id().equals(found.child())
+        ? child.version()
+        : cache.versionWithName(parent, name, child.id());
+  }
+
+  /**
+   * See {@link NamespaceClient#resolvesTo}. An inode's version increases when one of its links is
+   * removed.
+   */
+  boolean resolvesTo(InodeId parent, ByteString name, InodeId child, long version)
+      throws StatusException {
+    MetadataCache.LookupResult found = leased(parent, name);
+    if (found != null) {
+      return child.equals(found.child());
+    }
+    Attributes now = needsLeases ? cache.leasedAttributes(child) : cache.lastAttributes(child);
+    if (now != null && now.nlink() > 0 && version != 0 && now.version() == version) {
+      return true;
+    }
+    try {
+      return fetchChild(parent, name).equals(child);
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.ENOENT || e.errorCode() == ErrorCode.ESTALE) {
+        return false;
+      }
+      throw e;
+    }
+  }
+
+  /**
+   * A version at which an inode had the name that a response shows, or 0. The metaserver reads the
+   * name before the inode, and only a lease proves that no rename came in between.
+   *
+   * @param inResponse the inode, if the response has it
+   */
+  private long versionAtLookup(
+      InodeId child,
+      @Nullable Attributes inResponse,
+      MetaClient.ReadResponse response,
+      long requestSequence) {
+    return inResponse != null && (!needsLeases || response.leased(child) != null)
+        ? inResponse.version()
+        : cache.versionBefore(child, requestSequence);
+  }
+
+  /** See {@link NamespaceClient#fetchChild}. */
+  InodeId fetchChild(InodeId parent, ByteString name) throws StatusException {
+    long requestSequence = cache.currentSequence();
+    MetaClient.ReadResponse answer;
+    try {
+      answer = meta.lookup(parent, name);
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.ENOENT) {
+        cache.putFetched(parent, name, null, null, null, requestSequence);
+      } else if (e.errorCode() == ErrorCode.ESTALE) {
+        cache.invalidate(parent);
+      }
+      throw e;
+    }
+    if (staysValid(answer.leased(parent))) {
+      names.countLookup(parent);
+    }
+    if (!answer.reply().hasDentry()) {
+      cache.putFetched(parent, name, null, null, answer.leased(parent), requestSequence);
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    InodeId child = new InodeId(answer.reply().getDentry().getChild());
+    Attributes attributes =
+        answer.reply().getInodesCount() == 0 ? null : Attributes.of(answer.reply().getInodes(0));
+    long version = versionAtLookup(child, attributes, answer, requestSequence);
+    cache.putFetched(parent, name, child, version, null, answer.leased(parent), requestSequence);
+    if (attributes != null) {
+      cache.putRead(attributes, answer.leased(child), requestSequence);
+    }
+    return child;
+  }
+
+  /**
+   * Prefetches the next entries of a listing whose names are looked up in order, but so slowly that
+   * the cached results have expired.
+   */
+  private void listFrom(InodeId parent, ByteString name, MetadataCache.ListingState listing) {
+    try {
+      list(parent, before(name), PREFETCH_ENTRIES, listing);
+    } catch (StatusException e) {
+      // The individual lookup that follows reports the error.
+    }
+  }
+
+  /**
+   * Returns a name that sorts just before the given one, so that a listing after it starts with the
+   * given name.
+   */
+  private static ByteString before(ByteString name) {
+    int last = name.size() - 1;
+    byte[] end = {(byte) (name.byteAt(last) - 1), (byte) 0xff};
+    return name.substring(0, last).concat(UnsafeByteOperations.unsafeWrap(end));
+  }
+
+  /**
+   * Fetches the attributes that a listing lacked in one batch, when the first of them is needed.
+   */
+  private void fetchWithSiblings(InodeId wanted, MetadataCache.ListingState listing, Duration max)
+      throws StatusException {
+    if (cache.canServeAttributes(wanted)) {
+      return;
+    }
+    List<InodeId> siblings = listing.takeBatchWith(wanted);
+    if (!siblings.isEmpty()) {
+      long requestSequence = cache.currentSequence();
+      for (MetaClient.FetchedAttributes heard : meta.inodes(siblings, max)) {
+        cache.putFetched(heard, listing, requestSequence);
+      }
+    }
+  }
+
+  /** See {@link NamespaceClient#listedAttributes}. */
+  @Nullable Attributes listed(
+      InodeId parent, ByteString name, InodeId child, MetadataCache.ListingState listing) {
+    if (!cache.resolvesTo(parent, name, child)) {
+      return null;
+    }
+    Attributes known = cache.peekAttributes(child);
+    if (known != null) {
+      return known;
+    }
+    try {
+      fetchWithSiblings(child, listing, REMOTE_ATTRIBUTES_TIMEOUT);
+    } catch (StatusException e) {
+      return null; // list the entries even if another Raft group is unresponsive
+    }
+    return cache.peekAttributes(child);
+  }
+
+  /**
+   * Returns a cached page, but only if the stat calls that follow a listing would also hit the
+   * cache. Otherwise returns null, because refetching the page also fetches all its attributes,
+   * which may have been evicted.
+   */
+  private NamespaceClient.@Nullable DirectoryPage cachedPage(InodeId directory, ByteString after) {
+    NamespaceClient.DirectoryPage page =
+        names.page(directory, after, cache.lastAttributes(directory));
+    return page != null
+            && page.entries().stream()
+                .allMatch(
+                    entry ->
+                        cache.isCached(
+                            directory, entry.getName(), new InodeId(entry.getDentry().getChild())))
+        ? page
+        : null;
+  }
+
+  /** Prefetches a page. */
+  private MetaClient.ReadResponse prefetchPage(InodeId directory, ByteString after, int max)
+      throws StatusException {
+    long requestSequence = cache.currentSequence();
+    MetaClient.ReadResponse answer = listed(directory, after, max);
+    cachePage(directory, answer, cache.newPrefetchListing(), requestSequence);
+    return answer;
+  }
+
+  /**
+   * See {@link NamespaceClient#list}.
+   *
+   * @param max the maximum number of entries
+   */
+  NamespaceClient.DirectoryPage list(
+      InodeId directory, ByteString after, int max, MetadataCache.ListingState listing)
+      throws StatusException {
+    NamespaceClient.DirectoryPage known = cachedPage(directory, after);
+    if (known != null) {
+      cache.touch(listing);
+      return known;
+    }
+    DirectoryCache.PageRequest page = names.beginPage(directory, after, false);
+    long requestSequence = cache.currentSequence();
+    MetaClient.ReadResponse answer = listed(directory, after, max);
+    if (staysValid(answer.leased(directory))) {
+      names.addPage(page, answer);
+    }
+    List<InodeId> elsewhere = cachePage(directory, answer, listing, requestSequence);
+    if (!elsewhere.isEmpty()) {
+      listing.addMissing(elsewhere);
+    }
+    cache.touch(listing);
+    return page(answer);
+  }
+
+  private static NamespaceClient.DirectoryPage page(MetaClient.ReadResponse answer) {
+    return new NamespaceClient.DirectoryPage(
+        answer.reply().getEntriesList(), answer.reply().getEnd());
+  }
+
+  /**
+   * Caches the entries and attributes of a page.
+   *
+   * @param listing see {@link MetadataCache#putFetched}
+   * @return the inodes whose attributes the page lacks
+   */
+  private List<InodeId> cachePage(
+      InodeId directory,
+      MetaClient.ReadResponse page,
+      MetadataCache.@Nullable ListingState listing,
+      long requestSequence) {
+    page.reply()
+        .getInodesList()
+        .forEach(inode -> cache.putFetched(page.fetched(inode), null, requestSequence));
+    List<InodeId> elsewhere = new ArrayList<>();
+    for (DirectoryEntry entry : page.reply().getEntriesList()) {
+      InodeId child = new InodeId(entry.getDentry().getChild());
+      Attributes attributes =
+          entry.getInode().isEmpty() ? null : InodeDecoder.attributes(entry.getInode());
+      long version = versionAtLookup(child, attributes, page, requestSequence);
+      cache.putFetched(
+          directory,
+          entry.getName(),
+          child,
+          version,
+          listing,
+          page.leased(directory),
+          requestSequence);
+      if (attributes != null) {
+        cache.putFetched(
+            new MetaClient.FetchedAttributes(attributes, page.leased(child)),
+            listing,
+            requestSequence);
+      } else {
+        elsewhere.add(child);
+      }
+    }
+    return elsewhere;
+  }
+
+  /**
+   * Fetches a page. Returns an empty page if this mount removed the directory while a process still
+   * uses it.
+   */
+  private MetaClient.ReadResponse listed(InodeId directory, ByteString after, int max)
+      throws StatusException {
+    try {
+      MetaClient.ReadResponse answer = meta.list(directory, after, max);
+      if (answer.reply().getInodes(0).getNlink() > 0) {
+        return answer;
+      } // otherwise the directory is in the trash
+    } catch (StatusException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+    }
+    cache.invalidate(directory);
+    if (!isRemoved.test(directory)) {
+      throw new StatusException(ErrorCode.ESTALE);
+    }
+    return MetaClient.ReadResponse.unleased(ReadReply.newBuilder().setEnd(true).build());
+  }
+
+  /** See {@link NamespaceClient#listWithAttributes}. */
+  NamespaceClient.PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
+      throws StatusException {
+    NamespaceClient.DirectoryPage page = cachedPage(directory, after);
+    if (page == null) {
+      DirectoryCache.PageRequest walked = names.beginPage(directory, after, true);
+      long requestSequence = cache.currentSequence();
+      MetaClient.ReadResponse answer = meta.list(directory, after, MetaClient.LIST_PAGE);
+      cachePage(directory, answer, null, requestSequence);
+      names.addPage(walked, answer);
+      page = page(answer);
+    }
+    Map<InodeId, Attributes> known = new HashMap<>();
+    List<InodeId> unknown = new ArrayList<>();
+    for (DirectoryEntry entry : page.entries()) {
+      InodeId child = new InodeId(entry.getDentry().getChild());
+      Attributes attributes =
+          entry.getInode().isEmpty()
+              ? cache.attributes(child)
+              : InodeDecoder.attributes(entry.getInode());
+      if (attributes == null) {
+        unknown.add(child);
+      } else {
+        known.put(child, attributes);
+      }
+    }
+    if (!unknown.isEmpty()) {
+      long requestSequence = cache.currentSequence();
+      for (MetaClient.FetchedAttributes heard : meta.inodes(unknown)) {
+        cache.putFetched(heard, null, requestSequence);
+        known.put(heard.attributes().id(), heard.attributes());
+      }
+    }
+    List<NamespaceClient.EntryWithAttributes> entries =
+        page.entries().stream()
+            .map(
+                entry ->
+                    new NamespaceClient.EntryWithAttributes(
+                        entry.getName(), known.get(new InodeId(entry.getDentry().getChild()))))
+            .toList();
+    return new NamespaceClient.PageWithAttributes(entries, page.last());
+  }
+}

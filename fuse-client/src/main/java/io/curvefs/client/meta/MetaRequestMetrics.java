@@ -1,0 +1,46 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.metrics.LatencyTimers;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Timer;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+
+/** Counts and times requests to the metaservers by operation. Thread-safe. */
+final class MetaRequestMetrics {
+  private final MeterRegistry registry;
+  private final Map<Enum<?>, OperationMeters> meters = new ConcurrentHashMap<>();
+
+  private record OperationMeters(Counter requests, Timer latency) {}
+
+  MetaRequestMetrics(MeterRegistry registry) {
+    this.registry = registry;
+  }
+
+  /** Sends a request and counts it once, regardless of retries. */
+  <T> CompletableFuture<T> send(Enum<?> operation, Supplier<CompletableFuture<T>> request) {
+    OperationMeters counting = meters.computeIfAbsent(operation, this::meters);
+    counting.requests.increment();
+    long begun = System.nanoTime();
+    return request
+        .get()
+        .whenComplete(
+            (answer, failure) ->
+                counting.latency.record(System.nanoTime() - begun, TimeUnit.NANOSECONDS));
+  }
+
+  private OperationMeters meters(Enum<?> operation) {
+    return new OperationMeters(
+        registry.counter("curvefs.meta.requests", "operation", operation.name()),
+        LatencyTimers.timer(registry, "curvefs.meta.answers", "operation", operation.name()));
+  }
+
+  /** Operation labels for messages that have no kind field. */
+  enum OperationLabel {
+    KEEP_OPEN
+  }
+}

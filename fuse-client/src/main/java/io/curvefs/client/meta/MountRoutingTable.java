@@ -1,0 +1,140 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Target;
+import io.curvefs.rpc.ClusterIdTag;
+import io.curvefs.rpc.HostPort;
+import io.curvefs.rpc.LeaderClient;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** The latest known mapping from inodes to Raft groups and from groups to servers. Thread-safe. */
+final class MountRoutingTable {
+  static final GroupId COORDINATOR = new GroupId(0);
+
+  private final List<HostPort> seedServers;
+  private volatile Routing routing = Routing.getDefaultInstance();
+  private volatile RoutingRefresher refresher = () -> {};
+
+  /** Fetches the current routing and passes it to {@link #update}. */
+  @FunctionalInterface
+  interface RoutingRefresher {
+    void refresh() throws StatusException;
+  }
+
+  /**
+   * Creates an empty routing table.
+   *
+   * @param seedServers seed servers for finding the coordinator, initially and when all others are
+   *     unavailable
+   */
+  MountRoutingTable(List<HostPort> seedServers) {
+    this.seedServers = List.copyOf(seedServers);
+  }
+
+  /**
+   * Sets the refresher.
+   *
+   * @param newRefresher called when an inode belongs to a partition that is not in the table
+   */
+  void setRefresher(RoutingRefresher newRefresher) {
+    refresher = newRefresher;
+  }
+
+  void update(Routing latest) {
+    routing = latest;
+  }
+
+  long epoch() {
+    return routing.getEpoch();
+  }
+
+  FileSystem fileSystem() {
+    return routing.getFileSystem();
+  }
+
+  /** Whether all metaservers understand {@code MutateRequest.attributes}. */
+  boolean supportsAttributesInCommits() {
+    return routing.getAttributesWithCommits();
+  }
+
+  /** See {@code Routing.one_host}. */
+  boolean supportsExtendedFeatures() {
+    return routing.getOneHost();
+  }
+
+  /** Returns the UUID of the file system's cluster. */
+  String cluster() {
+    return routing.getClusterUuid();
+  }
+
+  /** Returns the target for a request to a data group. A {@code session} of 0 means no session. */
+  Target.Builder target(GroupId group, int session) {
+    return Target.newBuilder()
+        .setGroup(group.value())
+        .setFileSystem(fileSystem().getId())
+        .setSession(session)
+        .setCluster(ClusterIdTag.of(cluster()));
+  }
+
+  /** All data groups of the file system. */
+  List<GroupId> groups() {
+    return routing.getFileSystem().getPartitionGroupsList().stream()
+        .distinct()
+        .map(GroupId::new)
+        .toList();
+  }
+
+  GroupId groupOf(InodeId inode) throws StatusException {
+    if (inode.partition() >= routing.getFileSystem().getPartitionGroupsCount()) {
+      refresher.refresh();
+    }
+    GroupId group = knownGroupOf(inode);
+    if (group == null) {
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    return group;
+  }
+
+  /** Returns the inode's group without refreshing the routing, or null if it is unknown. */
+  @Nullable GroupId knownGroupOf(InodeId inode) {
+    FileSystem fileSystem = routing.getFileSystem();
+    return inode.partition() < fileSystem.getPartitionGroupsCount()
+        ? new GroupId(fileSystem.getPartitionGroups(inode.partition()))
+        : null;
+  }
+
+  List<HostPort> members(GroupId group) {
+    Routing current = routing;
+    if (group.equals(COORDINATOR)) { // any server knows the coordinator's leader
+      return Stream.concat(
+              current.getServersList().stream().map(LeaderClient::address), seedServers.stream())
+          .distinct()
+          .toList();
+    }
+    Map<Integer, ServerInfo> servers = new HashMap<>();
+    current.getServersList().forEach(server -> servers.put(server.getId(), server));
+    return current.getGroupsList().stream()
+        .filter(info -> info.getId() == group.value())
+        .flatMap(info -> info.getServersList().stream())
+        .map(servers::get)
+        .filter(Objects::nonNull)
+        .map(LeaderClient::address)
+        .toList();
+  }
+
+  @Override
+  public String toString() {
+    return String.join(",", members(COORDINATOR).stream().map(HostPort::toString).toList());
+  }
+}

@@ -1,0 +1,76 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.access.AccessToken;
+import io.curvefs.access.TokenSource.Keyring;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.Session;
+import io.curvefs.rpc.ClientCredentials;
+import io.curvefs.rpc.ClusterIdTag;
+import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.RpcClient;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.concurrent.ScheduledExecutorService;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Obtains a token for a running mount while authentication is being enabled on its cluster, and
+ * saves it for the next mount.
+ */
+record MountTokenAcquirer(
+    ClientCredentials credentials, MountRoutingTable routes, ScheduledExecutorService timer) {
+  private static final Logger log = LoggerFactory.getLogger(MountTokenAcquirer.class);
+  private static final int NOTE_CHARS_MAX = 200;
+
+  /** Obtains a token with the same permissions that the session has now. */
+  void acquire(String fileSystem, Session session, Duration timeout) throws StatusException {
+    if (credentials.isBoundToCluster()) {
+      return;
+    }
+    String note = "taken by " + session.getHost() + ":" + session.getMountPoint();
+    IssuedToken.Builder wanted =
+        IssuedToken.newBuilder()
+            .setNote(note.substring(0, Math.min(note.length(), NOTE_CHARS_MAX)))
+            .setGrant(
+                Grant.newBuilder()
+                    .setId(AccessToken.randomId(new SecureRandom()))
+                    .setFileSystemName(fileSystem)
+                    .setReadOnly(session.getReadOnly()));
+    CoordinateRequest.Builder request =
+        CoordinateRequest.newBuilder()
+            .setCluster(ClusterIdTag.of(routes.cluster()))
+            .setCreateToken(wanted);
+    try (RpcClient rpc = new RpcClient(1, ClientCredentials.anonymous())) {
+      AccessToken token =
+          AccessToken.parse(
+              RpcFutures.await(
+                      new LeaderClient(rpc, routes::members, timer).coordinate(request, timeout))
+                  .getToken());
+      credentials.adopt(token);
+      save(token, note);
+    }
+  }
+
+  private static void save(AccessToken token, String note) {
+    Path file = Keyring.ofThisUser().fileFor("mount-" + AccessToken.idText(token.grant().getId()));
+    try {
+      Keyring.append(file, token, note);
+      log.info(
+          "authentication is being enabled: this mount continues with {}, saved in {}",
+          token,
+          file);
+    } catch (IOException e) {
+      log.warn(
+          "this mount continues with {} but cannot save it; the next mount needs a token"
+              + " created by an admin: {}",
+          token,
+          e.toString());
+    }
+  }
+}

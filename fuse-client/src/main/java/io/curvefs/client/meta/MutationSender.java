@@ -1,0 +1,447 @@
+package io.curvefs.client.meta;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.lease.HeldLeases;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.FileLock;
+import io.curvefs.proto.MutateReply;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ReclaimLocks;
+import io.curvefs.proto.RequestId;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.RpcErrors;
+import io.curvefs.rpc.RpcMethod;
+import io.curvefs.time.WallClock;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Sends metadata mutations with exactly-once semantics. Each request carries a session slot and a
+ * sequence number, by which the Raft group detects retries. If the session expires, the group is
+ * queried for whether the request was applied; if it was not, it is retried in the next session.
+ * Thread-safe.
+ */
+final class MutationSender {
+  private static final Logger log = LoggerFactory.getLogger(MutationSender.class);
+
+  private final LeaderClient leaders;
+  private final MountRoutingTable routes;
+  private final MetaRequestMetrics requests;
+  private final SessionKeeper sessions;
+  private final HeldLeases leases;
+  private final Consumer<GroupId> admission;
+  private final WallClock clock;
+  private final Duration operationTimeout;
+  private final InDoubtRequests inDoubt = new InDoubtRequests();
+
+  /** Files that applications on this mount have locked exclusively. */
+  private final Map<InodeId, LockClaim> locked = new ConcurrentHashMap<>();
+
+  /**
+   * Creates the sender.
+   *
+   * @param admission notified of each group that is about to admit the session
+   * @param operationTimeout the timeout of one operation
+   */
+  MutationSender(
+      LeaderClient leaders,
+      MountRoutingTable routes,
+      MetaRequestMetrics requests,
+      SessionKeeper sessions,
+      HeldLeases leases,
+      Consumer<GroupId> admission,
+      WallClock clock,
+      Duration operationTimeout) {
+    this.leaders = leaders;
+    this.routes = routes;
+    this.requests = requests;
+    this.sessions = sessions;
+    this.leases = leases;
+    this.admission = admission;
+    this.clock = clock;
+    this.operationTimeout = operationTimeout;
+  }
+
+  /**
+   * Allows changes to a file only while the locks of a claim are held.
+   *
+   * @param claim the claim, or null to remove the fence
+   */
+  void fence(InodeId file, @Nullable LockClaim claim) {
+    if (claim == null) {
+      locked.remove(file);
+    } else {
+      locked.put(file, claim);
+    }
+  }
+
+  /**
+   * Checks that a fenced file's locks are still held.
+   *
+   * @throws StatusException EIO if the file is fenced and its locks are lost
+   */
+  void requireLocks(InodeId file) throws StatusException {
+    LockClaim claim = locked.get(file);
+    if (claim != null && !holds(claim, deadline())) {
+      throw claim.lostError();
+    }
+  }
+
+  /**
+   * Whether the current session holds the locks of a claim. Reclaims them if the session is new.
+   */
+  @CanIgnoreReturnValue
+  boolean holds(LockClaim claim, Deadline deadline) throws StatusException {
+    return !claim.isLost() && inSession(deadline, session -> holds(claim, session, deadline));
+  }
+
+  private boolean holds(LockClaim claim, SessionKeeper.ClientSession session, Deadline deadline)
+      throws StatusException {
+    List<SessionId> from = claim.isLost() ? List.of() : claim.reclaiming(session.id);
+    if (from.isEmpty()) {
+      return !claim.isLost();
+    }
+    ReclaimLocks.Builder reclaim = ReclaimLocks.newBuilder().setInode(claim.file().value());
+    from.forEach(earlier -> reclaim.addSessions(earlier.value()));
+    GroupId group = routes.groupOf(claim.file());
+    try {
+      change(group, session, MutateRequest.newBuilder().setReclaimLocks(reclaim), deadline);
+      if (claim.reclaimed(session.id, from)) {
+        log.info("inode {}: reclaimed its locks in session {}", claim.file(), session.id);
+      }
+    } catch (StatusException e) {
+      // ENOENT: the file was deleted. BAD_REQUEST: the metaserver runs an older version.
+      if (!Set.of(ErrorCode.ENOLCK, ErrorCode.ENOENT, ErrorCode.BAD_REQUEST)
+          .contains(e.errorCode())) {
+        throw e;
+      }
+      if (claim.rejected(from)) {
+        log.warn("{}", claim.lostError().getMessage());
+      }
+    }
+    return !claim.isLost();
+  }
+
+  Deadline deadline() {
+    return Deadline.in(operationTimeout);
+  }
+
+  /** Returns the block requests whose outcome is still unknown. */
+  InDoubtRequests inDoubtRequests() {
+    return inDoubt;
+  }
+
+  @FunctionalInterface
+  interface SessionCall<T> {
+    T run(SessionKeeper.ClientSession session) throws StatusException;
+  }
+
+  /** Calls {@link #inSession(Deadline, SessionCall)} with the operation timeout. */
+  <T> T inSession(SessionCall<T> call) throws StatusException {
+    return inSession(deadline(), call);
+  }
+
+  /**
+   * Runs a call in the current session, and retries it in a new session whenever the session
+   * expires.
+   */
+  <T> T inSession(Deadline deadline, SessionCall<T> call) throws StatusException {
+    while (true) {
+      SessionKeeper.ClientSession session = sessions.current(deadline);
+      try {
+        return call.run(session);
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.SESSION_EXPIRED) {
+          throw e;
+        }
+        sessions.markExpired(session.id);
+      }
+    }
+  }
+
+  /**
+   * The response to a mutation, and the changed inodes that may be cached under a lease.
+   *
+   * @param stamp the lease stamp, or null if nothing is leased
+   * @param leased the inodes that the lease covers
+   */
+  record MutationResult(
+      MutateReply reply, HeldLeases.@Nullable LeaseStamp stamp, Set<Long> leased) {
+    /**
+     * Returns the stamp that validates an inode's attributes, or null if no valid lease covers
+     * them.
+     */
+    HeldLeases.@Nullable LeaseStamp leased(InodeId inode) {
+      return isLeased(inode) && stamp != null && stamp.isValidFor(inode) ? stamp : null;
+    }
+
+    /**
+     * Returns the stamp that validates a directory's entries, or null if no valid lease covers
+     * them.
+     */
+    HeldLeases.@Nullable LeaseStamp leasedEntries(InodeId directory) {
+      return isLeased(directory) && stamp != null && stamp.isValidForEntries(directory)
+          ? stamp
+          : null;
+    }
+
+    private boolean isLeased(InodeId inode) {
+      return leased.contains(inode.value());
+    }
+  }
+
+  /**
+   * Sends a mutation.
+   *
+   * @param where the directory or inode whose Raft group executes the mutation
+   */
+  MutationResult change(InodeId where, MutateRequest.Builder request) throws StatusException {
+    return new RetryingMutation(where, request, locked.get(where), null).run();
+  }
+
+  /**
+   * Sends a mutation that depends on blocks reserved or uploaded by a specific session.
+   *
+   * @throws StatusException EIO if that session ended before the mutation was applied
+   */
+  MutationResult changeIn(SessionId owner, InodeId where, MutateRequest.Builder request)
+      throws StatusException {
+    return new RetryingMutation(where, request, locked.get(where), owner).run();
+  }
+
+  /**
+   * Changes the locks of a claim that already holds some.
+   *
+   * @throws StatusException EIO if the locks are lost
+   */
+  MutationResult changeLocks(LockClaim claim, MutateRequest.Builder request)
+      throws StatusException {
+    return new RetryingMutation(claim.file(), request, claim, null).run();
+  }
+
+  /** One mutation, retried across as many sessions as needed. */
+  private final class RetryingMutation {
+    private final InodeId where;
+    private final GroupId group;
+    private final MutateRequest.Builder request;
+    private final Deadline deadline = deadline();
+
+    /** The locks that must be held, or null if none. */
+    private final @Nullable LockClaim claim;
+
+    /** The only session in which the mutation may be applied, or null for any session. */
+    private final @Nullable SessionId owner;
+
+    RetryingMutation(
+        InodeId where,
+        MutateRequest.Builder request,
+        @Nullable LockClaim claim,
+        @Nullable SessionId owner)
+        throws StatusException {
+      this.where = where;
+      this.group = routes.groupOf(where);
+      this.request = request.clearSequence();
+      this.claim = claim;
+      this.owner = owner;
+    }
+
+    MutationResult run() throws StatusException {
+      admission.accept(group);
+      return inSession(deadline, this::attempt);
+    }
+
+    private MutationResult attempt(SessionKeeper.ClientSession session) throws StatusException {
+      // A lock granted in the expired session may have been released, so request it again.
+      boolean takesLock = request.getSetLock().getLock().getType() != FileLock.Type.NONE;
+      if (request.getSequence() != 0 && !takesLock) { // it was sent in an earlier session
+        MutateReply lost = lostReply(session);
+        if (lost != null) {
+          return changed(lost, leases.beginMutation(group));
+        }
+        request.clearSequence();
+      }
+      if (owner != null && !owner.equals(session.id)) {
+        throw new StatusException(
+            ErrorCode.EIO,
+            "session %s was lost, and with it the reserved blocks of inode %s: open the file again"
+                .formatted(owner, where));
+      }
+      if (claim != null && !holds(claim, session, deadline)) {
+        // The write-back journal retries after any other error, and would succeed once the fence is
+        // removed.
+        throw request.getCommit().getStagedCount() > 0
+            ? new StatusException(
+                ErrorCode.ENOENT, "the lock on inode %s was lost with the session".formatted(where))
+            : claim.lostError();
+      }
+      return change(group, session, request, deadline);
+    }
+
+    /**
+     * Returns the stored reply to the last attempt, or null if it is safe to resend the request.
+     */
+    private @Nullable MutateReply lostReply(SessionKeeper.ClientSession session)
+        throws StatusException {
+      ReadRequest read =
+          ReadRequest.newBuilder()
+              .setTarget(routes.target(group, session.id.value()))
+              .setGetLostReply(
+                  RequestId.newBuilder()
+                      .setSession(request.getTarget().getSession())
+                      .setSlot(request.getSlot())
+                      .setSequence(request.getSequence()))
+              .build();
+      try {
+        ReadReply reply =
+            RpcFutures.await(
+                requests.send(
+                    read.getKindCase(),
+                    () -> leaders.call(group, RpcMethod.READ, read, ReadReply.class, deadline)));
+        return reply.hasLostReply() ? reply.getLostReply() : null;
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.EIO && e.errorCode() != ErrorCode.BAD_REQUEST) {
+          throw e;
+        }
+      }
+      // No replies were stored, as with older versions. A commit can detect whether it was already
+      // applied.
+      if (request.hasCommit()) {
+        request.getCommitBuilder().setRepeated(true);
+      } else if (request.hasCommitBlocks() && owner != null) {
+        // the writer determines the outcome by inspecting the file
+        throw new StatusException(ErrorCode.TIMED_OUT);
+      } else if (!request.hasCommitBlocks() && !request.hasSetLock()) {
+        throw new StatusException(
+            ErrorCode.EIO,
+            "the session expired during a change of inode %s, and the metaservers cannot tell whether it was applied"
+                .formatted(where));
+      }
+      return null;
+    }
+  }
+
+  MutateReply mutate(
+      GroupId group, SessionKeeper.ClientSession session, MutateRequest.Builder request)
+      throws StatusException {
+    return mutate(group, session, request, Deadline.in(operationTimeout));
+  }
+
+  MutateReply mutate(
+      GroupId group,
+      SessionKeeper.ClientSession session,
+      MutateRequest.Builder request,
+      Deadline deadline)
+      throws StatusException {
+    return change(group, session, request, deadline).reply;
+  }
+
+  @CanIgnoreReturnValue
+  private MutationResult change(
+      GroupId group,
+      SessionKeeper.ClientSession session,
+      MutateRequest.Builder request,
+      Deadline deadline)
+      throws StatusException {
+    SessionSlots.RequestSlot slot = session.slots(group).acquire(deadline);
+    request
+        .setTarget(routes.target(group, session.id.value()))
+        .setSlot(slot.number)
+        .setSequence(slot.next());
+    if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
+      request.setTime(clock.now());
+    }
+    HeldLeases.PendingMutation change = leases.beginMutation(group);
+    request.setLease(change.lease());
+    return send(
+        new InDoubtRequests.SlottedRequest(group, session, slot, request.build()),
+        change,
+        deadline);
+  }
+
+  /** Resends a request. Its slot is released unless the request remains in doubt. */
+  MutateReply send(InDoubtRequests.SlottedRequest request, Deadline deadline)
+      throws StatusException {
+    return send(request, leases.beginMutation(request.group()), deadline).reply;
+  }
+
+  private MutationResult send(
+      InDoubtRequests.SlottedRequest request, HeldLeases.PendingMutation change, Deadline deadline)
+      throws StatusException {
+    boolean isInDoubt = false;
+    CompletableFuture<MutationResult> response =
+        requests
+            .send(
+                request.message().getKindCase(),
+                () ->
+                    leaders.call(
+                        request.group(),
+                        RpcMethod.MUTATE,
+                        request.message(),
+                        MutateReply.class,
+                        deadline))
+            .whenComplete((reply, failure) -> failed(change, failure))
+            .thenApply(reply -> changed(reply, change));
+    try {
+      return RpcFutures.await(response);
+    } catch (StatusException e) {
+      // the caller will not update the cached entries, so invalidate them
+      if (e.errorCode() == ErrorCode.EINTR) {
+        response.thenAccept(
+            changed ->
+                changed.reply.getChangedList().forEach(id -> leases.invalidate(new InodeId(id))));
+      }
+      if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
+        request.session().slots(request.group()).expire();
+      }
+      isInDoubt = InDoubtRequests.isInDoubt(e) && inDoubt.offer(request);
+      throw e;
+    } finally {
+      if (!isInDoubt) {
+        request.releaseSlot();
+      }
+    }
+  }
+
+  /** Updates the lease state after a failure. Runs even if the caller has stopped waiting. */
+  private void failed(HeldLeases.PendingMutation change, @Nullable Throwable failure) {
+    if (failure == null) {
+      return;
+    }
+    if (RpcErrors.unwrap(failure) instanceof StatusException refused
+        && !InDoubtRequests.isInDoubt(refused)) {
+      leases.completeMutation(change, List.of());
+    } else {
+      leases.markInDoubt(change);
+    }
+  }
+
+  private MutationResult changed(MutateReply reply, HeldLeases.PendingMutation change) {
+    if (reply.getChangedBefore()) {
+      leases.invalidateAll();
+    }
+    List<InodeId> inodes = reply.getChangedList().stream().map(InodeId::new).toList();
+    HeldLeases.LeaseStamp leased = leases.completeMutation(change, inodes);
+    if (reply.getLease() == 0) {
+      return new MutationResult(reply, null, Set.of());
+    }
+    Set<Long> known = new HashSet<>(reply.getChangedList());
+    known.removeAll(reply.getNotLeasedList());
+    return new MutationResult(reply, leased, known);
+  }
+}

@@ -1,0 +1,292 @@
+package io.curvefs.client.meta;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.Link;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.RemoveDir;
+import io.curvefs.proto.Rename;
+import io.curvefs.proto.Unlink;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Creates, links, renames and removes directory entries, and updates this mount's caches
+ * immediately. Thread-safe.
+ */
+public final class NamespaceMutator {
+  private final MetaClient meta;
+  private final MutationSender changes;
+  private final MetadataCache cache;
+  private final DirectoryCache names;
+  private final FileOpener files;
+  private final Cache<InodeId, Attributes> removed;
+
+  /**
+   * Creates the mutator.
+   *
+   * @param removed receives the inodes that this mount removes, except regular files
+   */
+  NamespaceMutator(
+      MetaClient meta,
+      MetadataCache cache,
+      DirectoryCache names,
+      FileOpener files,
+      Cache<InodeId, Attributes> removed) {
+    this.meta = meta;
+    this.changes = meta.mutations();
+    this.cache = cache;
+    this.names = names;
+    this.files = files;
+    this.removed = removed;
+  }
+
+  /** Returns the cached lookup result, or null on a cache miss. */
+  private MetadataCache.@Nullable LookupResult name(InodeId parent, ByteString name) {
+    MetadataCache.LookupResult known = cache.name(parent, name);
+    return known != null ? known : names.find(parent, name);
+  }
+
+  /**
+   * Updates the caches after a change to an entry.
+   *
+   * @param child the entry's new inode, or null if it was removed
+   */
+  private void changed(
+      InodeId parent,
+      ByteString name,
+      @Nullable InodeId child,
+      MutationSender.MutationResult changed) {
+    cache.changed(parent, name);
+    cache.putMutated(parent, name, child, changed.leasedEntries(parent));
+    names.changed(parent, name, child == null ? null : dentry(changed.reply().getInode()));
+    if (!changed.reply().hasParent()) {
+      cache.invalidate(parent);
+    }
+  }
+
+  private static Dentry dentry(Inode inode) {
+    return Dentry.newBuilder().setChild(inode.getId()).setType(inode.getType()).build();
+  }
+
+  public Attributes create(Create.Builder create) throws StatusException {
+    InodeId parent = new InodeId(create.getParent());
+    return created(
+        create,
+        mutateEntry(
+            parent, create.getName(), () -> changes.change(parent, mutation().setCreate(create))));
+  }
+
+  @FunctionalInterface
+  private interface DentryMutation {
+    MutationSender.MutationResult run() throws StatusException;
+  }
+
+  /**
+   * Runs a mutation of an entry, and invalidates the cached entry if the failure shows that it may
+   * be stale.
+   */
+  private MutationSender.MutationResult mutateEntry(
+      InodeId parent, ByteString name, DentryMutation action) throws StatusException {
+    try {
+      return action.run();
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.EEXIST
+          || e.errorCode() == ErrorCode.ENOENT
+          || InDoubtRequests.isInDoubt(e)) { // it may have been applied
+        cache.changed(parent, name);
+        names.invalidate(parent);
+      }
+      throw e;
+    }
+  }
+
+  /**
+   * Runs a mutation that removes a link and so may delete a file. The file is evicted from the open
+   * cache before the removal ends, because opens from the cache are allowed again after that.
+   */
+  private MutationSender.MutationResult removing(
+      MetadataCache.@Nullable LookupResult previous, DentryMutation action) throws StatusException {
+    return meta.removing(
+        previous != null && previous.isLeased()
+            ? new MetaClient.RemovalTarget(previous.child())
+            : null,
+        () -> {
+          MutationSender.MutationResult changed = action.run();
+          if (previous != null && previous.child() != null) {
+            files.invalidate(previous.child());
+          }
+          return changed;
+        });
+  }
+
+  /** Creates a file, which stays open until {@link NamespaceClient#close}. */
+  public Attributes createOpen(Create.Builder create) throws StatusException {
+    return created(
+        create, meta.createOpen(new InodeId(create.getParent()), mutation().setCreate(create)));
+  }
+
+  private Attributes created(Create.Builder create, MutationSender.MutationResult changed) {
+    InodeId child = new InodeId(changed.reply().getInode().getId());
+    changed(new InodeId(create.getParent()), create.getName(), child, changed);
+    return cache.putMutated(changed);
+  }
+
+  private static MutateRequest.Builder mutation() {
+    return MutateRequest.newBuilder();
+  }
+
+  /**
+   * Expires an inode that has lost a link.
+   *
+   * @param previous the previous target of the entry that was removed or replaced
+   */
+  private void expireRemoved(MetadataCache.@Nullable LookupResult previous) {
+    if (previous == null || previous.child() == null) {
+      return;
+    }
+    Attributes last = cache.lastAttributes(previous.child());
+    if (last != null && !last.isRegular() && (last.isDirectory() || last.nlink() == 1)) {
+      removed.put(last.id(), last.unlinked());
+    }
+    cache.expire(previous.child());
+  }
+
+  public void unlink(InodeId parent, ByteString name) throws StatusException {
+    MetadataCache.LookupResult known = name(parent, name);
+    Unlink.Builder unlink = Unlink.newBuilder().setParent(parent.value()).setName(name);
+    MutationSender.MutationResult changed =
+        mutateEntry(
+            parent,
+            name,
+            () -> removing(known, () -> changes.change(parent, mutation().setUnlink(unlink))));
+    changed(parent, name, null, changed);
+    expireRemoved(known);
+    if (changed.reply().hasParent()) {
+      cache.putMutated(changed.reply().getParent(), changed);
+    }
+    if (changed.reply().hasInode()) {
+      cache.putMutated(changed.reply().getInode(), changed);
+    }
+  }
+
+  public void removeDirectory(InodeId parent, ByteString name) throws StatusException {
+    MetadataCache.LookupResult known = name(parent, name);
+    RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
+    MutationSender.MutationResult changed =
+        mutateEntry(parent, name, () -> changes.change(parent, mutation().setRemoveDir(remove)));
+    changed(parent, name, null, changed);
+    expireRemoved(known);
+    if (changed.reply().hasParent()) {
+      cache.putMutated(changed.reply().getParent(), changed);
+    }
+  }
+
+  public Attributes link(InodeId inode, InodeId parent, ByteString name) throws StatusException {
+    Link.Builder link =
+        Link.newBuilder().setInode(inode.value()).setParent(parent.value()).setName(name);
+    MutationSender.MutationResult changed =
+        mutateEntry(parent, name, () -> changes.change(parent, mutation().setLink(link)));
+    changed(parent, name, inode, changed);
+    cache.expire(inode);
+    return cache.putMutated(changed);
+  }
+
+  public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+      throws StatusException {
+    rename(parent, name, newParent, newName, mutation()::setRename);
+  }
+
+  /**
+   * Renames an entry unless the new name exists.
+   *
+   * @throws StatusException EEXIST if it exists; EINVAL if the metaserver is too old to support
+   *     this
+   */
+  public void renameNoReplace(
+      InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+      throws StatusException {
+    rename(parent, name, newParent, newName, mutation()::setRenameToNew);
+  }
+
+  /**
+   * Atomically exchanges two entries.
+   *
+   * @throws StatusException EINVAL if the metaserver is too old to support this
+   */
+  public void exchange(InodeId parent, ByteString name, InodeId otherParent, ByteString otherName)
+      throws StatusException {
+    rename(parent, name, otherParent, otherName, mutation()::setExchange);
+  }
+
+  private void rename(
+      InodeId parent,
+      ByteString name,
+      InodeId newParent,
+      ByteString newName,
+      Function<Rename.Builder, MutateRequest.Builder> request)
+      throws StatusException {
+    MetadataCache.LookupResult moved = name(parent, name);
+    MetadataCache.LookupResult replaced = name(newParent, newName);
+    Rename.Builder rename =
+        Rename.newBuilder()
+            .setParent(parent.value())
+            .setName(name)
+            .setNewParent(newParent.value())
+            .setNewName(newName);
+    MutateRequest.Builder mutation = request.apply(rename);
+    MutationSender.@Nullable MutationResult changed = null;
+    try {
+      changed = removing(replaced, () -> changes.change(parent, mutation));
+      if (!mutation.hasExchange()) {
+        expireRemoved(replaced);
+      }
+    } catch (StatusException e) {
+      boolean isUnknown = e.errorCode() == ErrorCode.BAD_REQUEST && !mutation.hasRename();
+      throw isUnknown ? new StatusException(ErrorCode.EINVAL) : e;
+    } finally {
+      cache.changed(parent, name);
+      cache.changed(newParent, newName);
+      cache.invalidate(parent);
+      cache.invalidate(newParent);
+      for (MetadataCache.LookupResult touched :
+          new MetadataCache.LookupResult[] {moved, replaced}) {
+        if (touched != null && touched.child() != null) {
+          cache.expire(touched.child());
+        }
+      }
+      if (changed != null && changed.reply().getChangedCount() > 0 && !mutation.hasExchange()) {
+        renamed(parent, name, newParent, newName, changed);
+      } else { // also when both names are links to one file, in which case both remain
+        names.invalidate(parent);
+        names.invalidate(newParent);
+      }
+    }
+  }
+
+  private void renamed(
+      InodeId parent,
+      ByteString name,
+      InodeId newParent,
+      ByteString newName,
+      MutationSender.MutationResult changed) {
+    cache.putMutated(parent, name, null, changed.leasedEntries(parent));
+    if (changed.reply().hasInode()) {
+      names.renamed(parent, name, newParent, newName, dentry(changed.reply().getInode()));
+      Attributes moved = cache.putMutated(changed.reply().getInode(), changed);
+      cache.putMutated(newParent, newName, moved.id(), changed.leasedEntries(newParent));
+    } else {
+      names.invalidate(parent);
+      names.invalidate(newParent);
+    }
+    if (changed.reply().hasParent()) {
+      cache.putMutated(changed.reply().getParent(), changed);
+    }
+  }
+}

@@ -1,0 +1,282 @@
+package io.curvefs.client.meta;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.OpenInode;
+import io.curvefs.rpc.Deadline;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks the files that this mount has open, for reporting to the metaservers, which retain a file
+ * that is unlinked while open. Closes are reported with the next heartbeat. Opens are numbered, so
+ * a delayed close report cannot cancel a later open. A file opened from the cache is reported with
+ * the next heartbeat if it is still open then. Thread-safe.
+ */
+final class OpenFileTracker {
+  private static final class OpenState {
+    int handles;
+    long lastNumber;
+
+    /** Whether a metaserver may know of the open, so that the close must be reported. */
+    boolean mayBeReported;
+  }
+
+  @GuardedBy("this")
+  private final Map<InodeId, OpenState> open = new HashMap<>();
+
+  @GuardedBy("this")
+  private final Map<InodeId, Long> closed = new HashMap<>();
+
+  @GuardedBy("this")
+  private long lastNumber;
+
+  /** Files in {@link #open} that may not have been reported to the metaservers. */
+  @GuardedBy("this")
+  private final Set<InodeId> unreported = new HashSet<>();
+
+  /** The number of in-flight requests that remove directory entries. */
+  @GuardedBy("this")
+  private int removals;
+
+  /** The number of in-flight reports of open files. */
+  @GuardedBy("this")
+  private int openReportsInFlight;
+
+  /** Whether a report of closes is in flight. */
+  @GuardedBy("this")
+  private boolean isReportingCloses;
+
+  @GuardedBy("this")
+  private long closeReportsEnded;
+
+  /** The numbers of in-flight opens, which the metaserver may already have recorded. */
+  @GuardedBy("this")
+  private final TreeSet<Long> inFlightOpens = new TreeSet<>();
+
+  /**
+   * The last open number at the latest call of {@link #fullReport}, whose result omits the opens in
+   * {@link #inFlightOpens}.
+   */
+  @GuardedBy("this")
+  private long lastInFullReport;
+
+  /**
+   * Allocates a number for an open request that is about to be sent. Must be followed by {@link
+   * #endOpen}.
+   */
+  synchronized long beginOpen() {
+    inFlightOpens.add(++lastNumber);
+    return lastNumber;
+  }
+
+  /**
+   * Completes the open with this number, which has either failed or been recorded by {@link
+   * #opened}.
+   */
+  synchronized void endOpen(long number) {
+    inFlightOpens.remove(number);
+  }
+
+  /**
+   * Records a successful open. If a new leader has since requested a full report, a former leader
+   * granted the open and it must be reported again.
+   */
+  synchronized void opened(InodeId inode, long number) {
+    OpenState state = open.computeIfAbsent(inode, i -> new OpenState());
+    state.handles++;
+    // A later open may have been closed before this response arrived; reporting that close would
+    // also close this open.
+    Long closedSince = closed.remove(inode);
+    long last = closedSince == null ? number : Math.max(number, closedSince);
+    state.lastNumber = Math.max(state.lastNumber, last);
+    state.mayBeReported = true;
+    if (number <= lastInFullReport) {
+      unreported.add(inode);
+    } else {
+      unreported.remove(inode);
+    }
+  }
+
+  /**
+   * Marks the start of a removal of directory entries. Only the metaservers can determine which
+   * files survive it.
+   */
+  synchronized void beginRemoval() {
+    removals++;
+  }
+
+  /** Marks the end of a removal. Must follow each {@link #beginRemoval}. */
+  synchronized void endRemoval() {
+    removals--;
+  }
+
+  /**
+   * Records an open locally, without a request to the metaservers.
+   *
+   * @return false if the caller must send an open request instead
+   */
+  synchronized boolean openLocally(InodeId inode) {
+    OpenState state = open.get(inode);
+    if (state == null && removals > 0) {
+      return false;
+    }
+    if (state == null) {
+      state = new OpenState();
+      state.lastNumber = ++lastNumber;
+      open.put(inode, state);
+      unreported.add(inode);
+    }
+    state.handles++;
+    return true;
+  }
+
+  synchronized void close(InodeId inode) {
+    OpenState state = open.get(inode);
+    if (state != null && --state.handles == 0) {
+      open.remove(inode);
+      unreported.remove(inode);
+      if (state.mayBeReported) {
+        closed.merge(inode, state.lastNumber, Math::max);
+      }
+    }
+  }
+
+  /** All open files, and the open number up to which the list is complete. */
+  record FullReport(List<OpenInode> opened, long upTo) {}
+
+  synchronized FullReport fullReport() {
+    List<OpenInode> opened = new ArrayList<>();
+    open.forEach((inode, state) -> opened.add(markReported(inode, state)));
+    lastInFullReport = lastNumber;
+    return new FullReport(opened, inFlightOpens.isEmpty() ? lastNumber : inFlightOpens.first() - 1);
+  }
+
+  /**
+   * Marks the start of a full report built by {@link #fullReport}. Must be followed by {@link
+   * #endFullReport}.
+   */
+  synchronized void beginFullReport() {
+    openReportsInFlight++;
+  }
+
+  synchronized void endFullReport() {
+    openReportsInFlight--;
+  }
+
+  /**
+   * Removes and returns the unreported closes. Returns none while a report of opens is in flight,
+   * because a close must not overtake it. Holds back closes numbered after an in-flight open, which
+   * may be for the same file.
+   */
+  synchronized List<OpenInode> takeClosed() {
+    if (openReportsInFlight > 0) {
+      return List.of();
+    }
+    long first = inFlightOpens.isEmpty() ? Long.MAX_VALUE : inFlightOpens.first();
+    List<OpenInode> taken = new ArrayList<>();
+    closed.forEach(
+        (inode, number) -> {
+          if (number < first) {
+            taken.add(message(inode, number));
+          }
+        });
+    closed.values().removeIf(number -> number < first);
+    isReportingCloses = !taken.isEmpty();
+    return taken;
+  }
+
+  /** Marks the report of closes as completed or failed. Must follow each {@link #takeClosed}. */
+  synchronized void endCloseReport() {
+    if (isReportingCloses) {
+      isReportingCloses = false;
+      closeReportsEnded++;
+      notifyAll();
+    }
+  }
+
+  /** Returns the number of close reports that have completed or failed. */
+  synchronized long closeReportsEnded() {
+    return closeReportsEnded;
+  }
+
+  /**
+   * Waits until the closes so far have been reported or the deadline expires. Does not wait for
+   * later closes.
+   */
+  synchronized void awaitClosesReported(Deadline deadline) throws InterruptedException {
+    long awaited = closeReportsEnded + (isReportingCloses ? 1 : 0) + (closed.isEmpty() ? 0 : 1);
+    while (closeReportsEnded < awaited && hasUnreportedCloses() && deadline.left().toMillis() > 0) {
+      TimeUnit.MILLISECONDS.timedWait(this, deadline.left().toMillis());
+    }
+  }
+
+  /** Whether the metaservers may still consider a closed file open. */
+  synchronized boolean hasUnreportedCloses() {
+    return isReportingCloses || !closed.isEmpty();
+  }
+
+  /** Whether the file is open but may not have been reported to the metaservers. */
+  synchronized boolean isUnreported(@Nullable InodeId inode) {
+    return inode != null && unreported.contains(inode);
+  }
+
+  synchronized boolean hasUnreportedOpens() {
+    return !unreported.isEmpty();
+  }
+
+  /**
+   * Starts a report and returns all unreported opens. Must be followed by {@link #endOpenReport}.
+   */
+  synchronized List<OpenInode> beginOpenReport() {
+    openReportsInFlight++;
+    List<OpenInode> held = new ArrayList<>();
+    for (InodeId inode : unreported) {
+      OpenState state = open.get(inode);
+      if (state != null) {
+        held.add(markReported(inode, state));
+      }
+    }
+    return held;
+  }
+
+  /**
+   * Ends a report of opens.
+   *
+   * @param known the opens from {@link #beginOpenReport} that the metaservers acknowledged
+   */
+  synchronized void endOpenReport(Collection<OpenInode> known) {
+    openReportsInFlight--;
+    for (OpenInode told : known) {
+      InodeId inode = new InodeId(told.getInode());
+      OpenState state = open.get(inode);
+      if (state != null && state.lastNumber == told.getNumber()) {
+        unreported.remove(inode);
+      }
+    }
+  }
+
+  /** Requeues closes whose report failed. */
+  synchronized void requeueCloses(List<OpenInode> closes) {
+    for (OpenInode inode : closes) {
+      closed.merge(new InodeId(inode.getInode()), inode.getNumber(), Math::max);
+    }
+  }
+
+  private static OpenInode markReported(InodeId inode, OpenState state) {
+    state.mayBeReported = true;
+    return message(inode, state.lastNumber);
+  }
+
+  private static OpenInode message(InodeId inode, long number) {
+    return OpenInode.newBuilder().setInode(inode.value()).setNumber(number).build();
+  }
+}

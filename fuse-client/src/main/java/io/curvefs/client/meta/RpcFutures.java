@@ -1,0 +1,27 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.rpc.RpcErrors;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+
+/** Waits for RPC responses. No timeout is needed here because each request has its own deadline. */
+final class RpcFutures {
+  private RpcFutures() {}
+
+  static <T> T await(CompletableFuture<T> answer) throws StatusException {
+    try {
+      return answer.get();
+    } catch (ExecutionException e) {
+      Throwable cause = RpcErrors.unwrap(e);
+      if (cause instanceof StatusException refused) {
+        throw refused;
+      }
+      throw new IllegalStateException(cause);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new StatusException(ErrorCode.EINTR);
+    }
+  }
+}

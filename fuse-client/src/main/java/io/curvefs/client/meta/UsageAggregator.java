@@ -1,0 +1,72 @@
+package io.curvefs.client.meta;
+
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetSpace;
+import io.curvefs.proto.GetUsage;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.SpaceUsage;
+import io.curvefs.proto.Volume;
+import io.curvefs.proto.VolumeStorage;
+import io.curvefs.space.VolumeLayout;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/** Computes the usage of the file system by summing the reports of all Raft groups. */
+final class UsageAggregator {
+  private final MetaClient meta;
+  private final MountRoutingTable routes;
+
+  UsageAggregator(MetaClient meta, MountRoutingTable routes) {
+    this.meta = meta;
+    this.routes = routes;
+  }
+
+  /** See {@link MetaClient#usage}. */
+  MetaClient.FileSystemUsage of(String poolSet) throws StatusException {
+    FileSystem fileSystem = routes.fileSystem();
+    List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
+    List<CompletableFuture<ReadReply>> spaces = new ArrayList<>();
+    for (GroupId group : routes.groups()) {
+      replies.add(
+          meta.send(group, ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()), 0));
+      if (fileSystem.hasVolumeStorage()) {
+        spaces.add(
+            meta.send(
+                group, ReadRequest.newBuilder().setGetSpace(GetSpace.getDefaultInstance()), 0));
+      }
+    }
+    long bytes = 0;
+    long inodes = 0;
+    for (CompletableFuture<ReadReply> reply : replies) {
+      bytes += RpcFutures.await(reply).getUsedBytes();
+      inodes += RpcFutures.await(reply).getUsedInodes();
+    }
+    return fileSystem.hasVolumeStorage()
+        ? onVolumes(fileSystem.getVolumeStorage(), poolSet, spaces, inodes)
+        : new MetaClient.FileSystemUsage(bytes, inodes, 0, 0);
+  }
+
+  private static MetaClient.FileSystemUsage onVolumes(
+      VolumeStorage storage, String poolSet, List<CompletableFuture<ReadReply>> spaces, long inodes)
+      throws StatusException {
+    long used = 0;
+    for (CompletableFuture<ReadReply> reply : spaces) {
+      for (SpaceUsage space : RpcFutures.await(reply).getSpaceList()) {
+        if (space.getPoolSet().equals(poolSet)) {
+          used += space.getUsed() + space.getReserved() + space.getQuarantined();
+        }
+      }
+    }
+    long total =
+        storage.getVolumesList().stream()
+            .filter(volume -> volume.getPoolSet().equals(poolSet))
+            .mapToLong(Volume::getBlocks)
+            .sum();
+    return new MetaClient.FileSystemUsage(
+        used * VolumeLayout.BLOCK_BYTES, inodes, total * VolumeLayout.BLOCK_BYTES, 0);
+  }
+}

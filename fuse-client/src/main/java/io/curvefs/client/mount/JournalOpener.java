@@ -1,0 +1,248 @@
+package io.curvefs.client.mount;
+
+import io.curvefs.cache.queue.DaemonThreads;
+import io.curvefs.client.staging.Journal;
+import io.curvefs.client.staging.SegmentDirectory;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.time.WallClock;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Decides whether a mount needs a write-back journal, and opens it. Data left by an earlier mount
+ * is uploaded first: it is recorded nowhere else, and uploading it later would overwrite newer
+ * writes.
+ */
+final class JournalOpener {
+  private static final Logger log = LoggerFactory.getLogger(JournalOpener.class);
+
+  /** Long enough for a disk that is busy or has to spin up. */
+  private static final Duration DISK_TIMEOUT = Duration.ofSeconds(15);
+
+  private final MountOptions options;
+  private final WritebackOptions writeback;
+  private final FileSystem fileSystem;
+  private final JournalRegistry registry;
+  private final Runnable progress;
+
+  /**
+   * Creates the opener.
+   *
+   * @param progress called periodically while a large journal is being read
+   */
+  JournalOpener(MountOptions options, FileSystem fileSystem, Path mountPoint, Runnable progress) {
+    this.options = options;
+    this.writeback = options.writeback();
+    this.fileSystem = fileSystem;
+    this.registry = new JournalRegistry(writeback.register(), fileSystem.getUuid(), mountPoint);
+    this.progress = progress;
+  }
+
+  /**
+   * Opens the mount's journal, or returns null if it needs none.
+   *
+   * @throws IOException with a one-line message for the user
+   */
+  @Nullable Journal open() throws IOException {
+    Path own = writeback.journalDirectory(fileSystem.getUuid());
+    Journal left = openLeftoverElsewhere(own);
+    if (left != null) {
+      return left;
+    }
+    if (!writeback.enabled()) {
+      return openLeftover(own);
+    }
+    Journal journal = openWanted(own);
+    try {
+      registry.register(own);
+    } catch (IOException e) {
+      log.warn("a mount with other options will not find the journal {}: {}", own, e.toString());
+    }
+    return journal;
+  }
+
+  private Journal openWanted(Path own) throws IOException {
+    try {
+      return open(own);
+    } catch (DaemonThreads.WorkTimeoutException e) {
+      throw new IOException(
+          e.getMessage()
+              + ": check the disk, choose another with -o writeback_dir=DIR, or mount without writeback",
+          e);
+    }
+  }
+
+  /**
+   * Opens a leftover journal in the configured directory. Usually there is none, so a hung cache
+   * disk must not prevent the mount.
+   */
+  private @Nullable Journal openLeftover(Path own) throws IOException {
+    try {
+      return needsUpload(own) ? openUnlessInUse(own) : null;
+    } catch (DaemonThreads.WorkTimeoutException e) {
+      log.warn(
+          "{}. If an earlier mount with -o writeback left data there, it is not uploaded"
+              + " now, and will later overwrite data written in the meantime: mount again once"
+              + " the disk responds",
+          e.getMessage());
+      return null;
+    }
+  }
+
+  /**
+   * Opens a journal that an earlier mount at this mount point left in a different directory.
+   * Returns null if there is none.
+   */
+  private @Nullable Journal openLeftoverElsewhere(Path own) {
+    List<Path> registered = registered();
+    for (Path elsewhere : registered) {
+      Journal left = elsewhere.equals(own) ? null : openLeftoverIn(elsewhere);
+      if (left != null) {
+        log.warn(
+            "{} holds data that an earlier mount did not upload: this mount takes over that journal",
+            elsewhere);
+        registered.stream()
+            .filter(other -> !other.equals(elsewhere))
+            .forEach(this::warnOfOtherJournal);
+        return left;
+      }
+    }
+    return null;
+  }
+
+  private List<Path> registered() {
+    try {
+      return registry.registered();
+    } catch (IOException e) {
+      log.error("data left by earlier mounts may not be uploaded: {}", e.toString());
+      return List.of();
+    }
+  }
+
+  private @Nullable Journal openLeftoverIn(Path elsewhere) {
+    try {
+      if (!callWithTimeout(elsewhere, () -> Files.exists(elsewhere))) {
+        log.warn(
+            "the journal {} of an earlier mount on this host is missing: if its disk is not"
+                + " mounted, mount the disk, then mount this file system again",
+            elsewhere);
+        return null;
+      }
+      if (options.readOnly()) {
+        needsUpload(elsewhere); // only to log the warning
+        return null;
+      }
+      Journal journal = openUnlessInUse(elsewhere);
+      if (journal == null || journal.usage().blocks() > 0) {
+        return journal;
+      }
+      journal.close();
+      if (callWithTimeout(elsewhere, () -> SegmentDirectory.bytesIn(elsewhere)) == 0) {
+        registry.unregister(elsewhere); // everything was uploaded, and no process can add more
+      }
+    } catch (IOException e) {
+      log.error("data left by an earlier mount may not be uploaded: {}", e.getMessage());
+    }
+    return null;
+  }
+
+  private void warnOfOtherJournal(Path journal) {
+    try {
+      if (callWithTimeout(journal, () -> SegmentDirectory.bytesIn(journal)) > 0) {
+        log.warn(
+            "{} also holds data to upload: unless another process is uploading it, mount"
+                + " again after the current journal is uploaded",
+            journal);
+      }
+    } catch (IOException e) {
+      log.error("the data in {} may not be uploaded: {}", journal, e.getMessage());
+    }
+  }
+
+  private boolean needsUpload(Path directory) throws IOException {
+    long left = callWithTimeout(directory, () -> SegmentDirectory.bytesIn(directory));
+    if (left > 0 && options.readOnly()) {
+      log.warn(
+          "{} holds {} bytes that an earlier mount of '{}' on this host has not uploaded; a"
+              + " read-only mount does not upload them: mount it writable to upload them",
+          directory,
+          left,
+          fileSystem.getName());
+      return false;
+    }
+    return left > 0;
+  }
+
+  /** Runs a short file system check with a timeout. */
+  private <T> T callWithTimeout(Path directory, Callable<T> call) throws IOException {
+    return await(directory, DaemonThreads.start("writeback-open", call));
+  }
+
+  private <T> T await(Path directory, CompletableFuture<T> result) throws IOException {
+    try {
+      return DaemonThreads.await(
+          "the disk of write-back journal " + directory, result, DISK_TIMEOUT);
+    } catch (DaemonThreads.WorkTimeoutException e) {
+      // several such timeouts would exceed the time allowed between progress reports
+      progress.run();
+      throw e;
+    }
+  }
+
+  private @Nullable Journal openUnlessInUse(Path directory) throws IOException {
+    try {
+      return open(directory);
+    } catch (SegmentDirectory.InUseException e) {
+      log.info("journal {} is in use by another process, which uploads it", directory);
+      return null;
+    }
+  }
+
+  private SegmentDirectory openSegments(Path directory) throws IOException {
+    CompletableFuture<SegmentDirectory> opening =
+        DaemonThreads.start("writeback-open", () -> SegmentDirectory.open(directory));
+    try {
+      return await(directory, opening);
+    } catch (DaemonThreads.WorkTimeoutException e) {
+      // otherwise it would stay locked until this process exits
+      opening.thenAccept(JournalOpener::close);
+      throw e;
+    }
+  }
+
+  private static void close(SegmentDirectory late) {
+    try {
+      late.close();
+    } catch (IOException e) {
+      log.warn("closing a write-back journal failed", e);
+    }
+  }
+
+  private Journal open(Path directory) throws IOException {
+    SegmentDirectory segments = openSegments(directory);
+    try {
+      UUID uuid = UUID.fromString(fileSystem.getUuid());
+      return Journal.open(
+          segments,
+          uuid,
+          writeback.bytesMax(),
+          writeback.enabled(),
+          WallClock.SYSTEM,
+          new SecureRandom(),
+          progress);
+    } catch (IOException | RuntimeException e) {
+      segments.close();
+      throw e;
+    }
+  }
+}

@@ -1,0 +1,147 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.content.FileIo;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.slice.BlockSet;
+import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.ExtentOverlay;
+import java.io.IOException;
+import java.util.List;
+
+/**
+ * Implements copy_file_range(2) on object storage as a clone: the copy references the source's
+ * objects and no data is copied. It marks the source's chunks as shared, commits their extents to
+ * the copy, and then rereads the source. The objects are known not to have been deleted in between
+ * only if the source still references them. Thread-safe.
+ */
+public final class FileCloner {
+  /** The limit for one call: 1 GiB. */
+  private static final int CHUNKS_MAX = 16;
+
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final QuotaEnforcer quotas;
+  private final KernelCacheTracker seen;
+
+  FileCloner(
+      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, KernelCacheTracker seen) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.seen = seen;
+  }
+
+  /**
+   * Clones the source's data from an offset onward into a file that ends at or before that offset.
+   *
+   * @return the number of bytes cloned; 0 at the end of the source
+   * @throws StatusException EOPNOTSUPP if the data must be copied by reading and writing instead
+   */
+  public long copy(
+      long originalHandle, long offset, long copyHandle, long copyOffset, long bytesMax)
+      throws IOException {
+    FileIo original = files.use(originalHandle).data;
+    OpenFiles.FileHandle open = files.use(copyHandle);
+    FileIo copy = open.data;
+    require(
+        copy.isInBucket() && namespace.meta().supportsExtendedFeatures() && offset == copyOffset);
+    require(!original.isDirty() && !copy.isDirty());
+    open.throwIfDataDropped();
+    Attributes before = namespace.lastKnown(copy.inode());
+    require(before.length() <= offset);
+
+    int first = ChunkLayout.chunkIndex(offset);
+    ReadReply chunks = sharedChunks(original.inode(), first);
+    long end =
+        Math.min(
+            Math.min(offset + bytesMax, chunks.getInodes(0).getLength()),
+            ((long) first + CHUNKS_MAX) * ChunkLayout.CHUNK_BYTES);
+    if (end <= offset) {
+      return 0;
+    }
+    quotas.chargeGrowth(copy, end);
+    CommitExtents.Builder commit =
+        commit(chunks, offset, end).setInode(copy.inode().value()).setBorn(before.generation());
+    changed(copy, namespace.commit(commit));
+
+    BlockSet unreferenced = new BlockSet();
+    commit
+        .getChunksList()
+        .forEach(chunk -> unreferenced.addAll(BlockSet.of(chunk.getExtentsList())));
+    try {
+      for (IndexedChunk kept :
+          namespace.meta().chunks(original.inode(), first, CHUNKS_MAX).getChunksList()) {
+        unreferenced.removeAll(BlockSet.of(kept.getChunk().getExtentsList()));
+      }
+    } finally {
+      if (!unreferenced.isEmpty()) {
+        changed(
+            copy,
+            namespace.setAttributes(
+                SetAttributes.newBuilder()
+                    .setInode(copy.inode().value())
+                    .setLength(before.length())));
+      }
+    }
+    require(unreferenced.isEmpty());
+    return end - offset;
+  }
+
+  private static void require(boolean isPossible) throws StatusException {
+    if (!isPossible) {
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
+    }
+  }
+
+  private ReadReply sharedChunks(InodeId original, int first) throws StatusException {
+    ReadReply chunks = namespace.meta().chunks(original, first, CHUNKS_MAX);
+    List<Integer> own = unshared(chunks);
+    if (own.isEmpty()) {
+      return chunks;
+    }
+    namespace.share(ShareChunks.newBuilder().setInode(original.value()).addAllIndexes(own));
+    chunks = namespace.meta().chunks(original, first, CHUNKS_MAX);
+    require(unshared(chunks).isEmpty());
+    return chunks;
+  }
+
+  private static List<Integer> unshared(ReadReply chunks) {
+    return chunks.getChunksList().stream()
+        .filter(chunk -> !chunk.getChunk().getShared())
+        .map(IndexedChunk::getIndex)
+        .toList();
+  }
+
+  private static CommitExtents.Builder commit(ReadReply chunks, long begin, long end) {
+    CommitExtents.Builder commit = CommitExtents.newBuilder().setLength(end).setShared(true);
+    for (IndexedChunk chunk : chunks.getChunksList()) {
+      long base = (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES;
+      if (base < end) {
+        List<Extent> pieces =
+            ExtentOverlay.of(chunk.getChunk().getExtentsList())
+                .extentsIn(
+                    (int) Math.max(0, begin - base),
+                    (int) Math.min(ChunkLayout.CHUNK_BYTES, end - base));
+        commit.addChunks(
+            ChunkExtents.newBuilder().setIndex(chunk.getIndex()).addAllExtents(pieces));
+      }
+    }
+    return commit;
+  }
+
+  private void changed(FileIo copy, Attributes after) {
+    seen.changedLocally(copy.inode(), after.dataVersion());
+    copy.changed();
+  }
+}

@@ -1,0 +1,197 @@
+package io.curvefs.client.vfs;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.github.benmanes.caffeine.cache.RemovalCause;
+import io.curvefs.client.content.FileDataListener;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.id.InodeId;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tracks which data version of each file the kernel may have cached, separately for its length and
+ * its pages. This mount's writes pass through the kernel's caches and do not make them stale;
+ * writes by other mounts do. Thread-safe.
+ */
+final class KernelCacheTracker implements FileDataListener {
+  private static final long NONE = -1;
+
+  /** About 130 bytes of heap each. */
+  private final Cache<InodeId, CachedVersions> versions;
+
+  private volatile @Nullable StalePageListener stalePageListener;
+
+  /**
+   * Creates a tracker.
+   *
+   * @param filesMax the maximum number of files tracked; the kernel keeps no pages of untracked
+   *     files
+   */
+  KernelCacheTracker(int filesMax) {
+    this.versions =
+        Caffeine.newBuilder()
+            .maximumSize(filesMax)
+            .executor(Runnable::run)
+            .removalListener(this::onRemoval)
+            .build();
+  }
+
+  /**
+   * Registers the listener for stale pages, for a kernel that from now on caches pages without
+   * opening files.
+   */
+  void setStalePageListener(StalePageListener listener) {
+    stalePageListener = listener;
+  }
+
+  private void onRemoval(
+      @Nullable InodeId inode, @Nullable CachedVersions last, RemovalCause cause) {
+    if (cause != RemovalCause.REPLACED && inode != null && last != null && last.pages != NONE) {
+      notifyStale(inode);
+    }
+  }
+
+  private void notifyStale(InodeId inode) {
+    StalePageListener listener = stalePageListener;
+    if (listener != null) {
+      listener.onStale(inode);
+    }
+  }
+
+  /** The data versions of the length and the pages that the kernel has cached. */
+  private record CachedVersions(long length, long pages) {
+    static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
+  }
+
+  /** Records attributes that are about to be returned to the kernel. */
+  void recordAttributes(Attributes attributes) {
+    if (!attributes.isRegular()) {
+      return;
+    }
+    long version = attributes.dataVersion();
+    @Nullable CachedVersions known = versions.getIfPresent(attributes.id());
+    if (known != null
+        && known.length == version
+        && (known.pages == NONE || known.pages == version)) {
+      return; // unchanged, as for most entries of a listing
+    }
+    if (known == null
+        && versions.asMap().putIfAbsent(attributes.id(), new CachedVersions(version, NONE))
+            == null) {
+      return; // fast path, taken for each entry of a first listing
+    }
+    boolean[] stale = {false};
+    versions
+        .asMap()
+        .compute(
+            attributes.id(),
+            (id, s) -> {
+              CachedVersions before = orNothing(s);
+              stale[0] =
+                  stalePageListener != null && before.pages != NONE && before.pages != version;
+              return new CachedVersions(version, stale[0] ? version : before.pages);
+            });
+    if (stale[0]) {
+      notifyStale(attributes.id());
+    }
+  }
+
+  /** Records that pages of a file are returned to the kernel without an open. */
+  void recordUnopenedRead(Attributes attributes) {
+    @Nullable CachedVersions known = versions.getIfPresent(attributes.id());
+    if (known != null && known.pages != NONE) {
+      return;
+    }
+    versions
+        .asMap()
+        .compute(
+            attributes.id(),
+            (id, s) -> {
+              CachedVersions before = orNothing(s);
+              return before.pages != NONE
+                  ? before
+                  : new CachedVersions(before.length, attributes.dataVersion());
+            });
+  }
+
+  private static CachedVersions orNothing(@Nullable CachedVersions before) {
+    return before == null ? CachedVersions.NOTHING : before;
+  }
+
+  @Override
+  public void changedLocally(InodeId inode, long dataVersion) {
+    versions
+        .asMap()
+        .computeIfPresent(
+            inode,
+            (id, before) ->
+                new CachedVersions(
+                    before.length == dataVersion - 1 ? dataVersion : before.length,
+                    before.pages == dataVersion - 1 ? dataVersion : before.pages));
+  }
+
+  @Override
+  public void localWritesLost(InodeId inode) {
+    versions.invalidate(inode);
+  }
+
+  /** Whether the kernel has cached the length in these attributes. */
+  boolean hasLength(Attributes attributes) {
+    return orNothing(versions.getIfPresent(attributes.id())).length == attributes.dataVersion();
+  }
+
+  /** The validity of the kernel's cached length and pages at an open. */
+  record CacheValidity(boolean lengthIsCurrent, boolean pagesAreCurrent) {}
+
+  /**
+   * Records an open at this version. The kernel drops older pages only when it receives the
+   * response, so other opens must not keep pages until {@link #recordFirstUse} is called.
+   */
+  CacheValidity recordOpen(Attributes attributes) {
+    long version = attributes.dataVersion();
+    CachedVersions[] found = {CachedVersions.NOTHING};
+    versions
+        .asMap()
+        .compute(
+            attributes.id(),
+            (id, s) -> {
+              CachedVersions before = orNothing(s);
+              found[0] = before;
+              return before.pages >= version ? before : new CachedVersions(before.length, NONE);
+            });
+    return new CacheValidity(found[0].length == version, found[0].pages >= version);
+  }
+
+  /**
+   * Records the first use of a handle opened at this version, which proves that the kernel has
+   * dropped older pages.
+   */
+  void recordFirstUse(InodeId inode, long version) {
+    versions
+        .asMap()
+        .computeIfPresent(
+            inode,
+            (id, before) ->
+                before.pages == NONE ? new CachedVersions(before.length, version) : before);
+  }
+
+  /** Whether everything the kernel may have cached of a file is at this version or later. */
+  boolean isCurrent(Attributes attributes) {
+    CachedVersions known = orNothing(versions.getIfPresent(attributes.id()));
+    return known.length >= attributes.dataVersion() && known.pages >= attributes.dataVersion();
+  }
+
+  /**
+   * Records that the kernel dropped a file's pages and attributes while the file was at this
+   * version.
+   */
+  void recordInvalidation(Attributes attributes) {
+    long version = attributes.dataVersion();
+    versions.asMap().compute(attributes.id(), (id, before) -> new CachedVersions(version, version));
+  }
+
+  /** Treats everything that the kernel has cached as stale. */
+  void invalidateAll() {
+    versions.invalidateAll();
+  }
+}

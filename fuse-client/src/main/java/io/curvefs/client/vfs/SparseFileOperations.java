@@ -1,0 +1,224 @@
+package io.curvefs.client.vfs;
+
+import io.curvefs.client.content.FileIo;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileSpan;
+import io.curvefs.proto.Promise;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+
+/**
+ * Implements fallocate(2) and the hole search of lseek(2). On object storage, preallocated space is
+ * only accounted for; on volumes it is allocated by writing zeros into holes. Thread-safe.
+ */
+public final class SparseFileOperations {
+  /** The maximum number of retries to extend a file that other mounts keep changing. */
+  private static final int EXTEND_RETRIES_MAX = 100;
+
+  private static final ByteBuffer ZEROS = ByteBuffer.allocate(128 << 10).asReadOnlyBuffer();
+
+  private final NamespaceClient namespace;
+  private final OpenFiles files;
+  private final QuotaEnforcer quotas;
+  private final KernelCacheTracker seen;
+  private final VfsOptions options;
+
+  SparseFileOperations(
+      NamespaceClient namespace,
+      OpenFiles files,
+      QuotaEnforcer quotas,
+      KernelCacheTracker seen,
+      VfsOptions options) {
+    this.namespace = namespace;
+    this.files = files;
+    this.quotas = quotas;
+    this.seen = seen;
+    this.options = options;
+  }
+
+  /**
+   * Implements posix_fallocate(3), and fallocate(2) with mode 0 or FALLOC_FL_KEEP_SIZE.
+   *
+   * @throws StatusException EOPNOTSUPP on volumes, if the blocks would be past the end of the file
+   */
+  public void allocate(long handle, long offset, long length, boolean keepLength)
+      throws IOException {
+    OpenFiles.FileHandle open = toAllocate(handle, offset, length, keepLength);
+    allocate(open, offset, offset + length, keepLength);
+  }
+
+  /** fallocate(2) with FALLOC_FL_ZERO_RANGE. */
+  public void zero(long handle, long offset, long length, boolean keepLength) throws IOException {
+    OpenFiles.FileHandle open = toAllocate(handle, offset, length, keepLength);
+    punchHole(open.data, offset, length);
+    allocate(open, offset, offset + length, keepLength);
+  }
+
+  /** fallocate(2) with FALLOC_FL_PUNCH_HOLE and FALLOC_FL_KEEP_SIZE. */
+  public void punchHole(long handle, long offset, long length) throws IOException {
+    FileIo file = toChange(handle, offset, length).data;
+    punchHole(file, offset, length);
+    if (namespace.lastKnown(file.inode()).extras().getPromisedCount() > 0) {
+      updatePreallocation(file, offset, offset + length, Promise.Kind.TAKE_BACK);
+    }
+  }
+
+  private void punchHole(FileIo file, long offset, long length) throws IOException {
+    file.punchHole(offset, length)
+        .ifPresent(after -> seen.changedLocally(after.id(), after.dataVersion()));
+  }
+
+  private OpenFiles.FileHandle toChange(long handle, long offset, long length)
+      throws StatusException {
+    OpenFiles.FileHandle open = files.use(handle);
+    options.requireWritable();
+    open.throwIfDataDropped();
+    if (offset < 0 || length <= 0) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+    if (offset > ChunkLayout.FILE_BYTES_MAX - length) {
+      throw new StatusException(ErrorCode.EFBIG);
+    }
+    return open;
+  }
+
+  private OpenFiles.FileHandle toAllocate(long handle, long offset, long length, boolean keepLength)
+      throws StatusException {
+    OpenFiles.FileHandle open = toChange(handle, offset, length);
+    if (keepLength && !open.data.isInBucket() && offset + length > lengthOf(open.data)) {
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
+    }
+    quotas.chargeGrowth(open.data, offset + length);
+    return open;
+  }
+
+  private long lengthOf(FileIo file) throws StatusException {
+    return file.withUncommitted(() -> namespace.attributes(file.inode())).length();
+  }
+
+  private void allocate(OpenFiles.FileHandle open, long begin, long end, boolean keepLength)
+      throws IOException {
+    if (!open.data.isInBucket()) {
+      open.runExclusively(() -> fill(open, begin, end));
+    } else if (namespace.meta().supportsExtendedFeatures()) {
+      updatePreallocation(
+          open.data, begin, end, keepLength ? Promise.Kind.KEEP_LENGTH : Promise.Kind.LENGTHEN);
+    } else if (!keepLength && lengthOf(open.data) < end) {
+      extend(open.data, end);
+    }
+  }
+
+  private void updatePreallocation(FileIo file, long begin, long end, Promise.Kind kind)
+      throws IOException {
+    file.drain();
+    boolean lengthens =
+        kind == Promise.Kind.LENGTHEN && end > namespace.lastKnown(file.inode()).length();
+    if (lengthens) {
+      file.beforeExtend();
+    }
+    Attributes after =
+        namespace.preallocate(
+            Promise.newBuilder()
+                .setInode(file.inode().value())
+                .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
+                .setKind(kind));
+    if (lengthens && after.length() == end) {
+      seen.changedLocally(file.inode(), after.dataVersion());
+      file.changed();
+    }
+  }
+
+  /**
+   * Writes zeros into the holes of a range. If space runs out, the file's previous length is
+   * restored.
+   */
+  private void fill(OpenFiles.FileHandle open, long begin, long end) throws IOException {
+    FileIo file = open.data;
+    open.flush();
+    HoleScanner holes = new HoleScanner(namespace, file.inode(), begin);
+    long lengthBefore = holes.length();
+    MetaClient.FileSystemUsage usage = namespace.usage(file.inode());
+    if (end - Math.max(begin, lengthBefore) > usage.bytesMax()) {
+      throw new StatusException(ErrorCode.ENOSPC);
+    }
+    try {
+      for (long at = holes.nextHole(begin, end); at < end; at = holes.nextHole(at, end)) {
+        for (long data = holes.nextData(at, end); at < data; ) {
+          int count = (int) Math.min(ZEROS.capacity(), data - at);
+          open.write(at, ZEROS.slice(0, count));
+          at += count;
+        }
+      }
+      open.flush();
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.ENOSPC && end > lengthBefore) {
+        SetAttributes.Builder back = length(file, lengthBefore);
+        file.setAttributes(back, () -> namespace.setAttributes(back));
+      }
+      throw e;
+    }
+  }
+
+  private static SetAttributes.Builder length(FileIo file, long length) {
+    return SetAttributes.newBuilder().setInode(file.inode().value()).setLength(length);
+  }
+
+  /** Only extends the file, which is all that older metaservers support. */
+  private void extend(FileIo file, long end) throws IOException {
+    SetAttributes.Builder set = length(file, end);
+    for (int tries = 0; ; tries++) {
+      try {
+        Attributes after = file.setAttributes(set, () -> extendIfUnchanged(set));
+        if (set.hasBasedOn()) {
+          seen.changedLocally(file.inode(), after.dataVersion());
+          file.changed();
+        }
+        return;
+      } catch (StatusException e) {
+        if (e.errorCode() != ErrorCode.CHANGED || tries == EXTEND_RETRIES_MAX) {
+          throw e;
+        }
+      }
+    }
+  }
+
+  /**
+   * Extends the file conditionally on its current version, because another mount may extend it
+   * concurrently.
+   */
+  private Attributes extendIfUnchanged(SetAttributes.Builder set) throws StatusException {
+    Attributes now = namespace.freshAttributes(new InodeId(set.getInode()));
+    if (now.length() >= set.getLength()) {
+      set.clearBasedOn();
+      return now;
+    }
+    return namespace.setAttributes(set.setBasedOn(now.dataVersion()));
+  }
+
+  /**
+   * Implements lseek(2) with SEEK_HOLE or SEEK_DATA. Commits this mount's dirty data first.
+   *
+   * @throws StatusException ENXIO at or past the end of the file, or if SEEK_DATA finds no more
+   *     data
+   */
+  public long seek(InodeId inode, long offset, boolean toHole) throws IOException {
+    if (offset < 0 || offset >= ChunkLayout.FILE_BYTES_MAX) {
+      throw new StatusException(ErrorCode.ENXIO);
+    }
+    files.drain(inode);
+    HoleScanner holes = new HoleScanner(namespace, inode, offset);
+    long length = holes.length();
+    long found = toHole ? holes.nextHole(offset, length) : holes.nextData(offset, length);
+    if (offset >= length || (!toHole && found == length)) {
+      throw new StatusException(ErrorCode.ENXIO);
+    }
+    return found;
+  }
+}

@@ -1,0 +1,146 @@
+package io.curvefs.client.vfs;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetXattr;
+import java.io.IOException;
+import java.util.List;
+import java.util.stream.Stream;
+
+/**
+ * Extended attributes (xattr(7)). The user and trusted namespaces are stored, as are those of
+ * {@link AclXattrs}. All others are rejected locally, without a request. Thread-safe.
+ */
+public final class XattrHandler {
+  private static final ByteString USER = ByteString.copyFromUtf8("user.");
+  private static final ByteString TRUSTED = ByteString.copyFromUtf8("trusted.");
+  private static final ByteString CONTROL = ByteString.copyFromUtf8(ControlAttributes.PREFIX);
+  private static final ByteString ANYWHERE =
+      ByteString.copyFromUtf8(ControlAttributes.ANY_INODE_PREFIX);
+
+  /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
+  private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
+
+  private final NamespaceClient namespace;
+  private final ControlAttributes control;
+  private final AclXattrs aclXattrs;
+  private final VfsOptions options;
+
+  XattrHandler(
+      NamespaceClient namespace,
+      ControlAttributes control,
+      AclXattrs aclXattrs,
+      VfsOptions options) {
+    this.aclXattrs = aclXattrs;
+    this.namespace = namespace;
+    this.control = control;
+    this.options = options;
+  }
+
+  private boolean isControl(InodeId inode, ByteString name) {
+    return name.startsWith(CONTROL) && (inode.equals(options.root()) || name.startsWith(ANYWHERE));
+  }
+
+  private static boolean isStored(ByteString name) {
+    return name.startsWith(USER) || name.startsWith(TRUSTED);
+  }
+
+  public ByteString get(ControlAttributes.CallerCredentials caller, InodeId inode, ByteString name)
+      throws IOException {
+    if (name.equals(POOL_SET)) {
+      String poolSet = namespace.attributes(inode).poolSet();
+      if (poolSet.isEmpty()) {
+        throw new StatusException(ErrorCode.ENODATA);
+      }
+      return ByteString.copyFromUtf8(poolSet);
+    }
+    if (isControl(inode, name)) {
+      ByteString value = control.get(caller, inode, name.toStringUtf8());
+      if (value == null) {
+        throw new StatusException(ErrorCode.ENODATA);
+      }
+      return value;
+    }
+    if (AclXattrs.handles(name)) {
+      return aclXattrs.get(inode, name);
+    }
+    if (!isStored(name)) {
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
+    }
+    return namespace.meta().xattr(inode, name);
+  }
+
+  /**
+   * Lists attribute names. Trusted names are listed only for root, as xattr(7) requires; the kernel
+   * does not filter them.
+   */
+  public List<ByteString> list(ControlAttributes.CallerCredentials caller, InodeId inode)
+      throws StatusException {
+    return Stream.concat(
+            namespace.meta().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
+        .filter(name -> caller.uid() == 0 || !name.startsWith(TRUSTED))
+        .toList();
+  }
+
+  public void set(ControlAttributes.CallerCredentials caller, SetXattr.Builder set)
+      throws IOException {
+    InodeId inode = new InodeId(set.getInode());
+    if (set.getName().equals(POOL_SET)) {
+      setPoolSet(caller, inode, set.getValue());
+      return;
+    }
+    if (isControl(inode, set.getName())) {
+      if (!control.set(caller, inode, set.getName().toStringUtf8(), set.getValue())) {
+        throw new StatusException(ErrorCode.EOPNOTSUPP);
+      }
+      return;
+    }
+    options.requireWritable();
+    if (AclXattrs.handles(set.getName())) {
+      aclXattrs.set(caller, inode, set.getName(), set.getValue());
+      return;
+    }
+    if (!isStored(set.getName())) {
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
+    }
+    namespace.setXattr(set);
+  }
+
+  /**
+   * Sets the poolset. The kernel has checked only write permission, which every user has in a
+   * sticky directory, so ownership is checked there.
+   */
+  private void setPoolSet(
+      ControlAttributes.CallerCredentials caller, InodeId inode, ByteString name)
+      throws StatusException {
+    options.requireWritable();
+    Attributes directory = namespace.attributes(inode);
+    if (directory.isSticky() && caller.uid() != 0 && caller.uid() != directory.uid()) {
+      throw new StatusException(ErrorCode.EPERM);
+    }
+    namespace.setAttributes(
+        SetAttributes.newBuilder().setInode(inode.value()).setPoolSet(name.toStringUtf8()));
+  }
+
+  public void remove(ControlAttributes.CallerCredentials caller, InodeId inode, ByteString name)
+      throws IOException {
+    options.requireWritable();
+    if (AclXattrs.handles(name)) {
+      aclXattrs.remove(inode, name);
+      return;
+    }
+    if (name.equals(POOL_SET)) {
+      setPoolSet(caller, inode, ByteString.EMPTY);
+      return;
+    }
+    if (!isStored(name)) {
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
+    }
+    namespace.removeXattr(inode, name);
+  }
+}

@@ -1,0 +1,136 @@
+package io.curvefs.client.warmup;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.BlockId;
+import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * Fetches the block lists of files in batches: small files share a request, and a large file is
+ * fetched part by part. Not thread-safe.
+ */
+final class BlockListFetcher {
+  /** Maximum attempts for a large file that changes between two of its parts. */
+  private static final int ATTEMPTS = 3;
+
+  private final WarmupNamespace tree;
+  private final WarmupShare share;
+  private final int filesPerRequest;
+  private final FileSink sink;
+  private final List<TargetFile> waiting = new ArrayList<>();
+
+  /** A file for a job to process. */
+  record TargetFile(ByteString path, InodeId inode, long length) {}
+
+  /** Processes the blocks of one file. */
+  interface FileBlockHandler {
+    void part(FilePart part) throws InterruptedException;
+
+    /** The file has changed; all of its parts follow again. */
+    void restart();
+
+    /** All parts have been delivered. */
+    void end() throws InterruptedException;
+
+    void failed(String reason);
+
+    void skipped(String reason);
+  }
+
+  /** Receives the files and their blocks. */
+  @FunctionalInterface
+  interface FileSink {
+    /** Announces the blocks that are likely to come next, in order. */
+    default void expect(List<BlockId> blocks) {}
+
+    FileBlockHandler begin(TargetFile target) throws InterruptedException;
+  }
+
+  BlockListFetcher(WarmupNamespace tree, WarmupShare share, int filesPerRequest, FileSink sink) {
+    this.tree = tree;
+    this.share = share;
+    this.filesPerRequest = filesPerRequest;
+    this.sink = sink;
+  }
+
+  void add(TargetFile target) throws InterruptedException {
+    waiting.add(target);
+    if (waiting.size() >= filesPerRequest) {
+      flush();
+    }
+  }
+
+  /** Processes the files in the pending batch. */
+  void flush() throws InterruptedException {
+    if (waiting.isEmpty()) {
+      return;
+    }
+    List<TargetFile> targets = List.copyOf(waiting);
+    waiting.clear();
+    HashSet<InodeId> inodes = new HashSet<>();
+    targets.forEach(target -> inodes.add(target.inode()));
+    Map<InodeId, FilePart> parts = new HashMap<>();
+    try {
+      tree.firstParts(inodes, share).forEach(part -> parts.put(part.inode(), part));
+    } catch (StatusException e) {
+      for (TargetFile target : targets) {
+        sink.begin(target).failed(WarmupFailureReasons.of(e));
+      }
+      return;
+    }
+    List<BlockId> expected = new ArrayList<>();
+    for (TargetFile target : targets) {
+      FilePart first = parts.get(target.inode());
+      expected.addAll(first == null ? List.of() : first.blocks());
+    }
+    sink.expect(expected);
+    for (TargetFile target : targets) {
+      FileBlockHandler work = sink.begin(target);
+      FilePart first = parts.get(target.inode());
+      if (first == null) {
+        work.skipped(WarmupFailureReasons.VANISHED);
+      } else {
+        processAllParts(first, work);
+      }
+    }
+  }
+
+  private void processAllParts(FilePart first, FileBlockHandler work) throws InterruptedException {
+    try {
+      FilePart part = first;
+      for (int attempt = 1; ; attempt++) {
+        long version = part.dataVersion();
+        work.part(part);
+        while (!part.isLast() && part.dataVersion() == version) {
+          part = tree.partFrom(part.inode(), part.nextChunk(), share);
+          if (part.dataVersion() == version) {
+            work.part(part);
+          }
+        }
+        if (part.dataVersion() == version) {
+          work.end();
+          return;
+        }
+        if (attempt == ATTEMPTS) {
+          work.skipped(WarmupFailureReasons.CHANGED);
+          return;
+        }
+        work.restart();
+        part = tree.partFrom(part.inode(), 0, share);
+      }
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.ENOENT) {
+        work.skipped(WarmupFailureReasons.VANISHED);
+      } else {
+        work.failed(WarmupFailureReasons.of(e));
+      }
+    }
+  }
+}

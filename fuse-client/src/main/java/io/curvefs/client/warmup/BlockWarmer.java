@@ -1,0 +1,411 @@
+package io.curvefs.client.warmup;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.WarmupHold;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.pace.ByteRateLimiter;
+import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
+import io.curvefs.id.InodeId;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.util.List;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Transfers blocks into cache tiers on a thread pool; a single thread submits them. A file counts
+ * as cached when all its blocks are in every target tier. Queued blocks are limited in number, and
+ * blocks in flight are limited in bytes across all jobs.
+ */
+final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
+  private static final int WAITING_PER_THREAD = 4;
+  private static final long CLOSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(5);
+
+  private final WarmupTiers tiers;
+  private final List<CacheTier> wanted;
+  private final WarmupShare share;
+
+  /**
+   * Whether readers may fetch whole blocks that the job is about to fetch. False if the job is
+   * rate-limited.
+   */
+  private final boolean helpedByReaders;
+
+  private final WarmupHold hold;
+  private final InFlightByteLimiter inFlight;
+  private final ByteRateLimiter bandwidth;
+  private final WarmupResults outcomes;
+  private final CancellationToken cancellation;
+  private final @Nullable OrderedPrefetchWindow window;
+  private final BlockPresencePrefetcher memcached;
+  private final ExecutorService threads;
+  private final Semaphore waiting;
+  private final int waitingMax;
+
+  /** Whether the job has stopped waiting for transfers. */
+  private volatile boolean closed;
+
+  /** Whether failed files are being retried; their cached blocks have already been counted. */
+  private volatile boolean retrying;
+
+  @GuardedBy("this")
+  private InodeSet failedFiles = new InodeSet();
+
+  @GuardedBy("this")
+  private InodeSet skippedFiles = new InodeSet();
+
+  BlockWarmer(
+      WarmupTiers tiers,
+      WarmupJobRequest request,
+      int job,
+      InFlightByteLimiter inFlight,
+      ByteRateLimiter bandwidth,
+      WarmupResults outcomes,
+      CancellationToken cancellation,
+      @Nullable OrderedPrefetchWindow window) {
+    this.tiers = tiers;
+    this.wanted = request.storage().tiers();
+    this.share = request.share();
+    this.helpedByReaders = request.bytesPerSecond() == 0;
+    this.hold = new WarmupHold(job, request.pin());
+    this.inFlight = inFlight;
+    this.bandwidth = bandwidth;
+    this.outcomes = outcomes;
+    this.cancellation = cancellation;
+    this.window = window;
+    this.memcached = new BlockPresencePrefetcher(tiers, CacheTier.MEMCACHED);
+    this.waitingMax = request.threads() * WAITING_PER_THREAD;
+    this.waiting = new Semaphore(waitingMax);
+    this.threads =
+        Executors.newFixedThreadPool(
+            request.threads(), new DefaultThreadFactory("warmup-" + job, true));
+  }
+
+  /**
+   * Announces upcoming blocks. With an ordered window, a file's blocks are announced only once it
+   * is admitted.
+   */
+  @Override
+  public void expect(List<BlockId> blocks) {
+    if (window == null) {
+      memcached.expect(blocks);
+      announceToReaders(blocks);
+    }
+  }
+
+  private void announceToReaders(List<BlockId> blocks) {
+    if (helpedByReaders) {
+      tiers.expect(blocks);
+    }
+  }
+
+  @Override
+  public BlockListFetcher.FileBlockHandler begin(BlockListFetcher.TargetFile target)
+      throws InterruptedException {
+    cancellation.throwIfCancelled();
+    if (window == null) {
+      return new FileTransfer(target, null);
+    }
+    OrderedPrefetchWindow.WindowEntry ahead = window.admit(target);
+    return ahead == null ? new OvertakenFile(target) : new FileTransfer(target, ahead);
+  }
+
+  /** Starts the pass that retries failed files. */
+  synchronized void beginRetryPass() {
+    retrying = true;
+    failedFiles = new InodeSet();
+    memcached.invalidate();
+  }
+
+  /** Starts another pass over all files. */
+  synchronized void beginRepeatPass() {
+    failedFiles = new InodeSet();
+    skippedFiles = new InodeSet();
+    retrying = false;
+    memcached.invalidate();
+    tiers.resetJobUsage(hold.job());
+  }
+
+  /** Whether the last attempt at a file failed or skipped it. */
+  synchronized boolean isUncached(InodeId file) {
+    return failedFiles.contains(file) || skippedFiles.contains(file);
+  }
+
+  private synchronized void noteUncached(InodeId file, boolean failed) {
+    (failed ? failedFiles : skippedFiles).add(file);
+  }
+
+  /** Waits until every submitted block is cached or has failed. */
+  void finish() throws InterruptedException {
+    cancellation.acquire(waiting, waitingMax);
+    waiting.release(waitingMax);
+    cancellation.throwIfCancelled(); // blocks were skipped if the job was cancelled
+  }
+
+  /**
+   * Stops the threads, waiting a limited time for transfers in flight. Blocks that arrive later are
+   * not held.
+   */
+  @Override
+  public void close() {
+    close(CLOSE_NANOS_MAX);
+  }
+
+  void close(long nanosMax) {
+    threads.shutdown();
+    try {
+      if (!threads.awaitTermination(nanosMax, TimeUnit.NANOSECONDS)) {
+        threads.shutdownNow();
+        threads.awaitTermination(nanosMax, TimeUnit.NANOSECONDS);
+      }
+    } catch (InterruptedException e) {
+      threads.shutdownNow();
+      Thread.currentThread().interrupt();
+    } finally {
+      closed = true;
+    }
+  }
+
+  /** Skips a file that the reader has already passed. */
+  private final class OvertakenFile implements BlockListFetcher.FileBlockHandler {
+    private final BlockListFetcher.TargetFile target;
+
+    OvertakenFile(BlockListFetcher.TargetFile target) {
+      this.target = target;
+    }
+
+    @Override
+    public void part(FilePart part) {}
+
+    @Override
+    public void restart() {}
+
+    @Override
+    public void end() {
+      outcomes.skipped(target.path(), "read before its turn came");
+    }
+
+    @Override
+    public void failed(String reason) {
+      end();
+    }
+
+    @Override
+    public void skipped(String reason) {
+      end();
+    }
+  }
+
+  /** A file whose blocks are being transferred. */
+  private final class FileTransfer implements BlockListFetcher.FileBlockHandler {
+    private final BlockListFetcher.TargetFile target;
+
+    /** The file's entry in the window, or null if there is no window. */
+    private final OrderedPrefetchWindow.@Nullable WindowEntry ahead;
+
+    /** Number of blocks in flight, plus one while more may be submitted. */
+    @GuardedBy("this")
+    private int left = 1;
+
+    /**
+     * Number of times the file has changed. Blocks submitted before a change do not count as done.
+     */
+    @GuardedBy("this")
+    private int changes;
+
+    @GuardedBy("this")
+    private long bytesDone;
+
+    @GuardedBy("this")
+    private @Nullable String failure;
+
+    @GuardedBy("this")
+    private @Nullable String skip;
+
+    FileTransfer(
+        BlockListFetcher.TargetFile target, OrderedPrefetchWindow.@Nullable WindowEntry ahead) {
+      this.target = target;
+      this.ahead = ahead;
+    }
+
+    @Override
+    public void part(FilePart part) throws InterruptedException {
+      List<BlockId> blocks = part.blocks();
+      boolean isAllHere = share.bytesOf(part.inode(), part.length()) == part.length();
+      if (part.plain() && isAllHere && wanted.contains(CacheTier.DISK)) {
+        tiers.warmWhole(part.file(), part.offset(), blocks);
+      }
+      if (window != null && ahead != null) {
+        window.addBlocks(ahead, blocks);
+      }
+      memcached.next(blocks);
+      if (window != null || part.offset() > 0) { // otherwise already announced with its batch
+        announceToReaders(blocks);
+      }
+      for (BlockId block : blocks) {
+        cancellation.acquire(waiting, 1);
+        BlockPresence there = inMemcached(block);
+        int version;
+        synchronized (this) {
+          left++;
+          version = changes;
+        }
+        threads.execute(() -> move(block, there, version));
+      }
+    }
+
+    private void move(BlockId block, BlockPresence inMemcached, int version) {
+      String failed = null;
+      try {
+        if (!cancellation.isCancelled()) {
+          int moved = cacheBlock(block, inMemcached);
+          done(block.length(), moved, version);
+          bandwidth.throttle(moved);
+        }
+      } catch (IOException e) {
+        failed = WarmupFailureReasons.of(e);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+      } catch (RuntimeException | Error e) {
+        failed = WarmupFailureReasons.of(e);
+        throw e;
+      } finally {
+        try {
+          ended(failed, null);
+        } finally {
+          if (closed) {
+            tiers.release(hold.job()); // this block arrived after the job released its holds
+          }
+          waiting.release(); // last, because finish() callers then read the counters
+        }
+      }
+    }
+
+    private synchronized void done(int bytes, int moved, int version) {
+      int counted = version == changes ? bytes : 0;
+      bytesDone += counted;
+      outcomes.addDone(counted, moved);
+    }
+
+    @Override
+    public synchronized void restart() {
+      changes++;
+      outcomes.subtractDone(bytesDone);
+      bytesDone = 0;
+    }
+
+    @Override
+    public void end() {
+      ended(null, null);
+    }
+
+    @Override
+    public void failed(String reason) {
+      ended(reason, null);
+    }
+
+    @Override
+    public void skipped(String reason) {
+      ended(null, reason);
+    }
+
+    private void ended(@Nullable String failed, @Nullable String skipped) {
+      String failureReason;
+      String skipReason;
+      long bytes;
+      synchronized (this) {
+        failure = failure == null ? failed : failure;
+        skip = skip == null ? skipped : skip;
+        if (--left > 0) {
+          return;
+        }
+        failureReason = failure;
+        skipReason = skip;
+        bytes = bytesDone;
+      }
+      if (window != null && ahead != null) {
+        window.markTransfersDone(ahead);
+      }
+      if (cancellation.isCancelled()) {
+        return; // the outcome is unknown
+      }
+      if (failureReason != null || skipReason != null) {
+        noteUncached(target.inode(), failureReason != null);
+      }
+      if (failureReason != null) {
+        long inode = target.inode().value();
+        outcomes.failed(
+            new WarmupEntry(
+                WarmupEntry.Kind.FILE,
+                target.path(),
+                ByteString.EMPTY,
+                failureReason,
+                inode,
+                target.length()),
+            bytes);
+      } else if (skipReason != null) {
+        outcomes.skipped(target.path(), skipReason);
+      } else {
+        outcomes.cached();
+      }
+    }
+  }
+
+  private BlockPresence inMemcached(BlockId block) {
+    return wanted.contains(CacheTier.MEMCACHED)
+        ? memcached.presenceOf(block)
+        : BlockPresence.UNKNOWN;
+  }
+
+  /**
+   * Caches a block in all target tiers and returns the number of bytes transferred. A failure in
+   * one tier does not affect the others.
+   */
+  private int cacheBlock(BlockId block, BlockPresence inMemcached)
+      throws IOException, InterruptedException {
+    int moved = 0;
+    IOException failure = null;
+    inFlight.acquire(block.length(), cancellation);
+    try {
+      for (CacheTier tier : wanted) {
+        try {
+          moved = Math.max(moved, cacheBlock(block, tier, inMemcached));
+        } catch (IOException e) {
+          failure = failure == null ? e : failure;
+        }
+      }
+    } finally {
+      inFlight.release(block.length());
+    }
+    if (failure != null) {
+      outcomes.addDone(0, moved);
+      bandwidth.throttle(moved);
+      throw failure;
+    }
+    return moved;
+  }
+
+  private int cacheBlock(BlockId block, CacheTier tier, BlockPresence inMemcached)
+      throws IOException {
+    if (tier == CacheTier.DISK) {
+      return tiers.warm(block, tier, hold);
+    }
+    return switch (inMemcached) {
+      case THERE -> {
+        if (!retrying) {
+          tiers.recordPresent(block, tier, hold);
+        }
+        yield 0;
+      }
+      case ABSENT -> tiers.warmMissing(block, tier, hold);
+      case UNKNOWN -> tiers.warm(block, tier, hold);
+    };
+  }
+}

@@ -1,0 +1,75 @@
+package io.curvefs.client.warmup;
+
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.WholeFileId;
+import io.curvefs.client.data.FileBlockLister.FilePart;
+
+/**
+ * Sums the held or pinned data of files in the disk cache, counting each file once. Not
+ * thread-safe.
+ */
+final class HeldSpaceCounter implements BlockListFetcher.FileSink {
+  private final WarmupTiers tiers;
+  private final WarmupShare share;
+  private final CancellationToken cancellation;
+  private final InodeSet counted = new InodeSet();
+  private SpaceEstimate held = SpaceEstimate.NOTHING;
+
+  HeldSpaceCounter(WarmupTiers tiers, WarmupShare share, CancellationToken cancellation) {
+    this.tiers = tiers;
+    this.share = share;
+    this.cancellation = cancellation;
+  }
+
+  /** Returns the total so far. */
+  SpaceEstimate held() {
+    return held;
+  }
+
+  @Override
+  public BlockListFetcher.FileBlockHandler begin(BlockListFetcher.TargetFile target) {
+    return new HeldFileTally(target, counted.add(target.inode()));
+  }
+
+  private final class HeldFileTally implements BlockListFetcher.FileBlockHandler {
+    private final BlockListFetcher.TargetFile target;
+    private final boolean isNew;
+    private long bytes;
+    private boolean whole;
+
+    HeldFileTally(BlockListFetcher.TargetFile target, boolean isNew) {
+      this.target = target;
+      this.isNew = isNew;
+    }
+
+    @Override
+    public void part(FilePart part) throws InterruptedException {
+      cancellation.throwIfCancelled();
+      if (isNew) {
+        whole |= part.length() >= WholeFileId.BYTES_MIN && tiers.holdsWhole(part.file());
+        bytes +=
+            tiers.held(CacheTier.DISK, part.blocks()).stream().mapToLong(BlockId::length).sum();
+      }
+    }
+
+    @Override
+    public void restart() {
+      bytes = 0;
+      whole = false;
+    }
+
+    @Override
+    public void end() {
+      long all = whole ? share.bytesOf(target.inode(), target.length()) : bytes;
+      held = held.plus(all, tiers.blocksOf(CacheTier.DISK, target.length(), all));
+    }
+
+    @Override
+    public void failed(String reason) {}
+
+    @Override
+    public void skipped(String reason) {}
+  }
+}

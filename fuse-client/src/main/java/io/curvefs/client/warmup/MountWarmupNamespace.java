@@ -1,0 +1,51 @@
+package io.curvefs.client.warmup;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.data.FileBlockLister;
+import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import java.util.Collection;
+import java.util.List;
+
+/** Reads the mount's directory tree through the mount's own metadata cache. */
+final class MountWarmupNamespace implements WarmupNamespace {
+  private final NamespaceClient namespace;
+  private final FileBlockLister blocks;
+  private final InodeId root;
+
+  MountWarmupNamespace(NamespaceClient namespace, InodeId root) {
+    this.namespace = namespace;
+    this.blocks = new FileBlockLister(namespace);
+    this.root = root;
+  }
+
+  @Override
+  public Attributes root() throws StatusException {
+    return namespace.attributes(root);
+  }
+
+  @Override
+  public Attributes child(InodeId parent, ByteString name) throws StatusException {
+    return namespace.attributes(namespace.child(parent, name));
+  }
+
+  @Override
+  public PageWithAttributes list(InodeId directory, ByteString after) throws StatusException {
+    return namespace.listWithAttributes(directory, after);
+  }
+
+  @Override
+  public List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share)
+      throws StatusException {
+    return blocks.firstParts(files, share::has);
+  }
+
+  @Override
+  public FilePart partFrom(InodeId file, int chunk, WarmupShare share) throws StatusException {
+    return blocks.partFrom(file, chunk, share::has);
+  }
+}

@@ -1,8 +1,0 @@
-package io.curvefs.client.warmup;
-
-/**
- * The persistent state of a warmup job, which survives the mount process.
- *
- * @param origin the inode whose xattr started the job, or 0 if a command started it
- */
-record SavedJob(JobStatus status, long origin) {}

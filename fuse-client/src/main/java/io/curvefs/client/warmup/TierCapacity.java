@@ -1,0 +1,100 @@
+package io.curvefs.client.warmup;
+
+import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.cache.WholeFileId;
+import java.util.Locale;
+
+/**
+ * The capacity of a cache tier.
+ *
+ * @param blocksMax the maximum number of blocks, regardless of their size
+ * @param blocksHeld the number of blocks that cannot be evicted
+ */
+record TierCapacity(CacheTier tier, TierSpace room, long blocksMax, long blocksHeld) {
+  private static final long DISK_BLOCK_BYTES = 4096;
+  private static final String UNITS = "KMGTP";
+  private static final int STEP = 1024;
+
+  static TierCapacity of(CacheTier tier, WarmupTiers tiers) {
+    // first, because it waits until the tier has indexed its content
+    TierSpace room = tiers.capacity(tier);
+    return new TierCapacity(tier, room, tiers.blocksMax(tier), tiers.blocksHeld(tier));
+  }
+
+  /** Whether the data fits once everything that is not held has been evicted. */
+  boolean fits(SpaceEstimate need) {
+    return charge(need) <= room.bytesObtainable() && need.blocks() <= blocksObtainable();
+  }
+
+  private long blocksObtainable() {
+    return Math.max(0, blocksMax - blocksHeld);
+  }
+
+  /**
+   * Estimates the space that blocks occupy, including metadata and, on disk, rounding to whole disk
+   * blocks.
+   */
+  private long charge(SpaceEstimate need) {
+    long content = need.bytes() + need.bytes() / STEP;
+    return switch (tier) {
+      // On average a block's last disk block is half full; checksums are a thousandth.
+      case DISK ->
+          Math.max(
+              content + need.blocks() * (DISK_BLOCK_BYTES / 2), need.blocks() * DISK_BLOCK_BYTES);
+      case MEMCACHED -> content + need.blocks() * Byte.SIZE;
+    };
+  }
+
+  /** Explains why data for which {@link #fits} is false does not fit, and how to fix that. */
+  String rejectionMessage(SpaceEstimate need) {
+    return room.bytesMax() == 0
+        ? noCapacityMessage()
+        : charge(need) > room.bytesObtainable() ? tooSmallFor(charge(need)) : tooFewBlocksFor(need);
+  }
+
+  private String noCapacityMessage() {
+    return switch (tier) {
+      case DISK ->
+          "the disk cache has no usable space: see the mount's log for errors of its"
+              + " directories (or continue with --force)";
+      case MEMCACHED ->
+          "none of the memcached servers responds: check them with 'curvefs cachecluster"
+              + " list' (or continue with --force)";
+    };
+  }
+
+  private String tooSmallFor(long needed) {
+    return switch (tier) {
+      case DISK ->
+          ("needs %s, the disk cache can take %s: mount with a larger cache_size, evict"
+                  + " pinned files ('curvefs warmup unpin' removes all pins, including those of"
+                  + " deleted files), warm less data, or continue with --force")
+              .formatted(text(needed), text(room.bytesObtainable()));
+      case MEMCACHED ->
+          ("needs %s, the memcached servers can take %s: give them more memory or SSD space,"
+                  + " add servers, warm less data, or continue with --force")
+              .formatted(text(needed), text(room.bytesObtainable()));
+    };
+  }
+
+  private String tooFewBlocksFor(SpaceEstimate need) {
+    return ("needs %s files in the disk cache, which can take %s (with -o passthrough, a file"
+            + " of 1 MiB or more counts as at least %s): mount with a larger cache_files, evict"
+            + " pinned files, warm less data, or continue with --force")
+        .formatted(need.blocks(), blocksObtainable(), WholeFileId.blocksOf(WholeFileId.BYTES_MIN));
+  }
+
+  private static String text(long bytes) {
+    double value = bytes;
+    int power = 0;
+    while (value >= STEP && power < UNITS.length()) {
+      value /= STEP;
+      power++;
+    }
+    return power == 0
+        ? bytes + " B"
+        : String.format(Locale.ROOT, "%.1f %siB", value, UNITS.charAt(power - 1));
+  }
+}

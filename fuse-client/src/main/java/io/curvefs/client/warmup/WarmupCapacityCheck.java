@@ -1,0 +1,85 @@
+package io.curvefs.client.warmup;
+
+import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.client.meta.Attributes;
+import java.io.IOException;
+import java.util.StringJoiner;
+
+/**
+ * Sums the space that a job's files need, counting hard-linked files once, and compares it with the
+ * capacity of the tiers. Not thread-safe.
+ */
+final class WarmupCapacityCheck {
+  private final WarmupJobRequest request;
+  private final WarmupTiers tiers;
+  private final InodeSet counted = new InodeSet();
+  private long files;
+
+  /** Only this host's share, because the disks are local. */
+  private SpaceEstimate onDisk = SpaceEstimate.NOTHING;
+
+  /** All shares, because hosts that split the work use the same servers. */
+  private SpaceEstimate inMemcached = SpaceEstimate.NOTHING;
+
+  /** Determines how much of the job's data is already held or pinned on disk. */
+  @FunctionalInterface
+  interface HeldSpaceProbe {
+    SpaceEstimate held() throws IOException, InterruptedException;
+  }
+
+  WarmupCapacityCheck(WarmupJobRequest request, WarmupTiers tiers) {
+    this.request = request;
+    this.tiers = tiers;
+  }
+
+  /**
+   * Adds a file.
+   *
+   * @param stored its size in bytes, excluding holes
+   * @param shared the part of those bytes in this host's share; negative if no chunk of the file is
+   *     in it
+   */
+  void add(Attributes file, long stored, long shared) {
+    if (!counted.add(file.id())) {
+      return;
+    }
+    inMemcached =
+        inMemcached.plus(stored, tiers.blocksOf(CacheTier.MEMCACHED, file.length(), stored));
+    if (shared >= 0) {
+      files++;
+      onDisk = onDisk.plus(shared, tiers.blocksOf(CacheTier.DISK, file.length(), shared));
+    }
+  }
+
+  /**
+   * Returns why the job would not fit, or an empty string if there is no known problem.
+   *
+   * @param probe called only if its result could change the decision
+   */
+  String rejectionMessage(HeldSpaceProbe probe) throws IOException, InterruptedException {
+    StringJoiner why = new StringJoiner("; ");
+    for (CacheTier tier : request.storage().tiers()) {
+      TierCapacity room = TierCapacity.of(tier, tiers);
+      SpaceEstimate need = tier == CacheTier.DISK ? onDisk.times(residentFraction()) : inMemcached;
+      if (tier == CacheTier.DISK && !room.fits(need) && room.blocksHeld() > 0) {
+        // held data needs no additional space
+        need = onDisk.minus(probe.held()).times(residentFraction());
+      }
+      if (!room.fits(need)) {
+        why.add(room.rejectionMessage(need));
+      }
+    }
+    return why.toString();
+  }
+
+  /**
+   * Returns the average fraction of the files that is cached at once, which is less than 1 with a
+   * window.
+   */
+  private double residentFraction() {
+    double ofBytes = (double) request.windowBytes() / onDisk.bytes();
+    double ofFiles = (double) OrderedPrefetchWindow.FILES_MAX / files;
+    return request.windowBytes() == 0 ? 1 : Math.min(1, Math.min(ofBytes, ofFiles));
+  }
+}

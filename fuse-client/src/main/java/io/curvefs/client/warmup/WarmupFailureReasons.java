@@ -1,0 +1,44 @@
+package io.curvefs.client.warmup;
+
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.FileType;
+import java.io.IOException;
+
+/** One-line explanations of why a file was not cached or a job did not complete. */
+final class WarmupFailureReasons {
+  static final String VANISHED = "vanished meanwhile";
+  static final String CHANGED = "changed meanwhile, again and again";
+
+  /**
+   * Maximum length in characters. Several reasons must fit in one xattr, however long an error
+   * message is.
+   */
+  private static final int LENGTH_MAX = 1000;
+
+  private WarmupFailureReasons() {}
+
+  static String of(Throwable failure) {
+    String message = failure instanceof IOException ? failure.getMessage() : "a defect: " + failure;
+    String line = message == null ? failure.getClass().getSimpleName() : message.replace('\n', ' ');
+    return line.length() <= LENGTH_MAX ? line : line.substring(0, LENGTH_MAX);
+  }
+
+  /** Whether the error means that the path does not exist. */
+  static boolean isNotFound(IOException failure) {
+    return failure instanceof StatusException refused
+        && switch (refused.errorCode()) {
+          case ENOENT, ENOTDIR, ESTALE -> true; // ESTALE: the directory is gone
+          default -> false;
+        };
+  }
+
+  /** Returns the reason for skipping an inode that is not a regular file. */
+  static String ofIrregular(FileType type) {
+    return switch (type) {
+      case FIFO -> "a pipe";
+      case SOCKET -> "a socket";
+      case CHARACTER_DEVICE, BLOCK_DEVICE -> "a device";
+      case REGULAR, DIRECTORY, SYMLINK, FILE_TYPE_UNKNOWN, UNRECOGNIZED -> "not a regular file";
+    };
+  }
+}

@@ -1,0 +1,57 @@
+package io.curvefs.client.warmup;
+
+import io.curvefs.cache.CacheTier;
+
+/**
+ * The parameters of a warmup job, apart from its paths.
+ *
+ * @param title the label in job listings: the first path, or the name of the list file
+ * @param threads the number of threads that transfer blocks, 1 to {@link #THREADS_MAX}
+ * @param bytesPerSecond the transfer rate limit; 0 for none
+ * @param pin whether to keep the blocks until they are explicitly evicted
+ * @param force whether to start even if the data does not fit
+ * @param windowBytes the maximum distance to prefetch ahead of a reader that follows the list's
+ *     order, evicting files once they are read; 0 if the order is irrelevant
+ */
+public record WarmupJobRequest(
+    WarmupJobKind kind,
+    String title,
+    WarmupTarget storage,
+    int threads,
+    long bytesPerSecond,
+    boolean pin,
+    boolean force,
+    WarmupShare share,
+    long windowBytes) {
+  public static final int THREADS_DEFAULT = 128;
+  public static final int THREADS_MAX = 1024;
+
+  /** Maximum length of a title, in characters. */
+  public static final int TITLE_MAX = 200;
+
+  public WarmupJobRequest {
+    if (threads < 1 || threads > THREADS_MAX) {
+      throw new IllegalArgumentException(
+          "option --threads must be 1 to " + THREADS_MAX + ", not " + threads);
+    }
+    if (bytesPerSecond < 0 || windowBytes < 0) {
+      throw new IllegalArgumentException("sizes must not be negative");
+    }
+    if (windowBytes > 0 && (pin || share.hosts() > 1 || storage != WarmupTarget.DISK)) {
+      throw new IllegalArgumentException(
+          "option --order uses the disk cache of one host and evicts files after they are"
+              + " read: it cannot be combined with --pin, --distribute or another --storage");
+    }
+    if (pin && !storage.tiers().contains(CacheTier.DISK)) {
+      throw new IllegalArgumentException(
+          "option --pin requires the disk cache: memcached cannot pin data");
+    }
+    title = title.length() <= TITLE_MAX ? title : title.substring(0, TITLE_MAX);
+  }
+
+  /** Creates a request with default options. */
+  public static WarmupJobRequest of(WarmupJobKind kind, String title, WarmupTarget storage) {
+    return new WarmupJobRequest(
+        kind, title, storage, THREADS_DEFAULT, 0, false, false, WarmupShare.ALL, 0);
+  }
+}

@@ -1,0 +1,476 @@
+package io.curvefs.client.warmup;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
+import io.curvefs.id.InodeId;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.time.InstantSource;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Schedules the warmup jobs of one mount. Jobs outlive the command that submitted them, and jobs
+ * that fill tiers also survive a remount. Thread-safe.
+ */
+public final class WarmupJobScheduler implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(WarmupJobScheduler.class);
+
+  /**
+   * Maximum concurrent jobs that fill tiers, and separately of other kinds. Further jobs are
+   * queued.
+   */
+  private static final int RUNNING_MAX = 8;
+
+  /** Maximum number of running and queued jobs. */
+  private static final int ACTIVE_MAX = 64;
+
+  /** Maximum number of finished jobs that can still be queried. */
+  private static final int ENDED_MAX = 64;
+
+  /**
+   * Finished checks and other non-filling jobs beyond this number are evicted first, so that
+   * frequent checks do not displace warmups.
+   */
+  private static final int ENDED_CHECKS_MAX = 16;
+
+  private static final int UPLOADS_MAX = 16;
+  private static final long UPLOAD_NANOS_MAX = TimeUnit.MINUTES.toNanos(10);
+  private static final long UPLOAD_BYTES_MAX = 1L << 30;
+  private static final int RECORDS_BYTES_MAX = 48 << 10;
+  private static final long CLOSE_SECONDS_MAX = 20;
+  private static final long IDLE_SECONDS_MAX = 10;
+
+  private final WarmupJob.WarmupContext context;
+  private final WarmupJobStore store;
+  private final ThreadPoolExecutor fillExecutor = threads("warmup-job", RUNNING_MAX);
+
+  /** Runs ordered jobs, which mostly wait for their reader and are therefore never queued. */
+  private final ThreadPoolExecutor orderedExecutor = threads("warmup-order", ACTIVE_MAX);
+
+  /**
+   * Runs short jobs that a command waits for, so that they do not queue behind jobs that take
+   * hours.
+   */
+  private final ThreadPoolExecutor shortJobExecutor = threads("warmup-look", RUNNING_MAX);
+
+  @GuardedBy("this")
+  private final Map<Integer, WarmupJob> active = new TreeMap<>();
+
+  /** Read without the lock, which is held while a job is saved, so that statistics never block. */
+  private volatile int activeCount;
+
+  /** The executor tasks of the active jobs that are still queued. */
+  @GuardedBy("this")
+  private final Map<Integer, Runnable> waiting = new HashMap<>();
+
+  @GuardedBy("this")
+  private final Map<Integer, SavedWarmupJob> ended = new TreeMap<>();
+
+  /** The active jobs that prefetch ahead of a reader. Read on every open. */
+  private final List<WarmupJob> ordered = new CopyOnWriteArrayList<>();
+
+  /** The time of the last append to each upload. */
+  @GuardedBy("this")
+  private final Map<String, Long> uploads = new HashMap<>();
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  WarmupJobScheduler(
+      WarmupNamespace tree,
+      ByteString mountPoint,
+      WarmupTiers tiers,
+      Path directory,
+      long bytesInFlightMax,
+      MeterRegistry registry,
+      InstantSource clock,
+      LongSupplier nanoTime)
+      throws IOException {
+    this.store = WarmupJobStore.open(directory);
+    this.context =
+        new WarmupJob.WarmupContext(
+            tree,
+            new WarmupPathResolver(tree, mountPoint),
+            tiers,
+            store,
+            new InFlightByteLimiter(bytesInFlightMax),
+            new WarmupResults.WarmupCounters(registry),
+            clock,
+            nanoTime);
+    try {
+      resume();
+    } catch (IOException | RuntimeException | Error e) {
+      close(); // releases the directory lock for the next attempt
+      throw e;
+    }
+    Gauge.builder("curvefs.warmup.jobs", this, jobs -> jobs.activeCount).register(registry);
+  }
+
+  /**
+   * Opens the job store of a mount and resumes interrupted jobs.
+   *
+   * @param root the mount's root directory
+   * @param mountPoint the prefix of absolute symbolic links that point into the mount
+   * @param directory the directory that stores the jobs, exclusive to this mount point
+   * @param bytesInFlightMax the maximum bytes that all jobs transfer at once; at least one block
+   * @throws IOException with a message for the user, if another process holds the directory
+   */
+  public static WarmupJobScheduler open(
+      NamespaceClient namespace,
+      InodeId root,
+      Path mountPoint,
+      WarmupTiers tiers,
+      Path directory,
+      long bytesInFlightMax,
+      MeterRegistry registry)
+      throws IOException {
+    return new WarmupJobScheduler(
+        new MountWarmupNamespace(namespace, root),
+        ByteString.copyFromUtf8(mountPoint.toString()),
+        tiers,
+        directory,
+        bytesInFlightMax,
+        registry,
+        InstantSource.system(),
+        System::nanoTime);
+  }
+
+  private static ThreadPoolExecutor threads(String name, int running) {
+    ThreadPoolExecutor threads =
+        new ThreadPoolExecutor(
+            running,
+            running,
+            IDLE_SECONDS_MAX,
+            TimeUnit.SECONDS,
+            new LinkedBlockingQueue<>(), // bounded by ACTIVE_MAX
+            new DefaultThreadFactory(name, true));
+    threads.allowCoreThreadTimeOut(true);
+    return threads;
+  }
+
+  private ThreadPoolExecutor threadsOf(WarmupJob job) {
+    if (job.request().kind() != WarmupJobKind.ADD) {
+      return shortJobExecutor;
+    }
+    return job.request().windowBytes() > 0 ? orderedExecutor : fillExecutor;
+  }
+
+  private synchronized void resume() throws IOException {
+    for (SavedWarmupJob saved : store.load()) {
+      WarmupJobStatus status = saved.status();
+      if (status.state().isEnd()) {
+        ended.put(status.id(), saved);
+      } else if (Files.exists(store.part(status.id(), JobFileKind.LIST))) {
+        log.info("warmup job {} is resumed", status.id());
+        start(
+            new WarmupJob(
+                status.id(), status.request(), saved.origin(), status.createdSeconds(), context));
+      } else {
+        store.delete(status.id());
+      }
+    }
+  }
+
+  // ---- commands ----
+
+  /**
+   * Appends to a path list that is being uploaded; see {@link PathList}.
+   *
+   * @param token an alphanumeric upload id chosen by the caller
+   */
+  public synchronized void upload(String token, ByteString bytes) throws IOException {
+    requireToken(token);
+    long now = context.nanoTime().getAsLong();
+    for (Map.Entry<String, Long> old : List.copyOf(uploads.entrySet())) {
+      if (now - old.getValue() > UPLOAD_NANOS_MAX) {
+        discardUpload(old.getKey());
+      }
+    }
+    if (!uploads.containsKey(token) && uploads.size() >= UPLOADS_MAX) {
+      throw new IOException("too many path lists are being submitted: try again later");
+    }
+    uploads.put(token, now);
+    Path file = store.upload(token);
+    try (OutputStream out =
+        Files.newOutputStream(file, StandardOpenOption.CREATE, StandardOpenOption.APPEND)) {
+      bytes.writeTo(out);
+    }
+    if (Files.size(file) > UPLOAD_BYTES_MAX) {
+      discardUpload(token);
+      throw new IOException("a list of paths must not be longer than 1 GiB");
+    }
+  }
+
+  private static void requireToken(String token) throws IOException {
+    if (!token.matches("[0-9a-zA-Z]{1,64}")) {
+      throw new IOException("not a token: " + token);
+    }
+  }
+
+  /** Discards an incomplete upload. */
+  synchronized void discardUpload(String token) throws IOException {
+    uploads.remove(token);
+    Files.deleteIfExists(store.upload(token));
+  }
+
+  /**
+   * Starts a job with the uploaded paths.
+   *
+   * @param origin the inode whose xattr requested the job, or null if a command did
+   * @return the job id
+   * @throws IOException with a one-line reason if the job is rejected
+   */
+  public synchronized int add(WarmupJobRequest request, String token, @Nullable InodeId origin)
+      throws IOException {
+    requireToken(token);
+    if (closed) {
+      throw new IOException("the mount is shutting down");
+    }
+    try {
+      if (uploads.remove(token) == null) {
+        throw new IOException("no paths were given");
+      }
+      if (request.kind() == WarmupJobKind.ADD) {
+        requireTiers(request.storage());
+      }
+      if (active.size() >= ACTIVE_MAX) {
+        throw new IOException(
+            ACTIVE_MAX + " jobs are already running or queued: cancel some, or wait for them");
+      }
+      int id = store.nextId();
+      long now = context.clock().instant().getEpochSecond();
+      WarmupJob job = new WarmupJob(id, request, origin == null ? 0 : origin.value(), now, context);
+      try {
+        store.adoptUpload(token, id);
+        save(new SavedWarmupJob(job.status(), job.origin()));
+      } catch (IOException | RuntimeException | Error e) {
+        store.delete(id);
+        throw e;
+      }
+      start(job);
+      return id;
+    } finally {
+      Files.deleteIfExists(store.upload(token));
+    }
+  }
+
+  private void requireTiers(WarmupTarget storage) throws IOException {
+    for (CacheTier tier : storage.tiers()) {
+      if (!context.tiers().exists(tier)) {
+        throw new IOException(
+            switch (tier) {
+              case DISK ->
+                  "this mount has no disk cache: mount with cache_size above 0, or warm memcached"
+                      + " with --storage memcached";
+              case MEMCACHED ->
+                  "no memcached servers are bound to this file system: bind them with 'curvefs"
+                      + " cachecluster'";
+            });
+      }
+    }
+  }
+
+  @GuardedBy("this")
+  private void start(WarmupJob job) {
+    active.put(job.id(), job);
+    activeCount = active.size();
+    if (job.request().windowBytes() > 0) {
+      ordered.add(job);
+    }
+    Runnable task = () -> run(job);
+    waiting.put(job.id(), task);
+    threadsOf(job).execute(task);
+  }
+
+  private void run(WarmupJob job) {
+    synchronized (this) {
+      waiting.remove(job.id());
+    }
+    Optional<WarmupJobStatus> end = job.run();
+    end.ifPresentOrElse(status -> ended(job, status), () -> ordered.remove(job));
+  }
+
+  /**
+   * Records a job's final status. The job has released its holds, and appears as finished only once
+   * this is done.
+   */
+  private synchronized void ended(WarmupJob job, WarmupJobStatus end) {
+    SavedWarmupJob saved = new SavedWarmupJob(end, job.origin());
+    ordered.remove(job);
+    try {
+      save(saved);
+      store.deleteWorkFiles(job.id());
+      while (ended.size() >= ENDED_MAX) {
+        int evicted = nextToEvict();
+        ended.remove(evicted);
+        store.delete(evicted);
+      }
+    } catch (IOException e) {
+      log.error("cannot record the result of warmup job {}", job.id(), e);
+    }
+    active.remove(job.id());
+    activeCount = active.size();
+    ended.put(job.id(), saved);
+  }
+
+  /** Returns the finished job to evict next. */
+  @GuardedBy("this")
+  private int nextToEvict() {
+    List<Integer> checks =
+        ended.values().stream()
+            .map(SavedWarmupJob::status)
+            .filter(job -> job.request().kind() != WarmupJobKind.ADD)
+            .map(WarmupJobStatus::id)
+            .toList();
+    return checks.size() > ENDED_CHECKS_MAX ? checks.get(0) : ended.keySet().iterator().next();
+  }
+
+  private void save(SavedWarmupJob job) throws IOException {
+    if (job.status().request().kind() == WarmupJobKind.ADD) {
+      store.save(job);
+    }
+  }
+
+  /**
+   * Cancels a running or queued job; has no effect on a finished one. Returns false if the job is
+   * unknown.
+   */
+  public synchronized boolean cancel(int id) {
+    WarmupJob job = active.get(id);
+    if (job == null) {
+      return ended.containsKey(id);
+    }
+    Runnable task = waiting.get(id);
+    if (task != null && threadsOf(job).remove(task)) {
+      waiting.remove(id);
+      ended(job, job.cancelBeforeStart());
+    } else {
+      job.cancel();
+    }
+    return true;
+  }
+
+  // ---- queries ----
+
+  /** Returns all jobs, oldest first. */
+  public synchronized List<WarmupJobStatus> list() {
+    List<WarmupJobStatus> all = new ArrayList<>();
+    ended.values().forEach(saved -> all.add(saved.status()));
+    active.values().forEach(job -> all.add(job.status()));
+    all.sort(Comparator.comparingInt(WarmupJobStatus::id));
+    return all;
+  }
+
+  public synchronized Optional<WarmupJobStatus> status(int id) {
+    WarmupJob job = active.get(id);
+    SavedWarmupJob saved = ended.get(id);
+    return job != null
+        ? Optional.of(job.status())
+        : Optional.ofNullable(saved).map(SavedWarmupJob::status);
+  }
+
+  /** Returns the latest job requested through an inode's xattr. */
+  public synchronized Optional<WarmupJobStatus> latestOf(InodeId origin) {
+    WarmupJobStatus latest = null;
+    for (SavedWarmupJob saved : ended.values()) {
+      latest = saved.origin() == origin.value() ? saved.status() : latest;
+    }
+    for (WarmupJob job : active.values()) {
+      latest = job.origin() == origin.value() ? job.status() : latest;
+    }
+    return Optional.ofNullable(latest);
+  }
+
+  /**
+   * A page of a job's failed or skipped paths, with reasons.
+   *
+   * @param paths the paths in the format of {@link PathList}
+   * @param next the offset of the next page, or 0 if this is the last
+   */
+  public record ResultPage(List<ByteString> paths, List<String> reasons, long next) {}
+
+  /** Reads pages of a job's failed or skipped files. */
+  @FunctionalInterface
+  public interface ResultPageSource {
+    ResultPage read(int job, long offset) throws IOException;
+  }
+
+  /** Returns a page of the files that have failed so far. */
+  public ResultPage failed(int id, long offset) throws IOException {
+    return records(store.part(id, JobFileKind.FAILED), offset);
+  }
+
+  /** Returns a page of the files that were skipped so far. */
+  public ResultPage skipped(int id, long offset) throws IOException {
+    return records(store.part(id, JobFileKind.SKIPPED), offset);
+  }
+
+  private static ResultPage records(Path file, long offset) throws IOException {
+    WarmupEntryFile.EntryPage page = WarmupEntryFile.page(file, offset, RECORDS_BYTES_MAX);
+    return new ResultPage(
+        page.entries().stream().map(WarmupEntry::path).toList(),
+        page.entries().stream().map(WarmupEntry::reason).toList(),
+        page.next());
+  }
+
+  // ---- file events from applications ----
+
+  /** Reports a file open to ordered jobs, which use it to track their reader's position. */
+  public void opened(InodeId inode) {
+    ordered.forEach(job -> job.opened(inode));
+  }
+
+  /** Reports that a file's last handle was closed. */
+  public void closed(InodeId inode) {
+    ordered.forEach(job -> job.closed(inode));
+  }
+
+  /** Interrupts the jobs; the next mount resumes them. */
+  @Override
+  public void close() throws IOException {
+    synchronized (this) {
+      closed = true;
+      active.values().forEach(WarmupJob::interrupt);
+    }
+    List<ThreadPoolExecutor> all = List.of(fillExecutor, orderedExecutor, shortJobExecutor);
+    all.forEach(ThreadPoolExecutor::shutdown);
+    all.forEach(WarmupJobScheduler::end);
+    store.close();
+  }
+
+  private static void end(ThreadPoolExecutor threads) {
+    try {
+      if (!threads.awaitTermination(CLOSE_SECONDS_MAX, TimeUnit.SECONDS)) {
+        threads.shutdownNow();
+        log.warn("warmup jobs did not stop in time");
+      }
+    } catch (InterruptedException e) {
+      threads.shutdownNow();
+      Thread.currentThread().interrupt();
+    }
+  }
+}

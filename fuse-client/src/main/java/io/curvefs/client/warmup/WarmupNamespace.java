@@ -1,0 +1,35 @@
+package io.curvefs.client.warmup;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import java.util.Collection;
+import java.util.List;
+
+/**
+ * A warmup job's view of the mounted file system. Metadata that it reads stays in the mount's cache
+ * for the usual timeouts. Thread-safe; every call is bounded by the metadata operation timeout.
+ */
+interface WarmupNamespace {
+  /** Returns the mount's root directory. */
+  Attributes root() throws StatusException;
+
+  /** Looks up a name; fails with ENOENT if it does not exist. */
+  Attributes child(InodeId parent, ByteString name) throws StatusException;
+
+  /** Lists a page of entries following {@code after}, or from the start if that is empty. */
+  PageWithAttributes list(InodeId directory, ByteString after) throws StatusException;
+
+  /**
+   * Returns the first part of each file that still exists, restricted to the chunks in the share.
+   */
+  List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share) throws StatusException;
+
+  /**
+   * Returns the part of a large file that starts at a chunk; fails with ENOENT if the file is gone.
+   */
+  FilePart partFrom(InodeId file, int chunk, WarmupShare share) throws StatusException;
+}

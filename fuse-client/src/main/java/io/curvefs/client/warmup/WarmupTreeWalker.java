@@ -1,0 +1,161 @@
+package io.curvefs.client.warmup;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.NamespaceClient.EntryWithAttributes;
+import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
+import io.curvefs.client.meta.PagedTreeWalker;
+import io.curvefs.client.meta.PagedTreeWalker.Cursor;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Walks directory trees page by page, holding one page per level in memory regardless of directory
+ * size. Each entry is handled once: as a file, a directory to descend into, a skip or a failure.
+ * Not thread-safe.
+ */
+final class WarmupTreeWalker {
+  /** Maximum directory depth; more than a path of PATH_MAX can have. */
+  private static final int DEPTH_MAX = 2048;
+
+  /**
+   * Maximum number of directories entered through symbolic links; further links are not followed.
+   */
+  private static final int LINKED_MAX = 100_000;
+
+  private final WarmupNamespace tree;
+  private final WarmupPathResolver paths;
+  private final WalkVisitor visitor;
+  private final Set<InodeId> linked = new HashSet<>();
+
+  /** Receives the entries of a walk. By default, everything except files is ignored. */
+  @FunctionalInterface
+  interface WalkVisitor {
+    /** Receives a regular file, possibly reached through a symbolic link. */
+    void file(ByteString path, Attributes attributes) throws InterruptedException;
+
+    default void skipped(ByteString path, String reason) {}
+
+    /** The path could not be examined. */
+    default void failed(ByteString path, String reason) {}
+
+    /** The entries of a directory following {@code after} could not be listed. */
+    default void unlisted(ByteString path, ByteString after, String reason) {}
+  }
+
+  /** A directory and the chain of directories through which the walk reached it. */
+  private record Directory(ByteString path, InodeId id, @Nullable Directory parent, int depth) {
+    Directory child(ByteString childPath, InodeId childId) {
+      return new Directory(childPath, childId, this, depth + 1);
+    }
+
+    boolean isWithin(InodeId other) {
+      Directory at = this;
+      while (at != null && !at.id.equals(other)) {
+        at = at.parent;
+      }
+      return at != null;
+    }
+  }
+
+  WarmupTreeWalker(WarmupNamespace tree, WarmupPathResolver paths, WalkVisitor visitor) {
+    this.tree = tree;
+    this.paths = paths;
+    this.visitor = visitor;
+  }
+
+  /** Walks a path that has already been resolved. */
+  void walk(ByteString path, Attributes attributes) throws InterruptedException {
+    if (attributes.isDirectory()) {
+      walkDirectory(path, attributes.id(), ByteString.EMPTY);
+    } else {
+      leaf(path, attributes);
+    }
+  }
+
+  /** Walks a directory, starting with the entries following {@code after}. */
+  void walkDirectory(ByteString path, InodeId directory, ByteString after)
+      throws InterruptedException {
+    PagedTreeWalker<Directory> walker =
+        new PagedTreeWalker<>(new Directory(path, directory, null, 1), after);
+    while (walker.hasNext()) {
+      list(walker, walker.next());
+    }
+  }
+
+  private void list(PagedTreeWalker<Directory> walker, Cursor<Directory> cursor)
+      throws InterruptedException {
+    Directory directory = cursor.directory();
+    if (directory.depth > DEPTH_MAX) {
+      visitor.failed(
+          directory.path, "more than " + DEPTH_MAX + " directories, one within the other");
+      return;
+    }
+    PageWithAttributes page;
+    try {
+      page = tree.list(directory.id, cursor.after());
+    } catch (StatusException e) {
+      if (e.errorCode() == ErrorCode.ENOENT) {
+        visitor.skipped(directory.path, WarmupFailureReasons.VANISHED);
+      } else {
+        visitor.unlisted(directory.path, cursor.after(), WarmupFailureReasons.of(e));
+      }
+      return;
+    }
+    List<Directory> subdirectories = new ArrayList<>();
+    for (EntryWithAttributes child : page.entries()) {
+      Attributes attributes = child.attributes();
+      ByteString path = WarmupPathResolver.join(directory.path, child.name());
+      if (attributes == null) {
+        visitor.skipped(path, WarmupFailureReasons.VANISHED);
+      } else if (attributes.isDirectory()) {
+        subdirectories.add(directory.child(path, attributes.id()));
+      } else if (attributes.type() == FileType.SYMLINK) {
+        follow(directory, path, subdirectories);
+      } else {
+        leaf(path, attributes);
+      }
+    }
+    walker.listed(cursor, page.resumeAfter(), subdirectories);
+  }
+
+  private void follow(Directory directory, ByteString path, List<Directory> subdirectories)
+      throws InterruptedException {
+    try {
+      Attributes target = paths.resolve(path);
+      if (!target.isDirectory()) {
+        leaf(path, target);
+      } else if (directory.isWithin(target.id()) || linked.size() >= LINKED_MAX) {
+        visitor.skipped(path, "a symbolic link to a directory that is being walked");
+      } else if (!linked.add(target.id())) {
+        visitor.skipped(path, "a symbolic link to a directory that has been walked");
+      } else {
+        subdirectories.add(directory.child(path, target.id()));
+      }
+    } catch (WarmupPathResolver.UnresolvablePathException e) {
+      visitor.skipped(path, String.valueOf(e.getMessage()));
+    } catch (IOException e) {
+      if (WarmupFailureReasons.isNotFound(e)) {
+        visitor.skipped(path, "a symbolic link to nothing");
+      } else {
+        visitor.failed(path, WarmupFailureReasons.of(e));
+      }
+    }
+  }
+
+  private void leaf(ByteString path, Attributes attributes) throws InterruptedException {
+    if (attributes.isRegular()) {
+      visitor.file(path, attributes);
+    } else {
+      visitor.skipped(path, WarmupFailureReasons.ofIrregular(attributes.type()));
+    }
+  }
+}

@@ -1,0 +1,116 @@
+package io.curvefs.client.warmup;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.BlockId;
+import io.curvefs.cache.CacheTier;
+import io.curvefs.cache.WarmupTiers;
+import io.curvefs.client.data.FileBlockLister.FilePart;
+import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
+import io.curvefs.id.InodeId;
+import java.util.List;
+import java.util.function.Predicate;
+
+/**
+ * Checks that memcached, which cannot pin anything, still holds the files that a job has counted as
+ * cached. Those that it does not hold are counted as failed instead. For one thread.
+ */
+final class WarmupVerifier implements BlockListFetcher.FileSink {
+  static final String EVICTED =
+      "evicted from memcached before the job ended: check the servers with 'curvefs cachecluster"
+          + " list'";
+  static final String UNVERIFIED = "not verified: a memcached server does not respond";
+
+  private final BlockPresencePrefetcher memcached;
+  private final Predicate<InodeId> uncached;
+  private final WarmupResults outcomes;
+  private final CancellationToken stop;
+  private boolean foundLoss;
+
+  /**
+   * @param uncached files that the job has counted as failed or skipped already
+   */
+  WarmupVerifier(
+      WarmupTiers tiers,
+      Predicate<InodeId> uncached,
+      WarmupResults outcomes,
+      CancellationToken stop) {
+    this.memcached = new BlockPresencePrefetcher(tiers, CacheTier.MEMCACHED);
+    this.uncached = uncached;
+    this.outcomes = outcomes;
+    this.stop = stop;
+  }
+
+  boolean foundLoss() {
+    return foundLoss;
+  }
+
+  @Override
+  public void expect(List<BlockId> blocks) {
+    memcached.expect(blocks);
+  }
+
+  @Override
+  public BlockListFetcher.FileBlockHandler begin(BlockListFetcher.TargetFile target)
+      throws InterruptedException {
+    stop.throwIfCancelled();
+    return new FileVerification(target);
+  }
+
+  private final class FileVerification implements BlockListFetcher.FileBlockHandler {
+    private final BlockListFetcher.TargetFile target;
+    private long bytes;
+    private String problem = "";
+
+    FileVerification(BlockListFetcher.TargetFile target) {
+      this.target = target;
+    }
+
+    @Override
+    public void part(FilePart part) throws InterruptedException {
+      stop.throwIfCancelled();
+      memcached.next(part.blocks());
+      for (BlockId block : part.blocks()) {
+        bytes += block.length();
+        BlockPresence presence = memcached.presenceOf(block);
+        if (presence != BlockPresence.THERE) {
+          problem = presence == BlockPresence.ABSENT ? EVICTED : UNVERIFIED;
+        }
+      }
+    }
+
+    @Override
+    public void restart() {
+      bytes = 0;
+      problem = "";
+    }
+
+    @Override
+    public void end() {
+      if (!problem.isEmpty()) {
+        failed(problem);
+      }
+    }
+
+    @Override
+    public void failed(String reason) {
+      if (!uncached.test(target.inode())) {
+        foundLoss = true;
+        long inode = target.inode().value();
+        outcomes.lost(
+            new WarmupEntry(
+                WarmupEntry.Kind.FILE,
+                target.path(),
+                ByteString.EMPTY,
+                reason,
+                inode,
+                target.length()),
+            bytes);
+      }
+    }
+
+    @Override
+    public void skipped(String reason) {
+      // Removed or rewritten since it was warmed, which is no loss of the cache.
+    }
+  }
+}

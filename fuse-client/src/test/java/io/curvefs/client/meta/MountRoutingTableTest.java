@@ -1,0 +1,25 @@
+package io.curvefs.client.meta;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.rpc.HostPort;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class MountRoutingTableTest {
+  @Test
+  void the_coordinator_is_looked_for_on_all_servers_that_there_are_now() {
+    HostPort first = new HostPort("first", 6700);
+    MountRoutingTable routes = new MountRoutingTable(List.of(first));
+    assertThat(routes.members(MountRoutingTable.COORDINATOR)).containsExactly(first);
+
+    routes.update(
+        Routing.newBuilder()
+            .addServers(ServerInfo.newBuilder().setId(4).setHost("fourth").setPort(6700))
+            .build());
+    assertThat(routes.members(MountRoutingTable.COORDINATOR))
+        .containsExactly(new HostPort("fourth", 6700), first);
+  }
+}

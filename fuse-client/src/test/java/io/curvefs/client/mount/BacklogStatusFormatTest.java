@@ -1,0 +1,30 @@
+package io.curvefs.client.mount;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.content.WriteBackUsage;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class BacklogStatusFormatTest {
+  private static WriteBackUsage usage(List<String> damaged) {
+    return new WriteBackUsage(2, 3, 4, 5, Duration.ZERO, 0, 0, "/journal", null, damaged);
+  }
+
+  @Test
+  void what_was_damaged_is_told_with_what_waits() {
+    assertThat(BacklogStatusFormat.parse(BacklogStatusFormat.of(usage(List.of()))))
+        .contains(new MountHandle.BacklogStatus(2, 4, "/journal", "", List.of()));
+    assertThat(
+            BacklogStatusFormat.parse(BacklogStatusFormat.of(usage(List.of("one\ntwo", "three")))))
+        .contains(new MountHandle.BacklogStatus(2, 4, "/journal", "", List.of("one two", "three")));
+  }
+
+  @Test
+  void more_than_an_attribute_holds_is_left_out() {
+    String text = BacklogStatusFormat.of(usage(Collections.nCopies(10_000, "x".repeat(800))));
+    assertThat(text.length()).isLessThan(64 << 10);
+  }
+}

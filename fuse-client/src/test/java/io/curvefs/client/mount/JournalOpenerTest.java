@@ -1,0 +1,56 @@
+package io.curvefs.client.mount;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.staging.Journal;
+import io.curvefs.proto.FileSystem;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class JournalOpenerTest {
+  private static final FileSystem FILE_SYSTEM =
+      FileSystem.newBuilder().setName("fs").setUuid(new UUID(1, 2).toString()).build();
+
+  @TempDir private Path home;
+
+  private Path directory(String name) {
+    return home.resolve(name).resolve(FILE_SYSTEM.getUuid());
+  }
+
+  private Journal mount(String directory) throws IOException {
+    MountOptions options =
+        MountOptions.parse("writeback,writeback_dir=" + home.resolve(directory), false, home);
+    Journal journal = new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), () -> {}).open();
+    assertThat(journal).isNotNull();
+    return journal;
+  }
+
+  private Path links() {
+    return MountOptions.parse("writeback", false, home).writeback().register();
+  }
+
+  private JournalRegistry register() {
+    return new JournalRegistry(links(), FILE_SYSTEM.getUuid(), Path.of("/mnt"));
+  }
+
+  @Test
+  void a_journal_is_remembered_until_nobody_has_it_and_it_is_empty() throws IOException {
+    Journal uploading = mount("a");
+    mount("b").close();
+    assertThat(register().registered()).containsExactlyInAnyOrder(directory("a"), directory("b"));
+
+    uploading.close();
+    mount("b").close();
+    assertThat(register().registered()).containsExactly(directory("b"));
+  }
+
+  @Test
+  void a_journal_that_another_mount_point_has_taken_is_its_alone() throws IOException {
+    mount("a").close();
+    new JournalRegistry(links(), FILE_SYSTEM.getUuid(), Path.of("/other")).register(directory("a"));
+    assertThat(register().registered()).isEmpty();
+  }
+}

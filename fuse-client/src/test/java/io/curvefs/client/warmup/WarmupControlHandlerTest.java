@@ -1,0 +1,129 @@
+package io.curvefs.client.warmup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** Jobs that are asked for through attributes. */
+class WarmupControlHandlerTest extends JobsInMemory {
+  @Test
+  void curvefs_asks_through_the_inodes_attribute() throws IOException {
+    InodeId d = tree.directory(root, "d");
+    tree.file(d, "f", 10);
+    InodeId list = tree.file(root, "list", 1);
+    WarmupJobScheduler jobs = open();
+    WarmupXattrs attributes =
+        new WarmupXattrs(
+            jobs,
+            "/mnt",
+            (file, part) -> {
+              part.take(ByteString.copyFromUtf8("/mnt/d/f\n/els"));
+              part.take(ByteString.copyFromUtf8("ewhere\n\n/mnt/none"));
+            });
+    attributes.set(d, ByteString.copyFromUtf8("add\nsingle\n/d\ndisk\n/mnt\n/"));
+    end(jobs, 1);
+    assertThat(attributes.get(d).toStringUtf8()).isEqualTo("finished");
+
+    attributes.set(list, ByteString.copyFromUtf8("add\nlist\n/list\ndisk\n/mnt\n/\n"));
+    end(jobs, 2);
+    assertThat(attributes.get(list).toStringUtf8()).isEqualTo("finished, 2 of 3 failed");
+    assertThat(failed(2)).containsOnlyKeys("!/elsewhere", "/none");
+    assertThat(attributes.list().toStringUtf8())
+        .isEqualTo("1 /d finished\n2 /list finished, 2 of 3 failed\n");
+
+    attributes.set(d, ByteString.copyFromUtf8("cancel\nsingle\n/d"));
+    assertThatThrownBy(() -> attributes.get(root)).hasMessageContaining("no data");
+    assertThatThrownBy(() -> attributes.set(d, ByteString.copyFromUtf8("destroy")))
+        .hasMessageContaining("add or cancel");
+  }
+
+  @Test
+  void a_request_comes_in_parts_of_any_size_also_to_a_read_only_mount() throws IOException {
+    tree.file(root, "new\nline", 10);
+    WarmupJobScheduler jobs = open();
+    for (boolean readOnly : List.of(false, true)) {
+      WarmupControlHandler attributes = new WarmupControlHandler(jobs, readOnly);
+      ByteString all =
+          ByteString.copyFrom(WarmupProtocol.json(add()))
+              .concat(ByteString.copyFromUtf8("\0/new\nline\0/none\0"));
+      String token = "token" + readOnly;
+      for (int at = 0; at < all.size(); at += 7) {
+        byte[] bytes = all.substring(at, Math.min(all.size(), at + 7)).toByteArray();
+        tell(attributes, readOnly, "part", WarmupProtocol.part(token, bytes, 0, bytes.length));
+      }
+      tell(attributes, readOnly, "add", token.getBytes(java.nio.charset.StandardCharsets.UTF_8));
+      WarmupProtocol.AddResponse answer =
+          WarmupProtocol.parse(
+              attributes.get("answer." + token).toByteArray(), WarmupProtocol.AddResponse.class);
+      assertThat(answer.refusal()).isEmpty();
+      WarmupJobStatus job = end(jobs, answer.job());
+
+      assertThat(job.filesCached()).isEqualTo(1);
+      assertThat(
+              WarmupProtocol.parse(
+                  attributes.get("job." + job.id()).toByteArray(), WarmupJobStatus.class))
+          .isEqualTo(job);
+      assertThat(listed(attributes)).contains(job);
+      WarmupJobScheduler.ResultPage failed =
+          WarmupProtocol.parseRecords(attributes.get("failed." + job.id() + ".0").toByteArray());
+      assertThat(named(failed)).containsOnlyKeys("/none");
+    }
+    assertThat(new WarmupControlHandler(jobs, false).get("say.cancel.MQ")).isNull();
+  }
+
+  private static List<WarmupJobStatus> listed(WarmupControlHandler attributes) throws IOException {
+    return WarmupProtocol.jobs(
+        name -> {
+          ByteString value = attributes.get(name);
+          assertThat(value == null ? 0 : value.size()).isLessThanOrEqualTo(64 << 10);
+          return value == null ? null : value.toByteArray();
+        });
+  }
+
+  @Test
+  void all_jobs_are_listed_however_much_there_is_to_say_of_them() throws IOException {
+    tree.file(root, "f", 10);
+    WarmupJobRequest wordy =
+        WarmupJobRequest.of(WarmupJobKind.ADD, "\u6f22".repeat(200), WarmupTarget.DISK);
+    List<Integer> ids = new ArrayList<>();
+    tiers.defect = new StackOverflowError("x".repeat(100_000));
+    ids.add(run(wordy, "/f").id());
+    tiers.defect = null;
+    for (int i = 1; i < 64; i++) {
+      ids.add(run(wordy, "/f").id());
+    }
+    tiers.allowed.drainPermits();
+    WarmupJobScheduler jobs = opened.get(0);
+    for (int i = 0; i < 64; i++) {
+      ids.add(begin(jobs, wordy, "/f"));
+    }
+
+    assertThat(listed(new WarmupControlHandler(jobs, false)).stream().map(WarmupJobStatus::id))
+        .containsExactlyElementsOf(ids);
+    ByteString lines = new WarmupXattrs(jobs, "/mnt", (file, part) -> {}).list();
+    assertThat(lines.size()).isLessThanOrEqualTo(64 << 10);
+    List<String> text = lines.toStringUtf8().lines().toList();
+    assertThat(text.get(0)).matches("\\.\\.\\. and [0-9]+ that have ended: .*");
+    assertThat(text.stream().skip(1).map(line -> Integer.parseInt(line.split(" ")[0])))
+        .containsAll(ids.subList(64, 128))
+        .isSorted();
+  }
+
+  private static void tell(
+      WarmupControlHandler attributes, boolean readOnly, String verb, byte[] value)
+      throws IOException {
+    if (readOnly) {
+      String name = WarmupProtocol.readOnlyCommandName(verb, value);
+      assertThat(name.length()).isLessThanOrEqualTo(255);
+      assertThat(attributes.get(name.substring(WarmupProtocol.PREFIX.length()))).isNotNull();
+    } else {
+      assertThat(attributes.set(verb, ByteString.copyFrom(value))).isTrue();
+    }
+  }
+}

@@ -1,0 +1,116 @@
+package io.curvefs.client.warmup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.CacheTier;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.InstantSource;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Warmups by attributes, over a tree and tiers in memory. */
+@Timeout(120)
+class WarmupXattrsTest {
+  @TempDir private Path directory;
+  private final FakeTree tree = new FakeTree();
+  private final InodeId root = tree.root().id();
+  private final FakeTiers tiers = FakeTiers.disk(1L << 40).tier(CacheTier.MEMCACHED, 1L << 40);
+  private WarmupJobScheduler jobs;
+
+  @BeforeEach
+  void open() throws IOException {
+    jobs =
+        new WarmupJobScheduler(
+            tree,
+            ByteString.copyFromUtf8("/mnt"),
+            tiers,
+            directory,
+            32 << 20,
+            new SimpleMeterRegistry(),
+            InstantSource.system(),
+            System::nanoTime);
+  }
+
+  @AfterEach
+  void close() throws IOException {
+    tiers.allowed.release(1000);
+    jobs.close();
+  }
+
+  private WarmupXattrs attributes(WarmupXattrs.MountFileReader reader) {
+    return new WarmupXattrs(jobs, "/mnt", reader);
+  }
+
+  private WarmupXattrs attributes() {
+    return attributes((file, part) -> {});
+  }
+
+  private static ByteString lines(String... lines) {
+    return ByteString.copyFromUtf8(String.join("\n", lines));
+  }
+
+  private static void await(WarmupXattrs attributes, InodeId inode, String progress)
+      throws StatusException {
+    while (!attributes.get(inode).toStringUtf8().equals(progress)) {
+      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(1));
+      assertThat(Thread.currentThread().isInterrupted()).as("it never comes").isFalse();
+    }
+  }
+
+  @Test
+  void kvclient_is_memcached_alone() throws IOException {
+    InodeId file = tree.file(root, "f", 10);
+    WarmupXattrs attributes = attributes();
+    attributes.set(file, lines("add", "single", "/f", "kvclient", "/mnt", "/"));
+    await(attributes, file, "finished");
+    assertThat(tiers.blocks(CacheTier.MEMCACHED)).hasSize(1);
+    assertThat(tiers.blocks(CacheTier.DISK)).isEmpty();
+  }
+
+  @Test
+  void a_job_tells_how_many_files_are_done_and_can_be_cancelled() throws IOException {
+    InodeId d = tree.directory(root, "d");
+    for (int i = 0; i < 5; i++) {
+      tree.file(d, "f" + i, 10);
+    }
+    tiers.allowed.drainPermits();
+    tiers.allowed.release(2);
+    WarmupXattrs attributes = attributes();
+    attributes.set(d, lines("add", "single", "/mnt/d", "disk", "/mnt", "/"));
+    await(attributes, d, "2/5");
+    assertThat(attributes.list().toStringUtf8()).isEqualTo("1 /mnt/d 2/5\n");
+
+    attributes.set(d, lines("cancel"));
+    tiers.allowed.release(1000); // for those that are under way
+    await(attributes, d, "cancelled");
+    assertThatThrownBy(() -> attributes.set(root, lines("cancel")))
+        .as("of another inode")
+        .isInstanceOf(StatusException.class);
+  }
+
+  @Test
+  void a_list_that_cannot_be_read_leaves_nothing_behind() throws IOException {
+    InodeId list = tree.file(root, "list", 1);
+    WarmupXattrs attributes =
+        attributes(
+            (file, part) -> {
+              throw new IOException("damaged");
+            });
+    for (int i = 0; i < 20; i++) {
+      assertThatThrownBy(
+              () -> attributes.set(list, lines("add", "list", "/list", "disk", "/mnt", "/")))
+          .hasMessage("damaged");
+    }
+  }
+}

@@ -1,0 +1,52 @@
+package io.curvefs.metaserver.backup;
+
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.proto.Cluster;
+import org.jspecify.annotations.Nullable;
+
+/** Transforms the rows of a backup for a restored cluster. Has no side effects. */
+final class RestoreRowTransformer {
+  /**
+   * Added to the routing epoch. Exceeds any increase since the backup, so that surviving mounts
+   * refresh their routing.
+   */
+  private static final long ROUTING_EPOCHS = 1L << 20;
+
+  private static final byte CLUSTER = RowKeys.cluster()[0];
+  private static final byte SERVER = RowKeys.servers()[0];
+  private static final byte REPLICA_MOVE = RowKeys.replicaMoves()[0];
+  private static final byte FILE_LOCKS = RowKeys.fileLocks()[0];
+  private static final byte LIVE_SESSION = RowKeys.liveSessions()[0];
+
+  private RestoreRowTransformer() {}
+
+  /** Returns a backup row as it is restored, or null if it is omitted. */
+  static @Nullable Row transform(Row row) {
+    byte table = row.key()[0];
+    if (table == CLUSTER) {
+      Cluster cluster = RowView.parse(row.value(), Cluster.parser());
+      return new Row(
+          row.key(),
+          cluster.toBuilder()
+              .setRoutingEpoch(cluster.getRoutingEpoch() + ROUTING_EPOCHS)
+              .clearRemovedServers()
+              .clearCoordinators()
+              .clearLeavingServers()
+              .build()
+              .toByteArray());
+    }
+    if (table == SERVER || table == REPLICA_MOVE) {
+      return null; // each server registers its address at startup and has a replica of every group
+    }
+    if (table == FILE_LOCKS) {
+      return null; // a mount must not reclaim the locks that it held at the time of the backup
+    }
+    // end the session: a surviving mount may hold blocks that are free in the restored state
+    if (table == LIVE_SESSION) {
+      return new Row(RowKeys.endedSession(RowKeys.numberOf(row.key())), row.value());
+    }
+    return row;
+  }
+}

@@ -1,0 +1,140 @@
+package io.curvefs.metaserver.balance;
+
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
+import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+
+/**
+ * Plans replica moves so that all servers have about the same operations/s, inodes and bytes. This
+ * also gives {@link LeaderBalancer} the members it needs: leaders can be spread only where replicas
+ * are.
+ *
+ * <p>Servers close to the mean are ignored. A step must reduce the sum of the squared loads by a
+ * fraction, {@link BalanceThresholds#replicaGainMin}, of the load it moves, so the process
+ * terminates under constant load.
+ */
+record ReplicaBalancer(BalanceModel cluster, ReplicaLoads loads, InFlightMoves inFlight) {
+  /** Minimum number of the least loaded servers per zone that are considered as targets. */
+  private static final int TARGETS_MIN = 4;
+
+  /** In a large zone, one in this many servers is considered instead. */
+  private static final int TARGETS_PART = 8;
+
+  /** Number of members needed to tolerate one failure. */
+  private static final int FAULT_TOLERANT_MEMBERS = 3;
+
+  private record CandidateMove(GroupView group, ServerId from, ServerId to, double gain) {}
+
+  void begin() {
+    List<ServerId> targets = targets();
+    List<CandidateMove> moves = new ArrayList<>();
+    for (GroupView group : cluster.groups()) {
+      if (!group.id().equals(BalanceModel.COORDINATOR)
+          && !inFlight.isChanging(group.id())
+          && isSafe(group)
+          && cluster.isHealthy(group)) {
+        consider(group, targets, moves);
+      }
+    }
+    moves.sort(
+        Comparator.comparingDouble(CandidateMove::gain)
+            .reversed()
+            .thenComparing(move -> move.group().id().value())
+            .thenComparing(move -> move.to().value()));
+    for (CandidateMove move : moves) {
+      if (!inFlight.isChanging(move.group().id())
+          && !inFlight.movesReplica(move.from())
+          && !inFlight.movesReplica(move.to())
+          && isLegal(move.group(), move.from(), move.to())) {
+        String reason = reason(move.from(), move.to());
+        inFlight.begin(new MoveReplica(move.group().id(), move.from(), move.to(), reason));
+      }
+    }
+  }
+
+  /**
+   * Whether the group has enough replicas to be moved. Spreading single replicas over more servers
+   * would make the failure of any of them lose data.
+   */
+  private boolean isSafe(GroupView group) {
+    return group.members().size() >= Math.min(FAULT_TOLERANT_MEMBERS, cluster.limits().replicas());
+  }
+
+  private List<ServerId> targets() {
+    Map<String, List<ServerView>> zones =
+        cluster.servers().stream()
+            .filter(server -> cluster.isStable(server.id()))
+            .filter(server -> !inFlight.movesReplica(server.id()))
+            .sorted(Comparator.comparingDouble(server -> loads.sum(server.id())))
+            .collect(Collectors.groupingBy(ServerView::zone, TreeMap::new, Collectors.toList()));
+    List<ServerId> targets = new ArrayList<>();
+    for (List<ServerView> zone : zones.values()) {
+      int count = Math.max(TARGETS_MIN, zone.size() / TARGETS_PART);
+      zone.stream().limit(count).forEach(server -> targets.add(server.id()));
+    }
+    return targets;
+  }
+
+  private void consider(GroupView group, List<ServerId> targets, List<CandidateMove> moves) {
+    double[] load = loads.of(group);
+    for (ServerId from : group.members()) {
+      if (BalanceModel.canMoveReplica(group, from)
+          && cluster.canKeepReplicas(from)
+          && !inFlight.movesReplica(from)) {
+        double[] sourceLoad = loads.of(from);
+        for (ServerId to : targets) {
+          double gain = gain(load, sourceLoad, loads.of(to));
+          if (gain > 0) {
+            moves.add(new CandidateMove(group, from, to, gain));
+          }
+        }
+      }
+    }
+  }
+
+  private double gain(double[] moved, double[] from, double[] to) {
+    double gainMin = cluster.limits().replicaGainMin();
+    boolean isUneven = false;
+    double gain = 0;
+    for (int i = 0; i < moved.length; i++) {
+      isUneven |= from[i] > 1 + gainMin || to[i] < 1 - gainMin;
+      gain += moved[i] * (from[i] - to[i] - moved[i] - gainMin);
+    }
+    return isUneven ? gain : 0;
+  }
+
+  private boolean isLegal(GroupView group, ServerId from, ServerId to) {
+    ServerView server = cluster.server(to);
+    return server != null
+        && !group.members().contains(to)
+        && cluster.isWithinDiskLimit(server, group.load().bytes())
+        && cluster.diversity(group.after(new MoveReplica(group.id(), from, to, "")).members())
+            >= cluster.diversity(group.members());
+  }
+
+  /** Describes a move by the measure in which the two servers differ most. */
+  private String reason(ServerId from, ServerId to) {
+    double[] sourceLoad = loads.of(from);
+    double[] targetLoad = loads.of(to);
+    int most = 0;
+    for (int i = 1; i < sourceLoad.length; i++) {
+      most = sourceLoad[i] - targetLoad[i] > sourceLoad[most] - targetLoad[most] ? i : most;
+    }
+    return String.format(
+        Locale.ROOT,
+        "server %s has %.1f times the mean of %s, server %s %.1f times",
+        from,
+        sourceLoad[most],
+        ReplicaLoads.MEASURES[most],
+        to,
+        targetLoad[most]);
+  }
+}

@@ -1,0 +1,105 @@
+package io.curvefs.metaserver.coordinator;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.CreatePartition;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.RpcErrors;
+import io.curvefs.time.WallClock;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs the steps of the coordinator's background jobs. Every wait has a timeout, and one failed
+ * task does not abort the others. Thread-safe.
+ */
+record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallClock clock) {
+  private static final Logger log = LoggerFactory.getLogger(JobStepRunner.class);
+  private static final Duration PROPOSAL_TIMEOUT = Duration.ofSeconds(20);
+
+  /** A task that is retried in a later round if it fails. */
+  @FunctionalInterface
+  interface RetryableTask {
+    void run() throws IOException;
+  }
+
+  /**
+   * Runs a task and logs any failure.
+   *
+   * @param what a description of the task for the log
+   * @return whether the task succeeded
+   */
+  static boolean attempt(String what, RetryableTask work) {
+    try {
+      work.run();
+      return true;
+    } catch (StatusException e) {
+      log.info("{}: the coordinator will retry later: {}", what, e.getMessage());
+    } catch (IOException | RuntimeException e) {
+      log.warn("{}: coordinator task failed and will be retried", what, e);
+    }
+    return false;
+  }
+
+  /** Sends a request to a group's leader without waiting. */
+  CompletableFuture<ParticipateReply> send(
+      int group, ParticipateRequest.Builder request, Deadline deadline) {
+    return groups.send(new GroupId(group), request.setTime(clock.now()).build(), deadline);
+  }
+
+  /** Sends a request to a group's leader and waits for the response. */
+  ParticipateReply send(int group, ParticipateRequest.Builder request, Duration timeout)
+      throws IOException {
+    Deadline deadline = Deadline.in(timeout);
+    return await(send(group, request, deadline), deadline);
+  }
+
+  void createPartition(int group, int fileSystem, int partition, Duration timeout)
+      throws IOException {
+    CreatePartition.Builder create =
+        CreatePartition.newBuilder().setFileSystem(fileSystem).setPartition(partition);
+    send(group, ParticipateRequest.newBuilder().setCreatePartition(create), timeout);
+  }
+
+  /** Proposes a change to the coordinator's tables and waits for the outcome. */
+  CoordinatorOutcome propose(Coordinator.LeaderTerm reign, CoordinatorChange.Builder change)
+      throws IOException {
+    return await(coordinator.propose(reign, change), Deadline.in(PROPOSAL_TIMEOUT));
+  }
+
+  /** Returns a user-facing description of the failure. */
+  static String describeFailure(Throwable failure) {
+    Throwable cause = RpcErrors.unwrap(failure);
+    return cause instanceof StatusException refused
+        ? String.valueOf(refused.getMessage())
+        : String.valueOf(cause);
+  }
+
+  static <T> T await(CompletableFuture<T> answer, Deadline deadline) throws IOException {
+    try {
+      return answer.get(deadline.left().toMillis(), TimeUnit.MILLISECONDS);
+    } catch (ExecutionException e) {
+      if (RpcErrors.unwrap(e) instanceof IOException refused) {
+        throw refused;
+      }
+      throw new StatusException(ErrorCode.BUSY, "a leader change is in progress");
+    } catch (TimeoutException e) {
+      throw new StatusException(ErrorCode.TIMED_OUT, "the request timed out");
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new StatusException(ErrorCode.BUSY, "the metaserver is stopping");
+    }
+  }
+}

@@ -1,0 +1,166 @@
+package io.curvefs.metaserver.coordinator;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.access.AccessToken;
+import io.curvefs.access.ClusterKey;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.Asker;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.PutToken;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.rpc.LeaderClient;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Issues, lists and revokes tokens. A token's secret proof is never stored in a row. Never blocks.
+ * Thread-safe.
+ */
+final class TokenService {
+  private static final int NOTE_CHARS_MAX = 300;
+  private final Coordinator coordinator;
+  private final Supplier<@Nullable ClusterKey> key;
+
+  /**
+   * Creates the service.
+   *
+   * @param key supplies the cluster key, or null if authentication is disabled
+   */
+  TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKey> key) {
+    this.coordinator = coordinator;
+    this.key = key;
+  }
+
+  /** Returns whether the caller will be locked out unless it obtains a token. */
+  boolean needsToken(Asker caller) {
+    return key.get() != null && !caller.hasGrant();
+  }
+
+  /** See {@code Routing.cache_key}. */
+  ByteString cacheKey(FileSystem fileSystem, Asker caller) {
+    ClusterKey known = key.get();
+    return known == null || !caller.hasGrant() ? ByteString.EMPTY : known.cacheKey(fileSystem);
+  }
+
+  private ClusterKey requireKey() throws StatusException {
+    ClusterKey known = key.get();
+    if (known == null) {
+      throw new StatusException(
+          ErrorCode.WRONG_STATE,
+          "authentication is disabled on this cluster, so it has no tokens: enable it with"
+              + " 'curvefs cluster enable-auth'");
+    }
+    return known;
+  }
+
+  CompletableFuture<CoordinateReply> create(Coordinator.LeaderTerm reign, IssuedToken wanted)
+      throws StatusException {
+    ClusterKey signer = requireKey();
+    if (wanted.getGrant().getId() == 0 || wanted.getNote().length() > NOTE_CHARS_MAX) {
+      throw new StatusException(
+          ErrorCode.EINVAL,
+          "a token needs an ID, and its note can have at most " + NOTE_CHARS_MAX + " characters");
+    }
+    return coordinator.read(
+        tables -> {
+          String name = wanted.getGrant().getFileSystemName();
+          Grant grant =
+              wanted.getGrant().toBuilder()
+                  .clearServer()
+                  .setFileSystem(name.isEmpty() ? 0 : tables.requireFileSystem(name).getId())
+                  .build();
+          List<String> servers =
+              tables.servers().stream()
+                  .map(server -> LeaderClient.address(server).toString())
+                  .toList();
+          return put(
+                  reign, signer, IssuedToken.newBuilder().setGrant(grant).setNote(wanted.getNote()))
+              .thenApply(
+                  done ->
+                      CoordinateReply.newBuilder()
+                          .setToken(signer.issue(grant, servers).text())
+                          .build());
+        });
+  }
+
+  /** Registers the token that a metaserver keeps for its host, unless it is already registered. */
+  CompletableFuture<?> registerServerToken(
+      Coordinator.LeaderTerm reign, CoordinatorTables tables, ServerBeatRequest heartbeat) {
+    ClusterKey signer = key.get();
+    if (signer == null
+        || !heartbeat.hasOwnToken()
+        || tables.token(heartbeat.getOwnToken().getId()) != null) {
+      return CompletableFuture.completedFuture(true);
+    }
+    String note = "kept by metaserver " + heartbeat.getServer().getId();
+    return put(
+        reign, signer, IssuedToken.newBuilder().setGrant(heartbeat.getOwnToken()).setNote(note));
+  }
+
+  CompletableFuture<CoordinateReply> list() throws StatusException {
+    requireKey();
+    return coordinator.query(
+        tables -> CoordinateReply.newBuilder().addAllTokens(tables.tokens()).build());
+  }
+
+  /**
+   * Revokes a token. A token in use may be unlisted if it was issued after the backup from which
+   * the cluster was restored.
+   */
+  CompletableFuture<CoordinateReply> revoke(Coordinator.LeaderTerm reign, long id)
+      throws StatusException {
+    ClusterKey signer = requireKey();
+    return coordinator.read(
+        tables -> {
+          IssuedToken token =
+              Stream.concat(
+                      Stream.ofNullable(tables.token(id)),
+                      tables.sessions().stream()
+                          .map(
+                              session ->
+                                  reign
+                                      .leases()
+                                      .describe(new SessionId(session.getId()))
+                                      .getAsker()
+                                      .getGrant())
+                          .filter(grant -> id != 0 && grant.getId() == id)
+                          .map(grant -> IssuedToken.newBuilder().setGrant(grant).build()))
+                  .findFirst()
+                  .orElseThrow(
+                      () ->
+                          new StatusException(
+                              ErrorCode.ENOENT,
+                              "no token "
+                                  + AccessToken.idText(id)
+                                  + ": 'curvefs cluster token list' shows the existing tokens"));
+          return put(reign, signer, token.toBuilder().setRevoked(true))
+              .thenApply(done -> CoordinateReply.getDefaultInstance());
+        });
+  }
+
+  static List<Long> revoked(CoordinatorTables tables) {
+    return tables.tokens().stream()
+        .filter(IssuedToken::getRevoked)
+        .map(token -> token.getGrant().getId())
+        .toList();
+  }
+
+  private CompletableFuture<CoordinatorOutcome> put(
+      Coordinator.LeaderTerm reign, ClusterKey signer, IssuedToken.Builder token) {
+    token.setCreated(coordinator.now().getSeconds());
+    return coordinator.propose(
+        reign,
+        CoordinatorChange.newBuilder()
+            .setPutToken(PutToken.newBuilder().setToken(token).setKey(signer.material())));
+  }
+}

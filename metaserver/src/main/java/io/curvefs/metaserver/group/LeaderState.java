@@ -1,0 +1,238 @@
+package io.curvefs.metaserver.group;
+
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.partition.ChangedInodes;
+import io.curvefs.metaserver.partition.ReplyCache;
+import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.space.FreeBlockAllocator;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.proto.TransactionId;
+import io.curvefs.time.WallClock;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** A group leader's in-memory state, which is discarded when the term ends. Thread-safe. */
+public final class LeaderState {
+  private static final Logger log = LoggerFactory.getLogger(LeaderState.class);
+  private static final int SESSIONS_MAX = 1_000_000;
+  private static final int TOUCHED_MAX = 10_000;
+  private static final int UNSETTLED_MAX = 100;
+
+  private final GroupId group;
+  private final long term;
+  private final int era = WallClock.SYSTEM.idSeconds();
+  private final InodeAllocator inodes;
+  private final OpenFileTable opens;
+  private final LeaseTable leases;
+
+  /** Inode changes of prepared transactions. */
+  private final Map<TransactionId, List<LeaseTable.InodeChange>> prepared =
+      new ConcurrentHashMap<>();
+
+  private final FreeBlockAllocator space;
+  private final DiscardOffers discards = new DiscardOffers(System::nanoTime);
+  private final AtomicLong transactionNumbers = new AtomicLong();
+
+  /** Recently written chunks that may have become worth compacting. */
+  private final Set<TouchedChunk> touched = ConcurrentHashMap.newKeySet();
+
+  /** A chunk of a file in one of the group's file systems. */
+  public record TouchedChunk(int fileSystem, InodeId inode, int index) {}
+
+  /**
+   * Log indexes of slice reservations that may still be committed. Garbage rows with these numbers
+   * must not be collected in this term. In a later term, the rows show their outcome.
+   */
+  private final Set<Long> unsettledSlices = ConcurrentHashMap.newKeySet();
+
+  /** Transactions that this leader has not yet committed or aborted. */
+  private final Set<TransactionId> undecided = ConcurrentHashMap.newKeySet();
+
+  /**
+   * Initializes the state from the rows.
+   *
+   * @param mayHaveLeases whether a session may hold a lease from an earlier leader
+   */
+  LeaderState(GroupId group, long term, RowView rows, Predicate<SessionId> mayHaveLeases) {
+    this.group = group;
+    this.term = term;
+    this.inodes = new InodeAllocator(rows);
+    this.space = new FreeBlockAllocator(rows);
+    List<SessionId> sessions =
+        rows.scan(RowKeys.sessions(), null, SESSIONS_MAX).stream()
+            .map(row -> RowKeys.numberOf(row.key()))
+            .filter(session -> ReplyCache.isAdmitted(rows, session))
+            .map(SessionId::new)
+            .toList();
+    this.opens = new OpenFileTable(sessions);
+    this.leases =
+        new LeaseTable(
+            term,
+            sessions.stream().filter(mayHaveLeases).toList(),
+            System::nanoTime,
+            this::onUnresponsiveSession);
+    for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
+      PreparedTransaction part = RowView.parse(row.value(), PreparedTransaction.parser());
+      prepared(
+          part.getId(),
+          leases.begin(part.getFileSystem(), ChangedInodes.of(part.getEffectsList())));
+    }
+  }
+
+  public long term() {
+    return term;
+  }
+
+  /** See {@code Mutation.era}. */
+  public int era() {
+    return era;
+  }
+
+  public InodeAllocator inodes() {
+    return inodes;
+  }
+
+  public OpenFileTable opens() {
+    return opens;
+  }
+
+  private void onUnresponsiveSession(SessionId session) {
+    log.warn("group {}: writes were delayed by unresponsive session {}", group, session);
+    opens.markUnreported(session);
+  }
+
+  public LeaseTable leases() {
+    return leases;
+  }
+
+  /** Removes the leases and open files of an ended session. */
+  public void removeSession(SessionId session) {
+    // must come first: it may mark the session's open files as uncertain
+    leases.removeSession(session);
+    opens.removeSession(session);
+  }
+
+  /**
+   * Registers a change that a transaction has prepared or is about to prepare. The change stays in
+   * progress until {@link #finished}.
+   */
+  void prepared(TransactionId transaction, LeaseTable.InodeChange change) {
+    prepared.merge(
+        transaction,
+        List.of(change),
+        (before, one) -> Stream.concat(before.stream(), one.stream()).toList());
+  }
+
+  /** Ends and unregisters a change that the transaction did not prepare after all. */
+  void notPrepared(TransactionId transaction, LeaseTable.InodeChange change) {
+    prepared.computeIfPresent(
+        transaction,
+        (id, changes) -> {
+          if (changes.contains(change)) {
+            change.end();
+          }
+          List<LeaseTable.InodeChange> others =
+              changes.stream().filter(one -> one != change).toList();
+          return others.isEmpty() ? null : others;
+        });
+  }
+
+  boolean isPrepared(TransactionId transaction) {
+    return prepared.containsKey(transaction);
+  }
+
+  /** Returns the transactions that are prepared in this group. */
+  public Set<TransactionId> prepared() {
+    return Set.copyOf(prepared.keySet());
+  }
+
+  /** Ends the prepared changes of a transaction that has committed or aborted. */
+  void finished(TransactionId transaction, boolean committed) {
+    List<LeaseTable.InodeChange> changes = prepared.remove(transaction);
+    if (changes != null) {
+      changes.forEach(change -> change.endTransaction(committed));
+    }
+  }
+
+  /** The free space on volumes. */
+  public FreeBlockAllocator space() {
+    return space;
+  }
+
+  /** Blocks whose quarantine has expired and that are being discarded. */
+  public DiscardOffers discards() {
+    return discards;
+  }
+
+  /** Records a chunk that has new extents. Ignores it if too many chunks are already recorded. */
+  public void touch(TouchedChunk chunk) {
+    if (touched.size() < TOUCHED_MAX) {
+      touched.add(chunk);
+    }
+  }
+
+  /** The chunks touched since the last call. */
+  public List<TouchedChunk> takeTouched() {
+    List<TouchedChunk> taken = new ArrayList<>(touched);
+    taken.forEach(touched::remove);
+    // a caller puts back what it cannot process, which must not always be the same chunks
+    Collections.shuffle(taken);
+    return taken;
+  }
+
+  /**
+   * Registers a slice that is about to be written and committed.
+   *
+   * @return false if too many slices are unresolved, in which case the caller must not write it
+   */
+  public boolean tryMarkUnsettled(long reservation) {
+    return unsettledSlices.size() < UNSETTLED_MAX && unsettledSlices.add(reservation);
+  }
+
+  /** Unregisters a slice that has been committed or never will be. */
+  public void markSettled(long reservation) {
+    unsettledSlices.remove(reservation);
+  }
+
+  public boolean isUnsettled(long reservation) {
+    return unsettledSlices.contains(reservation);
+  }
+
+  /**
+   * Allocates the ID of a transaction that this leader drives. It is undecided until {@link
+   * #decided}.
+   */
+  public TransactionId beginTransaction() {
+    TransactionId id =
+        TransactionId.newBuilder()
+            .setHomeGroup(group.value())
+            .setTerm(term)
+            .setNumber(transactionNumbers.incrementAndGet())
+            .build();
+    undecided.add(id);
+    return id;
+  }
+
+  /** Records that the transaction's decision is in the rows or will never be written. */
+  public void decided(TransactionId id) {
+    undecided.remove(id);
+  }
+
+  public boolean isUndecided(TransactionId id) {
+    return undecided.contains(id);
+  }
+}

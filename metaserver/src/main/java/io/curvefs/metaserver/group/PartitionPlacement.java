@@ -1,0 +1,48 @@
+package io.curvefs.metaserver.group;
+
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.proto.VolumeStorage;
+import org.jspecify.annotations.Nullable;
+
+/** This server's current view of which group holds each partition. Thread-safe. */
+public interface PartitionPlacement {
+  /**
+   * The group that holds a partition.
+   *
+   * @throws StatusException BUSY when this server does not know the file system or the partition
+   *     (yet)
+   */
+  GroupId groupOf(int fileSystem, int partition) throws StatusException;
+
+  /**
+   * Chooses a random partition for a new directory, favoring emptier ones.
+   *
+   * @throws StatusException BUSY when this server does not know the file system (yet)
+   */
+  int choosePartition(int fileSystem) throws StatusException;
+
+  /**
+   * Returns the volumes of a file system.
+   *
+   * @return null if its file data is in an object store
+   * @throws StatusException BUSY when this server does not know the file system (yet)
+   */
+  @Nullable VolumeStorage volumes(int fileSystem) throws StatusException;
+
+  /**
+   * Returns the file system's trash retention in seconds, or 0 if the trash is disabled.
+   *
+   * @throws StatusException BUSY when this server does not know the file system (yet)
+   */
+  int trashSeconds(int fileSystem) throws StatusException;
+
+  /** Whether the replicas of all metaservers understand {@code Mutation.era}. */
+  boolean haveEras();
+
+  /** Whether all metaservers recall leases before they change the leased metadata. */
+  boolean haveLeases();
+
+  /** Whether the replicas of all metaservers understand {@code ExpireSession.keep_until}. */
+  boolean haveSessionRecovery();
+}

@@ -1,0 +1,42 @@
+package io.curvefs.metaserver.operation;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChangeLinks;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.RemoveDirectory;
+import io.curvefs.proto.Trashed;
+
+/** Builds the effect on an inode whose directory entry is removed by any operation. */
+final class InodeRemovalEffects {
+  private final InodeId inode;
+  private final InodeId parent;
+  private final ByteString name;
+
+  InodeRemovalEffects(InodeId inode, InodeId parent, ByteString name) {
+    this.inode = inode;
+    this.parent = parent;
+    this.name = name;
+  }
+
+  /** Returns the effect that removes one link of a file, possibly the last. */
+  Effect.Builder ofFile(PlanningContext context) throws StatusException {
+    ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(inode.value()).setDelta(-1);
+    Trashed trash = context.trash(parent, name);
+    if (trash != null) {
+      change.setTrash(trash);
+    }
+    return Effect.newBuilder().setChangeLinks(change);
+  }
+
+  /** Returns the effect that removes a directory, which must be empty. */
+  Effect.Builder ofDirectory(PlanningContext context) throws StatusException {
+    RemoveDirectory.Builder remove = RemoveDirectory.newBuilder().setInode(inode.value());
+    Trashed trash = context.trash(parent, name);
+    if (trash != null) {
+      remove.setTrash(trash);
+    }
+    return Effect.newBuilder().setRemoveDirectory(remove);
+  }
+}

@@ -1,0 +1,114 @@
+package io.curvefs.metaserver.operation;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InsertDentry;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The changes that an operation will make.
+ *
+ * @param steps the effects, each with the partition whose rows it changes
+ * @param replyInode the inode whose row is returned in the response
+ * @param replyValue the inode to return if that row is in another group
+ * @param replyParent the directory whose row is also returned
+ * @param needsRenameLock whether the operation moves a directory and must be replanned under the
+ *     rename lock
+ */
+public record MutationPlan(
+    List<PartitionEffect> steps,
+    @Nullable InodeId replyInode,
+    @Nullable Inode replyValue,
+    @Nullable InodeId replyParent,
+    boolean needsRenameLock) {
+
+  /** Placeholder partition that denotes the group that received the request. */
+  public static final int LOCAL_GROUP = -1;
+
+  /** An effect and the partition that it applies to. */
+  public record PartitionEffect(int partition, Effect effect) {}
+
+  static Builder builder() {
+    return new Builder();
+  }
+
+  /** Returns a plan with one effect on an inode, whose row is returned in the response. */
+  static MutationPlan of(InodeId inode, Effect.Builder effect) {
+    return builder().step(inode, effect).reply(inode, null).build();
+  }
+
+  /** Returns a plan that changes nothing and responds with an inode. */
+  static MutationPlan noOp(InodeId replyInode, InodeId replyParent) {
+    return builder().reply(replyInode, null).parent(replyParent).build();
+  }
+
+  static MutationPlan retryWithRenameLock() {
+    return new MutationPlan(List.of(), null, null, null, true);
+  }
+
+  /** Returns a copy of this plan with a step prepended. */
+  MutationPlan withFirstStep(PartitionEffect first) {
+    List<PartitionEffect> all = new ArrayList<>(steps.size() + 1);
+    all.add(first);
+    all.addAll(steps);
+    return new MutationPlan(List.copyOf(all), replyInode, replyValue, replyParent, needsRenameLock);
+  }
+
+  /** Returns a copy of this plan with the placeholder replaced by the allocated inode ID. */
+  public MutationPlan withAllocatedInode(long placeholder, Inode chosen) {
+    List<PartitionEffect> resolved = new ArrayList<>();
+    for (PartitionEffect step : steps) {
+      Effect effect = step.effect;
+      if (effect.hasInsertDentry() && effect.getInsertDentry().getChild() == placeholder) {
+        InsertDentry insert = effect.getInsertDentry().toBuilder().setChild(chosen.getId()).build();
+        effect = Effect.newBuilder().setInsertDentry(insert).build();
+      }
+      resolved.add(new PartitionEffect(step.partition, effect));
+    }
+    return new MutationPlan(resolved, replyInode, chosen, replyParent, needsRenameLock);
+  }
+
+  static final class Builder {
+    private final List<PartitionEffect> steps = new ArrayList<>();
+    private @Nullable InodeId replyInode;
+    private @Nullable Inode replyValue;
+    private @Nullable InodeId replyParent;
+
+    Builder step(InodeId where, Effect.Builder effect) {
+      return step(where.partition(), effect);
+    }
+
+    Builder step(int partition, Effect.Builder effect) {
+      steps.add(new PartitionEffect(partition, effect.build()));
+      return this;
+    }
+
+    /**
+     * Sets the inode to return in the response.
+     *
+     * @param value the row's expected value, used if the row is in another group
+     */
+    Builder reply(InodeId inode, @Nullable Inode value) {
+      replyInode = inode;
+      replyValue = value;
+      return this;
+    }
+
+    Builder replyValue(Inode value) {
+      replyValue = value;
+      return this;
+    }
+
+    Builder parent(InodeId parent) {
+      replyParent = parent;
+      return this;
+    }
+
+    MutationPlan build() {
+      return new MutationPlan(List.copyOf(steps), replyInode, replyValue, replyParent, false);
+    }
+  }
+}

@@ -1,0 +1,55 @@
+package io.curvefs.metaserver.operation;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.MutateRequest;
+
+/** Dispatches a mutation request to the operation that plans it. */
+public final class MutationPlanner {
+  private MutationPlanner() {}
+
+  /**
+   * Plans a request.
+   *
+   * @throws StatusException with the errno of the operation
+   */
+  public static MutationPlan plan(MutateRequest request, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    return switch (request.getKindCase()) {
+      case CREATE -> CreateOperation.plan(request.getCreate(), context);
+      case UNLINK -> UnlinkOperation.plan(request.getUnlink(), context);
+      case REMOVE_DIR -> RemoveDirOperation.plan(request.getRemoveDir(), context);
+      case LINK -> LinkOperation.plan(request.getLink(), context);
+      case RENAME -> RenameOperation.plan(request.getRename(), true, context);
+      case RENAME_TO_NEW -> RenameOperation.plan(request.getRenameToNew(), false, context);
+      case EXCHANGE -> RenameOperation.exchange(request.getExchange(), context);
+      case SET_LOCK ->
+          LockOperation.plan(request.getSetLock(), request.getTarget().getSession(), context);
+      case RECLAIM_LOCKS ->
+          LockOperation.plan(request.getReclaimLocks(), request.getTarget().getSession(), context);
+      case SET_RIGHTS -> SetAclOperation.plan(request.getSetRights(), context);
+      case PROMISE -> FallocateOperation.plan(request.getPromise(), context);
+      case SHARE_CHUNKS -> ShareChunksOperation.plan(request.getShareChunks(), context);
+      case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), context);
+      case RECOUNT -> QuotaOperation.plan(request.getRecount(), context);
+      case COMPACT -> CompactOperation.plan(request.getCompact(), context);
+      case SET_ATTRIBUTES -> SetAttributesOperation.plan(request.getSetAttributes(), context);
+      case COMMIT ->
+          SetAttributesOperation.withAttributes(
+              request, CommitOperation.plan(request.getCommit(), context));
+      case SET_XATTR -> XattrOperation.plan(request.getSetXattr(), context);
+      case REMOVE_XATTR -> XattrOperation.plan(request.getRemoveXattr(), context);
+      case RESERVE -> ReserveOperation.plan(request.getReserve(), context);
+      case COMMIT_BLOCKS ->
+          SetAttributesOperation.withAttributes(
+              request, CommitBlocksOperation.plan(request.getCommitBlocks(), context));
+      case RETURN_BLOCKS -> ReturnBlocksOperation.plan(request.getReturnBlocks(), context);
+      case PUNCH_HOLE -> PunchHoleOperation.plan(request.getPunchHole(), context);
+      case RESTORE -> RestoreOperation.plan(request.getRestore(), context);
+      case EMPTY_TRASH -> EmptyTrashOperation.plan(request.getEmptyTrash());
+      case KIND_NOT_SET ->
+          throw new StatusException(
+              ErrorCode.BAD_REQUEST, "this metaserver does not support the operation");
+    };
+  }
+}

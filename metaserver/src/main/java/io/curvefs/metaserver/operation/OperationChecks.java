@@ -1,0 +1,172 @@
+package io.curvefs.metaserver.operation;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.partition.PendingTruncations;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.StagedBlocks;
+import io.curvefs.proto.VolumeStorage;
+import io.curvefs.space.BlockRange;
+import java.util.List;
+
+/** Argument and state checks shared by several operations. */
+final class OperationChecks {
+  /** NAME_MAX of Linux. */
+  private static final int NAME_BYTES_MAX = 255;
+
+  private static final ByteString DOT = ByteString.copyFromUtf8(".");
+  private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
+
+  private OperationChecks() {}
+
+  /** Validates a directory entry name, which may contain any bytes except '/' and NUL. */
+  static void requireValidName(ByteString name) throws StatusException {
+    if (name.size() > NAME_BYTES_MAX) {
+      throw new StatusException(ErrorCode.ENAMETOOLONG);
+    }
+    boolean dots = name.equals(DOT) || name.equals(DOT_DOT);
+    if (name.isEmpty() || dots) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+    for (int i = 0; i < name.size(); i++) {
+      if (name.byteAt(i) == '/' || name.byteAt(i) == 0) {
+        throw new StatusException(ErrorCode.EINVAL);
+      }
+    }
+  }
+
+  static InodeId id(long value) throws StatusException {
+    if (value <= 0) {
+      throw new StatusException(ErrorCode.BAD_REQUEST, "not an inode id: " + value);
+    }
+    return new InodeId(value);
+  }
+
+  static Inode inode(PlanningContext context, InodeId id)
+      throws StatusException, CannotPlanYetException {
+    Inode inode = context.inode(id);
+    if (inode == null) {
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    return inode;
+  }
+
+  /**
+   * Checks that the inode is the file that the client means. Inode IDs are reused after metadata is
+   * restored from a backup, and a mount may still hold an ID from before.
+   *
+   * @param born the creation era of the expected file
+   */
+  static void requireSameFile(Inode inode, int born) throws StatusException {
+    if (inode.getBorn() != born) {
+      throw new StatusException(
+          ErrorCode.ENOENT,
+          "inode "
+              + inode.getId()
+              + " refers to a different file since the metadata was restored from a backup");
+    }
+  }
+
+  /** Requires a regular file whose data is in the object store. */
+  static void requireFileInBucket(PlanningContext context, InodeId id)
+      throws StatusException, CannotPlanYetException {
+    if (context.volumes() != null) {
+      throw new StatusException(ErrorCode.EOPNOTSUPP);
+    }
+    if (inode(context, id).getType() != FileType.REGULAR) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+  }
+
+  /** Returns the inode, which must be a regular file whose data is on volumes. */
+  static Inode requireFileOnVolumes(PlanningContext context, InodeId id)
+      throws StatusException, CannotPlanYetException {
+    volumes(context);
+    Inode inode = inode(context, id);
+    if (inode.getType() != FileType.REGULAR) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+    return inode;
+  }
+
+  /**
+   * Requires a closed file, so that its blocks can be moved: a concurrent in-place write would be
+   * lost.
+   *
+   * @throws StatusException EBUSY if any session may have the file open
+   */
+  static void requireClosed(PlanningContext context, InodeId id) throws StatusException {
+    if (context.mayBeOpen(id)) {
+      throw new StatusException(ErrorCode.EBUSY, "inode " + id + " may be open");
+    }
+  }
+
+  /** Requires that the file is below the limit of pending truncations. */
+  static void requireTruncationSlot(Inode inode) throws RowLockedException {
+    if (inode.getCutsCount() >= PendingTruncations.MAX) {
+      throw new RowLockedException();
+    }
+  }
+
+  static VolumeStorage volumes(PlanningContext context) throws StatusException {
+    VolumeStorage volumes = context.volumes();
+    if (volumes == null) {
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST, "files of this file system are in an object store");
+    }
+    return volumes;
+  }
+
+  /** Returns the block range, rejecting one that is not valid on any volume. */
+  static BlockRange blocks(long address, int count) throws StatusException {
+    try {
+      return new BlockRange(address, count);
+    } catch (IllegalArgumentException e) {
+      throw new StatusException(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
+    }
+  }
+
+  /** Validates journal block ranges: each needs a writer and ordered bounds. */
+  static void requireValidJournalBlocks(List<StagedBlocks> staged) throws StatusException {
+    for (StagedBlocks blocks : staged) {
+      boolean ordered = blocks.getFirst() >= 0 && blocks.getFirst() <= blocks.getLast();
+      if (blocks.getWriter() == 0 || blocks.getLast() <= 0 || !ordered) {
+        throw new StatusException(ErrorCode.BAD_REQUEST, "not blocks of a journal");
+      }
+    }
+  }
+
+  /**
+   * Returns the inode, which must be a directory that has not been removed.
+   *
+   * @throws StatusException ESTALE if it was removed, so that a client with a cached name repeats
+   *     the lookup
+   */
+  static Inode directory(PlanningContext context, InodeId id)
+      throws StatusException, CannotPlanYetException {
+    Inode inode = context.inode(id);
+    if (inode == null) {
+      throw new StatusException(ErrorCode.ESTALE);
+    }
+    if (inode.getType() != FileType.DIRECTORY) {
+      throw new StatusException(ErrorCode.ENOTDIR);
+    }
+    if (inode.getNlink() == 0) { // in the trash
+      throw new StatusException(ErrorCode.ESTALE);
+    }
+    return inode;
+  }
+
+  static Dentry dentry(PlanningContext context, InodeId parent, ByteString name)
+      throws StatusException, CannotPlanYetException {
+    Dentry dentry = context.dentry(parent, name);
+    if (dentry == null) {
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    return dentry;
+  }
+}

@@ -1,0 +1,27 @@
+package io.curvefs.metaserver.operation;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.proto.BlockRange;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.ReturnBlocks;
+
+/** Returns reserved blocks that a client no longer needs. */
+final class ReturnBlocksOperation {
+  private static final int RANGES_MAX = 65_536;
+
+  private ReturnBlocksOperation() {}
+
+  static MutationPlan plan(ReturnBlocks giveBack, PlanningContext context) throws StatusException {
+    OperationChecks.volumes(context);
+    if (giveBack.getRangesCount() > RANGES_MAX) {
+      throw new StatusException(ErrorCode.BAD_REQUEST, "more than " + RANGES_MAX + " ranges");
+    }
+    for (BlockRange range : giveBack.getRangesList()) {
+      OperationChecks.blocks(range.getAddress(), range.getCount());
+    }
+    return MutationPlan.builder()
+        .step(MutationPlan.LOCAL_GROUP, Effect.newBuilder().setReturnBlocks(giveBack))
+        .build();
+  }
+}

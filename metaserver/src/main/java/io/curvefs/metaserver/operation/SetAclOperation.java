@@ -1,0 +1,41 @@
+package io.curvefs.metaserver.operation;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.Acl;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.SetRights;
+import java.util.List;
+
+/**
+ * Sets ACLs (acl(5)) and file capabilities (capabilities(7)). The kernel on the mount's host checks
+ * permissions.
+ */
+final class SetAclOperation {
+  /** The longest capability value on Linux is 24 bytes. */
+  private static final int CAPABILITY_BYTES_MAX = 256;
+
+  private SetAclOperation() {}
+
+  static MutationPlan plan(SetRights set, PlanningContext context)
+      throws StatusException, CannotPlanYetException {
+    InodeId id = OperationChecks.id(set.getInode());
+    Inode inode = OperationChecks.inode(context, id);
+    for (ByteString acl : List.of(set.getAcl(), set.getDefaultAcl())) {
+      if (!acl.isEmpty()) {
+        Acl.checked(acl);
+      }
+    }
+    if (!set.getDefaultAcl().isEmpty() && inode.getType() != FileType.DIRECTORY) {
+      throw new StatusException(ErrorCode.EACCES);
+    }
+    if (set.getCapability().size() > CAPABILITY_BYTES_MAX) {
+      throw new StatusException(ErrorCode.EINVAL);
+    }
+    return MutationPlan.of(id, Effect.newBuilder().setSetRights(set));
+  }
+}

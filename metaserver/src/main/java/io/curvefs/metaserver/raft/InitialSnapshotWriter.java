@@ -1,0 +1,72 @@
+package io.curvefs.metaserver.raft;
+
+import com.alipay.sofa.jraft.entity.LocalStorageOutter.StablePBMeta;
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
+import com.alipay.sofa.jraft.option.RaftOptions;
+import com.alipay.sofa.jraft.storage.io.ProtoBufFile;
+import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
+import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotStorage;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.rpc.HostPort;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.List;
+
+/** Writes the initial snapshot of a group whose rows do not come from its log. */
+public final class InitialSnapshotWriter {
+  /** The name of JRaft's file that stores the term and vote. */
+  private static final String VOTE = "raft_meta";
+
+  private InitialSnapshotWriter() {}
+
+  /**
+   * Writes a snapshot into the directory of a group that has never run. All members must do this
+   * with the same rows. Idempotent until the group has run.
+   *
+   * @param rows the rows, including the applied index, after which the log continues
+   * @param term the term of the last included entry
+   * @param members the members' Raft addresses
+   */
+  public static void write(Path directory, StateStore rows, long term, List<HostPort> members)
+      throws IOException {
+    Path snapshots = directory.resolve(RaftHost.SNAPSHOT);
+    Path vote = directory.resolve(RaftHost.VOTE);
+    Files.createDirectories(snapshots);
+    Files.createDirectories(vote);
+    SnapshotMeta.Builder meta =
+        SnapshotMeta.newBuilder()
+            .setLastIncludedIndex(GroupStateMachine.storedIndex(rows))
+            .setLastIncludedTerm(term);
+    members.forEach(member -> meta.addPeers(RaftHost.peer(member).toString()));
+    RaftOptions options = new RaftOptions();
+    options.setSync(true);
+    LocalSnapshotStorage storage =
+        new LocalSnapshotStorage(snapshots.toString(), snapshots.toString(), options);
+    if (!storage.init(null)) {
+      throw new IOException("cannot write into " + snapshots + ": see the log");
+    }
+    SnapshotWriter writer = storage.create();
+    if (writer == null) {
+      throw new IOException("cannot write a snapshot into " + snapshots + ": see the log");
+    }
+    try (writer) {
+      GroupStateMachine.save(rows, writer);
+      if (!writer.saveMeta(meta.build())) {
+        throw new IOException("cannot write a snapshot into " + snapshots + ": see the log");
+      }
+    }
+    // Never reuse a term: terms of leaders elected after the rows were copied may still be known
+    // elsewhere.
+    StablePBMeta voted =
+        StablePBMeta.newBuilder()
+            .setTerm(Math.max(term, Instant.now().getEpochSecond()))
+            .setVotedfor(PeerId.emptyPeer().toString())
+            .build();
+    if (!new ProtoBufFile(vote.resolve(VOTE).toString()).save(voted, true)) {
+      throw new IOException("cannot write into " + vote);
+    }
+  }
+}

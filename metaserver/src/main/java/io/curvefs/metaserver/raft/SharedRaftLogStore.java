@@ -1,0 +1,403 @@
+package io.curvefs.metaserver.raft;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.store.StoreResources;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.rocksdb.CompressionType;
+import org.rocksdb.Options;
+import org.rocksdb.Range;
+import org.rocksdb.ReadOptions;
+import org.rocksdb.RocksDB;
+import org.rocksdb.RocksDBException;
+import org.rocksdb.RocksIterator;
+import org.rocksdb.SizeApproximationFlag;
+import org.rocksdb.Slice;
+import org.rocksdb.SstPartitionerFixedPrefixFactory;
+import org.rocksdb.WriteBatch;
+import org.rocksdb.WriteOptions;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Stores the logs of all Raft groups of a process in one RocksDB, identified by number, so that
+ * concurrent writes of several groups share one fsync. Every change is durable when the method
+ * returns, even across a power loss. Thread-safe, with one writer per log.
+ */
+final class SharedRaftLogStore implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(SharedRaftLogStore.class);
+
+  /** Version 1 was a separate JRaft RocksDB for each group; see {@link LegacyRaftLog}. */
+  private static final byte[] FORMAT = {2};
+
+  /** The same layout, marking a metaserver whose rows earlier versions would misinterpret. */
+  private static final byte[] FORMAT_SHARED_OBJECTS = {3};
+
+  /**
+   * The same layout, marking a metaserver with a cluster key: earlier versions would skip
+   * authentication.
+   */
+  private static final byte[] FORMAT_AUTH = {4};
+
+  private static final byte[] NOTHING = {};
+
+  private static final long MEMTABLE_BYTES = 64L << 20;
+
+  /**
+   * Target SST file size. Only the newest files mix entries of several logs, so truncating a log
+   * frees whole files and retains little more than this size in excess.
+   */
+  private static final long FILE_BYTES = 8L << 20;
+
+  private static final int BACKGROUND_JOBS = 2;
+
+  /**
+   * A stored log entry.
+   *
+   * @param content the encoded entry; it is not copied and must not be modified afterwards
+   * @param isConfiguration whether the entry changes the group's members
+   */
+  @SuppressWarnings("ArrayRecordComponent") // never compared
+  record Entry(long index, byte[] content, boolean isConfiguration) {}
+
+  private final Path directory;
+  private final Options options;
+  private final SstPartitionerFixedPrefixFactory files;
+  private final WriteOptions synced = new WriteOptions().setSync(true);
+  private final ReadOptions reading = new ReadOptions();
+  private final RocksDB db;
+
+  /** Guards the native handle, because JRaft's threads may still call after close. */
+  private final ReentrantReadWriteLock closing = new ReentrantReadWriteLock();
+
+  private boolean closed;
+  private final NavigableMap<Integer, LogHeader> heads = new ConcurrentSkipListMap<>();
+
+  /**
+   * The highest log number created, even if that log was deleted: the deletion of its files may
+   * still be pending.
+   */
+  @GuardedBy("this")
+  private int newest;
+
+  /**
+   * Deletes files in the background. Tasks submitted after close are discarded, and their files
+   * remain.
+   */
+  private final ExecutorService sweeper =
+      new ThreadPoolExecutor(
+          1,
+          1,
+          0,
+          TimeUnit.SECONDS,
+          new LinkedBlockingQueue<>(),
+          new DefaultThreadFactory("raft-log-sweeper", true),
+          new ThreadPoolExecutor.DiscardPolicy());
+
+  private SharedRaftLogStore(
+      Path directory, Options options, SstPartitionerFixedPrefixFactory files, RocksDB db) {
+    this.directory = directory;
+    this.options = options;
+    this.files = files;
+    this.db = db;
+  }
+
+  /**
+   * Opens the store in a directory, creating it if absent.
+   *
+   * @throws IOException with a one-line message that names the directory and the problem
+   */
+  static SharedRaftLogStore open(Path directory) throws IOException {
+    Files.createDirectories(directory);
+    SstPartitionerFixedPrefixFactory files =
+        new SstPartitionerFixedPrefixFactory(LogKeys.KIND_BYTES);
+    Options options =
+        new Options()
+            .setCreateIfMissing(true)
+            .setWriteBufferSize(MEMTABLE_BYTES)
+            .setTargetFileSizeBase(FILE_BYTES)
+            .setMaxBytesForLevelBase(MEMTABLE_BYTES)
+            .setSstPartitionerFactory(files)
+            .setMaxBackgroundJobs(BACKGROUND_JOBS)
+            // otherwise writers that share an fsync are woken twice
+            .setAllowConcurrentMemtableWrite(false)
+            .setEnableWriteThreadAdaptiveYield(false) // an fsync takes too long to spin for
+            .setCompressionType(CompressionType.LZ4_COMPRESSION)
+            .setKeepLogFileNum(StoreResources.LOG_FILES_KEPT)
+            .setMaxLogFileSize(StoreResources.LOG_FILE_BYTES_MAX);
+    try {
+      RocksDB db = RocksDB.open(options, directory.toString());
+      SharedRaftLogStore store = new SharedRaftLogStore(directory, options, files, db);
+      boolean known = false;
+      try {
+        store.load();
+        known = true;
+        return store;
+      } finally {
+        if (!known) {
+          store.close();
+        }
+      }
+    } catch (RocksDBException e) {
+      throw new IOException("cannot open the Raft logs in " + directory + ": " + e.getMessage(), e);
+    }
+  }
+
+  private void load() throws IOException, RocksDBException {
+    byte[] format = db.get(LogKeys.format());
+    if (format == null) {
+      db.put(synced, LogKeys.format(), FORMAT);
+    } else if (Stream.of(FORMAT, FORMAT_SHARED_OBJECTS, FORMAT_AUTH)
+        .noneMatch(known -> Arrays.equals(format, known))) {
+      throw new IOException(
+          "the Raft logs in " + directory + " were written by a newer curvefs: start that version");
+    }
+    try (RocksIterator rows = db.newIterator(reading)) {
+      rows.seek(LogKeys.head(1));
+      while (rows.isValid()) {
+        int number = LogKeys.log(rows.key());
+        if (Arrays.equals(rows.key(), LogKeys.head(number))) {
+          heads.put(number, LogHeader.parse(rows.value()));
+        }
+        rows.seek(LogKeys.end(number));
+      }
+      rows.status();
+    }
+  }
+
+  /**
+   * Raises the format version so that versions without support for shared objects no longer start
+   * here, because they would delete objects that clones need.
+   *
+   * @param authEnabled whether to also exclude versions without support for tokens
+   */
+  void preventDowngrade(boolean authEnabled) throws IOException {
+    byte[] format = authEnabled ? FORMAT_AUTH : FORMAT_SHARED_OBJECTS;
+    use(
+        open -> {
+          if (Arrays.compare(open.get(LogKeys.format()), format) < 0) {
+            open.put(synced, LogKeys.format(), format);
+          }
+          return true;
+        });
+  }
+
+  Path directory() {
+    return directory;
+  }
+
+  private interface DbOperation<T> {
+    T apply(RocksDB open) throws RocksDBException;
+  }
+
+  private <T> T use(DbOperation<T> use) throws IOException {
+    closing.readLock().lock();
+    try {
+      if (closed) {
+        throw new IOException("the Raft logs in " + directory + " are closed");
+      }
+      return use.apply(db);
+    } catch (RocksDBException e) {
+      throw new IOException("the Raft logs in " + directory + ": " + e.getMessage(), e);
+    } finally {
+      closing.readLock().unlock();
+    }
+  }
+
+  private interface BatchWriter {
+    void addTo(WriteBatch batch) throws RocksDBException;
+  }
+
+  private void write(BatchWriter changes) throws IOException {
+    use(
+        open -> {
+          try (WriteBatch batch = new WriteBatch()) {
+            changes.addTo(batch);
+            open.write(synced, batch);
+          }
+          return NOTHING;
+        });
+  }
+
+  /**
+   * Creates an empty log.
+   *
+   * @return its number, which no other log has had during this instance's lifetime
+   */
+  synchronized int create(LogHeader head) throws IOException {
+    int number = Math.max(newest, heads.isEmpty() ? 0 : heads.lastKey()) + 1;
+    newest = number;
+    write(batch -> batch.put(LogKeys.head(number), head.bytes()));
+    heads.put(number, head);
+    return number;
+  }
+
+  /** Returns the log's header, or null if there is no such log. */
+  @Nullable LogHeader head(int number) {
+    return heads.get(number);
+  }
+
+  /** Returns the numbers of a group's logs in creation order. */
+  List<Integer> logsOf(GroupId group) {
+    return heads.entrySet().stream()
+        .filter(head -> head.getValue().group().equals(group))
+        .map(Map.Entry::getKey)
+        .toList();
+  }
+
+  void delete(int number) throws IOException {
+    write(batch -> batch.deleteRange(LogKeys.head(number), LogKeys.end(number)));
+    heads.remove(number);
+    sweep(LogKeys.head(number), LogKeys.end(number));
+  }
+
+  void append(int number, List<Entry> entries) throws IOException {
+    write(
+        batch -> {
+          for (Entry entry : entries) {
+            batch.put(LogKeys.entry(number, entry.index), entry.content);
+            if (entry.isConfiguration) {
+              batch.put(LogKeys.configuration(number, entry.index), NOTHING);
+            }
+          }
+        });
+  }
+
+  byte @Nullable [] read(int number, long index) throws IOException {
+    return use(open -> open.get(reading, LogKeys.entry(number, index)));
+  }
+
+  /** Returns the index of the last entry, or 0 if the log is empty. */
+  long last(int number) throws IOException {
+    return use(
+        open -> {
+          try (RocksIterator rows = open.newIterator(reading)) {
+            rows.seekForPrev(LogKeys.end(number));
+            rows.status();
+            return rows.isValid()
+                    && Arrays.compareUnsigned(rows.key(), LogKeys.entry(number, 0)) >= 0
+                ? LogKeys.index(rows.key())
+                : 0L;
+          }
+        });
+  }
+
+  /** The indexes of the entries that change the members of the group, in their order. */
+  List<Long> configurations(int number) throws IOException {
+    return use(
+        open -> {
+          List<Long> indexes = new ArrayList<>();
+          try (RocksIterator rows = open.newIterator(reading)) {
+            rows.seek(LogKeys.configuration(number, 0));
+            while (rows.isValid()
+                && Arrays.compareUnsigned(rows.key(), LogKeys.entry(number, 0)) < 0) {
+              indexes.add(LogKeys.index(rows.key()));
+              rows.next();
+            }
+            rows.status();
+          }
+          return indexes;
+        });
+  }
+
+  /** Removes the entries before an index, which becomes the log's first index. */
+  void truncatePrefix(int number, long first) throws IOException {
+    changeHead(number, first, 0, first);
+    // Files with only removed entries are deleted immediately; compaction removes the rest.
+    sweep(LogKeys.entry(number, 0), LogKeys.entry(number, first));
+  }
+
+  /** Removes all entries. The log continues at the given index. */
+  void clear(int number, long next) throws IOException {
+    changeHead(number, next, 0, Long.MAX_VALUE);
+    sweep(LogKeys.entry(number, 0), LogKeys.end(number));
+  }
+
+  private void changeHead(int number, long first, long from, long to) throws IOException {
+    LogHeader old = heads.get(number);
+    if (old == null) {
+      throw new IOException("the Raft logs in " + directory + " have no log " + number);
+    }
+    LogHeader head = new LogHeader(old.group(), first);
+    write(
+        batch -> {
+          batch.put(LogKeys.head(number), head.bytes());
+          remove(batch, number, from, to);
+        });
+    heads.put(number, head);
+  }
+
+  /** Removes the entries after an index. */
+  void truncateSuffix(int number, long last) throws IOException {
+    write(batch -> remove(batch, number, last + 1, Long.MAX_VALUE));
+  }
+
+  private static void remove(WriteBatch batch, int number, long from, long to)
+      throws RocksDBException {
+    batch.deleteRange(LogKeys.entry(number, from), LogKeys.entry(number, to));
+    batch.deleteRange(LogKeys.configuration(number, from), LogKeys.configuration(number, to));
+  }
+
+  private void sweep(byte[] from, byte[] to) {
+    sweeper.execute(
+        () -> {
+          try {
+            use(
+                open -> {
+                  open.deleteFilesInRanges(open.getDefaultColumnFamily(), List.of(from, to), false);
+                  return NOTHING;
+                });
+          } catch (IOException e) {
+            log.warn("cannot delete the files of a truncated log yet", e);
+          }
+        });
+  }
+
+  /** Returns RocksDB's estimate of a log's size on disk. */
+  long bytes(int number) throws IOException {
+    return use(
+        open -> {
+          try (Slice from = new Slice(LogKeys.head(number));
+              Slice to = new Slice(LogKeys.end(number))) {
+            return open.getApproximateSizes(
+                    List.of(new Range(from, to)),
+                    SizeApproximationFlag.INCLUDE_FILES,
+                    SizeApproximationFlag.INCLUDE_MEMTABLES)[0];
+          }
+        });
+  }
+
+  @Override
+  public void close() {
+    sweeper.shutdownNow();
+    closing.writeLock().lock();
+    try {
+      if (!closed) {
+        closed = true;
+        db.close();
+        reading.close();
+        synced.close();
+        options.close();
+        files.close();
+      }
+    } finally {
+      closing.writeLock().unlock();
+    }
+  }
+}

@@ -1,0 +1,102 @@
+package io.curvefs.metaserver.server;
+
+import io.curvefs.metaserver.coordinator.BucketAccess;
+import io.curvefs.metaserver.reclaim.ObjectStoreProvider;
+import io.curvefs.objectstore.BucketProbe;
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.aws.AddressingStyleDetector;
+import io.curvefs.objectstore.aws.S3Limits;
+import io.curvefs.objectstore.aws.S3ObjectStore;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+
+/** Holds one lazily created object store client per file system. Thread-safe. */
+final class BucketClientCache implements ObjectStoreProvider, BucketAccess, AutoCloseable {
+  private static final int OBJECTS_PER_STEP = 1000;
+
+  private final Map<ObjectStoreConfig, ObjectStore> stores = new ConcurrentHashMap<>();
+
+  @Override
+  public ObjectStore of(FileSystem fileSystem) throws IOException {
+    try {
+      return stores.computeIfAbsent(fileSystem.getObjectStore(), BucketClientCache::open);
+    } catch (IllegalArgumentException e) {
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
+  private static ObjectStore open(ObjectStoreConfig config) {
+    return S3ObjectStore.open(S3Location.of(config), S3Limits.DEFAULTS);
+  }
+
+  @Override
+  public ObjectStoreConfig claim(FileSystem fileSystem) throws IOException {
+    String uuid = fileSystem.getUuid();
+    try {
+      ObjectStoreConfig found =
+          AddressingStyleDetector.verifiedConfig(fileSystem.getObjectStore(), uuid);
+      // not cached, because the configuration may prove invalid
+      try (ObjectStore store = open(found)) {
+        BucketProbe.check(store, ObjectKeys.prefix(uuid));
+        String marker =
+            "{\"format\": 1, \"name\": \"%s\", \"uuid\": \"%s\"}\n"
+                .formatted(fileSystem.getName(), uuid);
+        store.putAndWait(
+            ObjectKeys.marker(uuid),
+            List.of(ByteBuffer.wrap(marker.getBytes(StandardCharsets.UTF_8))));
+      }
+      return found;
+    } catch (IllegalArgumentException e) {
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
+  @Override
+  public ObjectStoreConfig verifyNewLocation(FileSystem fileSystem, ObjectStoreConfig next)
+      throws IOException {
+    String uuid = fileSystem.getUuid();
+    try {
+      ObjectStoreConfig found = AddressingStyleDetector.verifiedConfig(next, uuid);
+      try (ObjectStore store = open(found)) {
+        new BucketContentCheck(
+                fileSystem, S3Location.of(found).display() + "/" + found.getBucket(), store)
+            .requireObjectsOf(S3Location.of(fileSystem.getObjectStore()));
+        BucketProbe.check(store, ObjectKeys.prefix(uuid));
+      }
+      return found;
+    } catch (IllegalArgumentException e) {
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
+  @Override
+  public boolean deleteBatch(FileSystem fileSystem) throws IOException {
+    ObjectStore store = of(fileSystem);
+    try {
+      ObjectListPage page =
+          store.list(ObjectKeys.prefix(fileSystem.getUuid()), null, OBJECTS_PER_STEP);
+      store.delete(page.objects().stream().map(ObjectListPage.ListedObject::key).toList());
+      return !page.more();
+    } catch (ObjectStoreException e) {
+      if (e.kind() == ObjectStoreException.Kind.NO_SUCH_BUCKET) {
+        return true; // no bucket, so no objects remain
+      }
+      throw e;
+    }
+  }
+
+  @Override
+  public void close() {
+    stores.values().forEach(ObjectStore::close);
+  }
+}

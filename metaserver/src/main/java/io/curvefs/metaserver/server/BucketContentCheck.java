@@ -1,0 +1,91 @@
+package io.curvefs.metaserver.server;
+
+import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.aws.S3Limits;
+import io.curvefs.objectstore.aws.S3ObjectStore;
+import io.curvefs.proto.FileSystem;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/**
+ * Checks that a bucket contains a file system's objects, either as the same bucket at another
+ * endpoint or as a copy.
+ *
+ * @param location the bucket's location, for messages
+ */
+record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore store) {
+  private static final S3Limits OLD_STORE =
+      S3Limits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(4));
+  private static final int PAGE = 1000;
+
+  /** Samples every nth of the 256 prefixes over which blocks are spread. */
+  private static final int PREFIX_STEP = 32;
+
+  /**
+   * Checks for the marker object and for a sample of the objects at the previous location.
+   *
+   * @param before the previous location; if it is unreachable, the marker is sufficient
+   * @throws IOException with a description of what was found instead
+   */
+  void requireObjectsOf(S3Location before) throws IOException {
+    String marker = ObjectKeys.marker(fileSystem.getUuid());
+    if (store.list(marker, null, 1).objects().isEmpty()) {
+      List<ObjectListPage.ListedObject> others = store.list("", null, 1).objects();
+      throw new IOException(
+          location
+              + " has no objects of file system '"
+              + fileSystem.getName()
+              + "' ("
+              + marker
+              + "), "
+              + (others.isEmpty()
+                  ? "it is empty"
+                  : "only other objects, such as " + others.get(0).key())
+              + ": specify the bucket that has its objects");
+    }
+    try (ObjectStore old = S3ObjectStore.open(before, OLD_STORE)) {
+      boolean isReachable = !keys(old, marker).isEmpty();
+      for (int i = 0; isReachable && i < 256; i += PREFIX_STEP) {
+        requireSample(old, ObjectKeys.data(fileSystem.getUuid()) + "%02x/".formatted(i));
+      }
+    }
+  }
+
+  private void requireSample(ObjectStore old, String prefix) throws IOException {
+    List<String> expected = keys(old, prefix);
+    if (expected.isEmpty()) {
+      return;
+    }
+    ObjectListPage page = store.list(prefix, null, PAGE);
+    Set<String> found =
+        page.objects().stream().map(ObjectListPage.ListedObject::key).collect(Collectors.toSet());
+    String last = page.more() ? page.objects().get(page.objects().size() - 1).key() : "~";
+    for (String key : expected) {
+      if (!found.contains(key)
+          && key.compareTo(last) <= 0
+          && !keys(old, key).isEmpty()) { // otherwise it was deleted concurrently
+        throw new IOException(
+            ("%s has an incomplete copy of file system '%s' (%s is missing, for example):"
+                    + " complete the copy while nothing is mounted, then try again")
+                .formatted(location, fileSystem.getName(), key));
+      }
+    }
+  }
+
+  private static List<String> keys(ObjectStore old, String prefix) {
+    try {
+      return old.list(prefix, null, PAGE).objects().stream()
+          .map(ObjectListPage.ListedObject::key)
+          .toList();
+    } catch (ObjectStoreException e) {
+      return List.of(); // the old store is unavailable, which may be the reason for replacing it
+    }
+  }
+}

@@ -1,0 +1,183 @@
+package io.curvefs.metaserver.server;
+
+import com.google.protobuf.MessageLite;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.metaserver.backup.BackupService;
+import io.curvefs.metaserver.coordinator.CoordinatorService;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.service.NamespaceService;
+import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
+import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.HelloRequest;
+import io.curvefs.proto.KeepOpenRequest;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.ServerStatsReply;
+import io.curvefs.proto.ServerStatsRequest;
+import io.curvefs.proto.SteerRequest;
+import io.curvefs.proto.Target;
+import io.curvefs.rpc.ClusterIdTag;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.LeaderClient;
+import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RpcErrors;
+import io.curvefs.rpc.RpcHandler;
+import io.curvefs.rpc.RpcMethod;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Routes each request to the service that handles it. Thread-safe.
+ *
+ * @param leaders returns a group's leader, as far as this server knows
+ * @param cluster the UUID of this server's cluster; empty until it has joined
+ * @param unreachable returns those of the given servers whose Raft port this server cannot reach
+ * @param readers the executor for requests that read many rows or files
+ */
+record RequestDispatcher(
+    Function<GroupId, @Nullable DataGroup> groups,
+    NamespaceService namespace,
+    CoordinatorService coordinator,
+    BackupService backups,
+    LeadershipTransfer handOver,
+    Function<GroupId, Optional<ServerInfo>> leaders,
+    DiskReserve reserve,
+    Function<HelloRequest, HelloReply> hello,
+    Supplier<String> cluster,
+    ServerMetrics metrics,
+    Function<List<Integer>, CompletableFuture<List<Integer>>> unreachable,
+    Executor readers)
+    implements RpcHandler {
+  @Override
+  public CompletableFuture<? extends MessageLite> handle(
+      RpcMethod method, MessageLite request, Deadline deadline) {
+    long begun = System.nanoTime();
+    return dispatch(method, request, deadline)
+        .whenComplete(
+            (answer, failure) -> metrics.recordRequest(method, request, System.nanoTime() - begun));
+  }
+
+  private CompletableFuture<? extends MessageLite> dispatch(
+      RpcMethod method, MessageLite request, Deadline deadline) {
+    return switch (method) {
+      case READ -> {
+        ReadRequest read = (ReadRequest) request;
+        yield inGroup(read.getTarget(), group -> namespace.read(group, read, deadline));
+      }
+      case MUTATE -> {
+        MutateRequest mutate = (MutateRequest) request;
+        try {
+          reserve.require(mutate);
+        } catch (StatusException e) {
+          yield CompletableFuture.failedFuture(e);
+        }
+        yield inGroup(mutate.getTarget(), group -> namespace.mutate(group, mutate, deadline));
+      }
+      case KEEP_OPEN -> {
+        KeepOpenRequest keep = (KeepOpenRequest) request;
+        yield inGroup(keep.getTarget(), group -> namespace.keepOpen(group, keep));
+      }
+      case PARTICIPATE -> {
+        ParticipateRequest participate = (ParticipateRequest) request;
+        yield inGroup(
+            participate.getGroup(),
+            group -> ParticipantRequestHandler.handle(group, participate, readers));
+      }
+      case COORDINATE -> {
+        CoordinateRequest coordinate = (CoordinateRequest) request;
+        yield isForThisCluster(coordinate.getCluster())
+            ? withLeaderHint(GroupId.COORDINATOR, coordinator.handle(coordinate))
+            : CompletableFuture.failedFuture(otherCluster());
+      }
+      case HELLO -> CompletableFuture.completedFuture(hello.apply((HelloRequest) request));
+      case BACKUP -> {
+        BackupRequest backup = (BackupRequest) request;
+        yield withLeaderHint(new GroupId(backup.getGroup()), backups.handle(backup));
+      }
+      case STEER -> {
+        SteerRequest steer = (SteerRequest) request;
+        yield withLeaderHint(new GroupId(steer.getGroup()), handOver.handle(steer));
+      }
+      case ENTER, KEY ->
+          RpcErrors.failedWith(
+              ErrorCode.BAD_REQUEST, "authentication requests are not handled here");
+      case STATS ->
+          unreachable
+              .apply(((ServerStatsRequest) request).getProbeServersList())
+              .thenApplyAsync(
+                  servers ->
+                      ServerStatsReply.newBuilder()
+                          .putAllValues(metrics.values())
+                          .addAllUnreachableServers(servers)
+                          .build(),
+                  readers);
+    };
+  }
+
+  /** Returns whether a request with the given cluster mark is addressed to this cluster. */
+  private boolean isForThisCluster(long mark) {
+    return mark == ClusterIdTag.ANY || mark == ClusterIdTag.of(cluster.get());
+  }
+
+  /**
+   * Uses BUSY because the expected cluster may return. Until then it counts as unavailable, and its
+   * state is unknown.
+   */
+  private StatusException otherCluster() {
+    HelloReply self = hello.apply(HelloRequest.getDefaultInstance());
+    return new StatusException(
+        ErrorCode.BUSY,
+        "a different cluster now responds at "
+            + LeaderClient.address(self.getServer())
+            + ": is the disk of that metaserver's --data-dir mounted?");
+  }
+
+  private <T extends MessageLite> CompletableFuture<T> inGroup(
+      Target target, Function<DataGroup, CompletableFuture<T>> work) {
+    return isForThisCluster(target.getCluster())
+        ? inGroup(target.getGroup(), work)
+        : CompletableFuture.failedFuture(otherCluster());
+  }
+
+  private <T extends MessageLite> CompletableFuture<T> inGroup(
+      int number, Function<DataGroup, CompletableFuture<T>> work) {
+    GroupId id = new GroupId(number);
+    DataGroup group = groups.apply(id);
+    if (group == null) {
+      // The group has not started yet or has moved: the caller tries the other members.
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    if (group.leadership() != null) {
+      group.countRequest();
+    }
+    try {
+      return withLeaderHint(id, work.apply(group));
+    } catch (IllegalArgumentException e) {
+      return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
+    }
+  }
+
+  /** Adds the leader's address, if known, to a not-leader error. */
+  private <T extends MessageLite> CompletableFuture<T> withLeaderHint(
+      GroupId group, CompletableFuture<T> answer) {
+    return answer.exceptionallyCompose(
+        failure -> {
+          Throwable cause = RpcErrors.unwrap(failure);
+          return RpcErrors.failed(
+              cause instanceof NotLeaderException
+                  ? new NotLeaderException(leaders.apply(group).orElse(null))
+                  : cause);
+        });
+  }
+}

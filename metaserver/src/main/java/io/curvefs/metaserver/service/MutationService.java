@@ -1,0 +1,436 @@
+package io.curvefs.metaserver.service;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.operation.CannotPlanYetException;
+import io.curvefs.metaserver.operation.CompactOperation;
+import io.curvefs.metaserver.operation.CrossGroupReadException;
+import io.curvefs.metaserver.operation.MutationPlan;
+import io.curvefs.metaserver.operation.MutationPlanner;
+import io.curvefs.metaserver.operation.ShortOfSpaceException;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.partition.ReplyCache;
+import io.curvefs.metaserver.session.LeaseTable;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.metaserver.supply.ReclaimableSpace;
+import io.curvefs.metaserver.supply.SpaceAcquirer;
+import io.curvefs.metaserver.supply.SpaceBorrower;
+import io.curvefs.metaserver.transaction.LocalPlanningContext;
+import io.curvefs.metaserver.transaction.TransactionDriver;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.MutateReply;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.RequestId;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RpcErrors;
+import io.curvefs.space.VolumeSet;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Executes namespace changes optimistically. A request is planned on the current rows, and its
+ * effects carry the plan's preconditions. If one fails, the state has changed and the request is
+ * replanned. Thread-safe.
+ */
+final class MutationService {
+  /** Delay before a request checks again whether a transaction has released its rows. */
+  private static final int LOCKED_PAUSE_MICROS = 500;
+
+  /** Empty lease information, for changes whose leases were all recalled beforehand. */
+  private static final LeaseTable.ChangeLeaseInfo NO_LEASE_INFO =
+      new LeaseTable.ChangeLeaseInfo(List.of(), 0, List.of());
+
+  private final PartitionPlacement placement;
+  private final SessionAdmission admission;
+  private final TransactionDriver transactions;
+  private final Executor readers;
+  private final Executor transactionThreads;
+  private final SpaceAcquirer supply;
+  private final ScheduledExecutorService timer;
+
+  /**
+   * Creates the service.
+   *
+   * @param readers the executor for large reads
+   * @param transactionThreads the executor for changes that wait for other groups; its threads are
+   *     mostly blocked
+   */
+  MutationService(
+      PartitionPlacement placement,
+      SessionAdmission admission,
+      TransactionDriver transactions,
+      Executor readers,
+      Executor transactionThreads,
+      SpaceAcquirer supply,
+      ScheduledExecutorService timer) {
+    this.placement = placement;
+    this.admission = admission;
+    this.transactions = transactions;
+    this.readers = readers;
+    this.transactionThreads = transactionThreads;
+    this.supply = supply;
+    this.timer = timer;
+  }
+
+  CompletableFuture<MutateReply> handle(DataGroup group, MutateRequest request, Deadline deadline) {
+    if (request.getSlot() < 0 || request.getSlot() >= ReplyCache.PER_SESSION_MAX) {
+      return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "no such slot: " + request.getSlot());
+    }
+    return new InFlightMutation(group, request, deadline).attempt();
+  }
+
+  /** One in-flight request. */
+  private final class InFlightMutation {
+    private final DataGroup group;
+    private final MutateRequest request;
+    private final Deadline deadline;
+    private final RequestId id;
+    private final int fileSystem;
+    private final SessionId session;
+
+    /** The volumes that a client requesting blocks can write to. */
+    private final VolumeSet volumes;
+
+    /**
+     * Whether more space has been requested because free space was insufficient or too fragmented.
+     */
+    private volatile boolean requestedMoreSpace;
+
+    /**
+     * Whether the request was already retried because blocks became free while no other group could
+     * lend any.
+     */
+    private volatile boolean retriedAllocation;
+
+    InFlightMutation(DataGroup group, MutateRequest request, Deadline deadline) {
+      this.group = group;
+      this.request = request;
+      this.deadline = deadline;
+      this.fileSystem = request.getTarget().getFileSystem();
+      this.session = new SessionId(request.getTarget().getSession());
+      this.volumes = VolumeSet.of(request.getReserve().getVolumesList());
+      this.id =
+          RequestId.newBuilder()
+              .setSession(session.value())
+              .setSlot(request.getSlot())
+              .setSequence(request.getSequence())
+              .build();
+    }
+
+    CompletableFuture<MutateReply> attempt() {
+      if (deadline.hasPassed()) {
+        return RpcErrors.failedWith(ErrorCode.BUSY, "the request timed out");
+      }
+      LeaderState leadership = group.leadership();
+      if (leadership == null) {
+        return CompletableFuture.failedFuture(new NotLeaderException(null));
+      }
+      MutationPlan plan;
+      try {
+        Outcome answered = ReplyCache.lookUp(group.rows(), id);
+        if (answered != null) {
+          return conclude(leadership, answered);
+        }
+        if (request.hasCompact()) {
+          CompactOperation.requireUnchanged(
+              request.getCompact(), new NamespaceRows(group.rows(), fileSystem));
+        }
+        plan =
+            MutationPlanner.plan(
+                request,
+                new LocalPlanningContext(
+                    group, leadership, placement, fileSystem, session.value(), request.getTime()));
+        if (plan.needsRenameLock() || !isLocal(plan)) {
+          return acrossGroups(leadership);
+        }
+      } catch (StatusException e) {
+        return reject(leadership, e);
+      } catch (CrossGroupReadException e) {
+        return acrossGroups(leadership);
+      } catch (ShortOfSpaceException e) {
+        return retryWithMoreSpace(leadership, e);
+      } catch (CannotPlanYetException e) {
+        return retryLater();
+      }
+      OpenFileTable.FileKey created = openBeforeOthersSeeIt(leadership, plan);
+      return group
+          .propose(
+              leadership,
+              request.getTime(),
+              mutation(leadership, plan),
+              session,
+              request.getLease(),
+              deadline)
+          .whenComplete(
+              (changed, failure) ->
+                  closeUnlessApplied(
+                      leadership, created, changed == null ? null : changed.outcome()))
+          .thenCompose(changed -> conclude(leadership, changed.outcome(), changed.leaseInfo()));
+    }
+
+    private Mutation.Builder mutation(LeaderState leadership, MutationPlan plan) {
+      Mutation.Builder mutation =
+          TransactionDriver.mutation(plan, request, id, effects(plan))
+              .setEra(placement.haveEras() ? leadership.era() : 0);
+      // A row in this group is returned as it is after applying, not as planned.
+      return plan.replyInode() == null ? mutation : mutation.clearReplyValue();
+    }
+
+    private static List<Effect> effects(MutationPlan plan) {
+      List<Effect> effects = new ArrayList<>(plan.steps().size());
+      for (MutationPlan.PartitionEffect step : plan.steps()) {
+        effects.add(step.effect());
+      }
+      return effects;
+    }
+
+    private boolean isLocal(MutationPlan plan) throws StatusException {
+      for (MutationPlan.PartitionEffect step : plan.steps()) {
+        if (step.partition() == MutationPlan.LOCAL_GROUP) {
+          continue;
+        }
+        GroupId home = placement.groupOf(fileSystem, step.partition());
+        if (!home.equals(group.id())) {
+          return false;
+        }
+      }
+      return true;
+    }
+
+    private CompletableFuture<MutateReply> retryWithMoreSpace(
+        LeaderState leadership, ShortOfSpaceException shortage) {
+      VolumePool pool = new VolumePool(fileSystem, shortage.poolSet(), volumes);
+      boolean moving = request.getReserve().getMoving();
+      if (moving && requestedMoreSpace) {
+        // Space that is still too fragmented will stay so.
+        return rejectForNoSpace(
+            leadership, pool, shortage.blocks(), SpaceBorrower.BorrowResult.NONE);
+      }
+      requestedMoreSpace = true;
+      return (moving
+              ? supply.acquireBlockGroups(group, leadership, pool, shortage.blocks())
+              : supply.acquire(group, leadership, pool, shortage.blocks()))
+          .thenCompose(
+              supplied -> {
+                boolean free = leadership.space().free(pool) >= shortage.blocks();
+                boolean came = supplied == SpaceBorrower.BorrowResult.SOME;
+                boolean again = !came && free && !moving && !retriedAllocation;
+                // only once, because the free blocks may be too fragmented
+                retriedAllocation |= again;
+                return came || again
+                    ? attempt()
+                    : rejectForNoSpace(leadership, pool, shortage.blocks(), supplied);
+              });
+    }
+
+    private CompletableFuture<MutateReply> rejectForNoSpace(
+        LeaderState leadership, VolumePool pool, int blocks, SpaceBorrower.BorrowResult supplied) {
+      return CompletableFuture.supplyAsync(
+              () -> noSpaceError(leadership, pool, blocks, supplied), readers)
+          .thenCompose(refusal -> reject(leadership, refusal));
+    }
+
+    private StatusException noSpaceError(
+        LeaderState leadership, VolumePool pool, int blocks, SpaceBorrower.BorrowResult supplied) {
+      if (supplied == SpaceBorrower.BorrowResult.SOON) {
+        return new StatusException(ErrorCode.SPACE_RESTS);
+      }
+      boolean isHeldOpen;
+      try (StateStore.RowSnapshot now = group.raft().freezeRows()) {
+        ReclaimableSpace reclaimable = new ReclaimableSpace(now, leadership.opens(), pool);
+        boolean cameFree = !request.getReserve().getMoving() && reclaimable.hasFree(blocks);
+        if (cameFree || reclaimable.hasPendingFrees() || reclaimable.isReserved()) {
+          return new StatusException(ErrorCode.SPACE_RESTS);
+        }
+        isHeldOpen = supplied == SpaceBorrower.BorrowResult.HELD_OPEN || reclaimable.isHeldOpen();
+      }
+      return new StatusException(
+          isHeldOpen ? ErrorCode.SPACE_HELD_OPEN : ErrorCode.ENOSPC,
+          "no space left on the volumes of pool set '" + pool.poolSet() + "'");
+    }
+
+    private CompletableFuture<MutateReply> acrossGroups(LeaderState leadership) {
+      CompletableFuture<Outcome> done = new CompletableFuture<>();
+      try {
+        transactionThreads.execute(() -> runAcrossGroups(leadership, done));
+      } catch (RejectedExecutionException e) { // the queue is full
+        return CompletableFuture.failedFuture(e);
+      }
+      return done.thenCompose(outcome -> conclude(leadership, outcome))
+          .exceptionallyCompose(
+              failure ->
+                  RpcErrors.unwrap(failure) instanceof StatusException refused
+                          && refused.errorCode().isErrno()
+                      ? reject(leadership, refused)
+                      : CompletableFuture.failedFuture(failure));
+    }
+
+    private void runAcrossGroups(LeaderState leadership, CompletableFuture<Outcome> done) {
+      try {
+        if (deadline.hasPassed()) { // the client has already retried
+          throw new StatusException(ErrorCode.BUSY, "the request timed out");
+        }
+        done.complete(transactions.run(group, leadership, request, id, deadline));
+      } catch (StatusException | NotLeaderException | RuntimeException e) {
+        done.completeExceptionally(e);
+      }
+    }
+
+    private CompletableFuture<MutateReply> conclude(LeaderState leadership, Outcome outcome) {
+      return conclude(leadership, outcome, NO_LEASE_INFO);
+    }
+
+    /**
+     * Responds or retries, depending on the outcome.
+     *
+     * @param leaseInfo the lease information to return to the session if inodes have changed
+     */
+    private CompletableFuture<MutateReply> conclude(
+        LeaderState leadership, Outcome outcome, LeaseTable.ChangeLeaseInfo leaseInfo) {
+      return switch (outcome.getKind()) {
+        case APPLIED, REPEATED -> {
+          if (outcome.hasInode()) {
+            openIfRequested(leadership, outcome.getInode());
+          }
+          touchIfCommitted(leadership);
+          yield CompletableFuture.completedFuture(
+              reply(outcome, leaseInfo).setScarce(isScarce(leadership, outcome)).build());
+        }
+        case CONFLICT -> attempt();
+        case LOCKED -> retryLater();
+        case UNKNOWN_SESSION ->
+            admission.admit(group, leadership, session).thenCompose(admitted -> attempt());
+        case MISORDERED -> RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "the slot has moved on");
+        case MORE, UNRECOGNIZED ->
+            CompletableFuture.failedFuture(
+                new IllegalStateException("not an outcome of a mutation: " + outcome.getKind()));
+      };
+    }
+
+    private CompletableFuture<MutateReply> retryLater() {
+      CompletableFuture<@Nullable Void> pause = new CompletableFuture<>();
+      timer.schedule(() -> pause.complete(null), LOCKED_PAUSE_MICROS, TimeUnit.MICROSECONDS);
+      return pause.thenCompose(passed -> attempt());
+    }
+
+    /**
+     * Responds with an errno after verifying that this server was still the leader when it read the
+     * rows, and that the error was not caused by an earlier, already applied delivery of the same
+     * request.
+     */
+    private CompletableFuture<MutateReply> reject(LeaderState leadership, StatusException refusal) {
+      return group
+          .barrier(leadership)
+          .thenCompose(
+              passed -> {
+                Outcome answered = ReplyCache.lookUp(group.rows(), id);
+                return answered != null && answered.getKind() == Outcome.Kind.REPEATED
+                    ? CompletableFuture.completedFuture(replayedReply(answered))
+                    : RpcErrors.failed(refusal);
+              });
+    }
+
+    /**
+     * Returns whether free blocks are scarce in the pool of a reservation, and requests more in
+     * advance.
+     */
+    private boolean isScarce(LeaderState leadership, Outcome outcome) {
+      VolumePool whole =
+          outcome.getReservedCount() == 0
+              ? null
+              : leadership.space().poolOf(fileSystem, outcome.getReserved(0).getAddress());
+      if (whole == null) {
+        return false;
+      }
+      VolumePool pool = new VolumePool(fileSystem, whole.poolSet(), volumes);
+      supply.acquireInAdvance(group, leadership, pool);
+      return leadership.space().isScarce(pool, request.getReserve().getBlocks());
+    }
+
+    private OpenFileTable.@Nullable FileKey openBeforeOthersSeeIt(
+        LeaderState leadership, MutationPlan plan) {
+      return plan.replyValue() == null ? null : openIfRequested(leadership, plan.replyValue());
+    }
+
+    /**
+     * Undoes the open of a file whose creation was not applied, because replanning allocates
+     * another ID. If the entry's outcome is unknown, the term has ended and the table is discarded
+     * anyway.
+     */
+    private void closeUnlessApplied(
+        LeaderState leadership,
+        OpenFileTable.@Nullable FileKey created,
+        @Nullable Outcome outcome) {
+      if (created != null && (outcome == null || outcome.getKind() != Outcome.Kind.APPLIED)) {
+        leadership.opens().close(created, session, request.getCreate().getOpenNumber());
+      }
+    }
+
+    /**
+     * Records the new file as open and returns it, or returns null if the request did not ask to
+     * open it.
+     */
+    private OpenFileTable.@Nullable FileKey openIfRequested(LeaderState leadership, Inode inode) {
+      long number = request.getCreate().getOpenNumber();
+      if (number == 0) {
+        return null;
+      }
+      OpenFileTable.FileKey file =
+          new OpenFileTable.FileKey(fileSystem, new InodeId(inode.getId()));
+      leadership.opens().open(file, session, number);
+      return file;
+    }
+
+    private void touchIfCommitted(LeaderState leadership) {
+      if (request.hasCommit()) {
+        for (ChunkExtents chunk : request.getCommit().getChunksList()) {
+          leadership.touch(
+              new LeaderState.TouchedChunk(
+                  fileSystem, new InodeId(request.getCommit().getInode()), chunk.getIndex()));
+        }
+      }
+    }
+  }
+
+  /** The reply to a request that was applied earlier. */
+  static MutateReply replayedReply(Outcome outcome) {
+    return reply(outcome, NO_LEASE_INFO).build();
+  }
+
+  private static MutateReply.Builder reply(Outcome outcome, LeaseTable.ChangeLeaseInfo leaseInfo) {
+    MutateReply.Builder reply = MutateReply.newBuilder();
+    if (outcome.getKind() == Outcome.Kind.REPEATED) {
+      reply.setChangedBefore(true);
+    } else {
+      leaseInfo.changed().forEach(inode -> reply.addChanged(inode.value()));
+      leaseInfo.notLeased().forEach(inode -> reply.addNotLeased(inode.value()));
+      reply.setLease(leaseInfo.lease());
+    }
+    if (outcome.hasInode()) {
+      reply.setInode(outcome.getInode());
+    }
+    if (outcome.hasParent()) {
+      reply.setParent(outcome.getParent());
+    }
+    return reply.addAllReserved(outcome.getReservedList()).setNumber(outcome.getNumber());
+  }
+}

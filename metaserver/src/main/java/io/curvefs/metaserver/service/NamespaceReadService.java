@@ -1,0 +1,490 @@
+package io.curvefs.metaserver.service;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.partition.FileLockRows;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.partition.PagedRowScanner;
+import io.curvefs.metaserver.partition.QuotaRows;
+import io.curvefs.metaserver.partition.TransactionLocks;
+import io.curvefs.metaserver.partition.TrashRows;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetChunks;
+import io.curvefs.proto.GetFiles;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ListDirectory;
+import io.curvefs.proto.Lookup;
+import io.curvefs.proto.Open;
+import io.curvefs.proto.Partition;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RpcErrors;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Serves linearizable namespace reads on the group's leader. Thread-safe.
+ *
+ * @param readers the executor for large reads
+ */
+record NamespaceReadService(
+    SessionAdmission admission,
+    SpaceQueryService space,
+    Executor readers,
+    ScheduledExecutorService timer) {
+  /** Maximum number of directory entries per response. */
+  static final int ENTRIES_MAX = 4096;
+
+  /** Number of chunks returned with an open, enough for a 256 MiB file. */
+  private static final int CHUNKS_WITH_OPEN = 4;
+
+  private static final int CHUNKS_MAX = 1024;
+
+  /** Maximum number of inodes per GET_FILES request, and of chunks per inode. */
+  private static final int FILES_MAX = 1000;
+
+  private static final int CHUNKS_PER_FILE_MAX = 64;
+
+  /** A GET_FILES response ends with the file that reaches this many extents, about 2 MiB. */
+  static final int EXTENTS_OF_FILES_MAX = 32_768;
+
+  private static final int LOCKED_PAUSE_MICROS = 500;
+  private static final int PARTITIONS_MAX = 100_000;
+
+  CompletableFuture<ReadReply> handle(DataGroup group, ReadRequest request, Deadline deadline) {
+    LeaderState leadership = group.leadership();
+    if (leadership == null) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    if (request.hasOpen()) {
+      return open(group, leadership, request, deadline);
+    }
+    if (request.hasGetSpace() || request.hasCheckSpace() || request.hasGetDiscards()) {
+      return space.handle(group, leadership, request);
+    }
+    CompletableFuture<@Nullable Void> barrier = group.raft().readBarrier();
+    return readsManyRows(request)
+        ? barrier.thenComposeAsync(passed -> attempt(group, leadership, request, deadline), readers)
+        : barrier.thenCompose(passed -> attempt(group, leadership, request, deadline));
+  }
+
+  private static boolean readsManyRows(ReadRequest request) {
+    return request.hasListDirectory()
+        || request.hasGetInodes()
+        || request.hasGetFiles()
+        || request.hasListTrash()
+        || request.hasGetQuotas()
+        || request.hasScanChunks()
+        || request.hasFindNames()
+        || request.hasGetShared();
+  }
+
+  /** Performs the read, retrying after a short pause while a transaction has locked the rows. */
+  private CompletableFuture<ReadReply> attempt(
+      DataGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
+    try {
+      long readTimestamp = leadership.leases().readTimestamp();
+      ReadReply reply = read(group, request);
+      return reply == null
+          ? retryLater(
+              group, leadership, deadline, () -> attempt(group, leadership, request, deadline))
+          : CompletableFuture.completedFuture(
+              ReadLeaseGranter.lease(leadership.leases(), request, readTimestamp, reply));
+    } catch (StatusException e) {
+      return RpcErrors.failed(e);
+    }
+  }
+
+  private <T> CompletableFuture<T> retryLater(
+      DataGroup group,
+      LeaderState leadership,
+      Deadline deadline,
+      Supplier<CompletableFuture<T>> again) {
+    if (group.leadership() != leadership) { // this replica's rows may never be unlocked
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    if (deadline.hasPassed()) {
+      return RpcErrors.failedWith(ErrorCode.BUSY, "a cross-group transaction is in progress");
+    }
+    CompletableFuture<@Nullable Void> pause = new CompletableFuture<>();
+    timer.schedule(() -> pause.complete(null), LOCKED_PAUSE_MICROS, TimeUnit.MICROSECONDS);
+    return pause.thenCompose(passed -> again.get());
+  }
+
+  /**
+   * Performs the read. Returns null if a transaction is about to change or create the requested
+   * rows.
+   */
+  private static @Nullable ReadReply read(DataGroup group, ReadRequest request)
+      throws StatusException {
+    int fileSystem = request.getTarget().getFileSystem();
+    for (long inode : inodesOf(request)) {
+      if (TransactionLocks.isHeld(group.rows(), RowKeys.inode(fileSystem, inode))) {
+        return null;
+      }
+      // A rename is acknowledged before the destination directory's group has applied it.
+      if (dependsOnEntries(request)
+          && TransactionLocks.isAnyNameHeld(group.rows(), fileSystem, inode)) {
+        return null;
+      }
+    }
+    NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem);
+    return switch (request.getKindCase()) {
+      case LOOKUP -> lookup(group, namespace, fileSystem, request.getLookup());
+      case GET_INODES -> {
+        ReadReply.Builder reply = ReadReply.newBuilder();
+        for (long id : request.getGetInodes().getIdsList()) {
+          Inode inode = namespace.inode(new InodeId(id));
+          if (inode != null) {
+            reply.addInodes(inode);
+          }
+        }
+        yield reply.build();
+      }
+      case LIST_DIRECTORY -> list(namespace, request.getListDirectory());
+      case GET_CHUNKS -> chunks(namespace, request.getGetChunks());
+      case GET_FILES -> files(namespace, request.getGetFiles());
+      case GET_XATTR -> {
+        InodeId id = existing(namespace, request.getGetXattr().getInode());
+        byte[] value = namespace.xattr(id, request.getGetXattr().getName());
+        if (value == null) {
+          throw new StatusException(ErrorCode.ENODATA);
+        }
+        yield ReadReply.newBuilder().setValue(ByteString.copyFrom(value)).build();
+      }
+      case LIST_XATTRS -> {
+        InodeId id = existing(namespace, request.getListXattrs().getInode());
+        yield ReadReply.newBuilder().addAllNames(namespace.xattrNames(id)).build();
+      }
+      case GET_LOCKS ->
+          ReadReply.newBuilder()
+              .addAllLocks(
+                  FileLockRows.of(group.rows(), fileSystem, request.getGetLocks().getInode()))
+              .build();
+      case GET_QUOTAS -> QuotaRows.read(group.rows(), fileSystem, request.getGetQuotas());
+      case GET_USAGE -> usage(group, fileSystem);
+      case LIST_TRASH -> {
+        try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+          yield new TrashRows(rows, fileSystem).list(request.getListTrash(), ENTRIES_MAX);
+        }
+      }
+      case SCAN_CHUNKS -> {
+        try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+          yield PagedRowScanner.of(rows, fileSystem).chunks(request.getScanChunks());
+        }
+      }
+      case FIND_NAMES -> {
+        try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+          yield PagedRowScanner.of(rows, fileSystem).names(request.getFindNames());
+        }
+      }
+      case GET_SHARED ->
+          PagedRowScanner.of(group.rows(), fileSystem).shared(request.getGetShared());
+      case OPEN, GET_SPACE, CHECK_SPACE, GET_DISCARDS, GET_LOST_REPLY, KIND_NOT_SET ->
+          throw new StatusException(
+              ErrorCode.BAD_REQUEST, "this metaserver does not support the read request");
+    };
+  }
+
+  /**
+   * Returns whether the response contains a directory's entries, or counts and timestamps that
+   * change with them.
+   */
+  private static boolean dependsOnEntries(ReadRequest request) {
+    return request.hasListDirectory() || request.hasGetInodes();
+  }
+
+  /** Returns the inodes whose rows the response contains. */
+  private static List<Long> inodesOf(ReadRequest request) {
+    return switch (request.getKindCase()) {
+      case LOOKUP -> List.of(request.getLookup().getParent());
+      case GET_INODES -> request.getGetInodes().getIdsList();
+      case LIST_DIRECTORY -> List.of(request.getListDirectory().getInode());
+      case GET_CHUNKS -> List.of(request.getGetChunks().getInode());
+      case GET_FILES -> request.getGetFiles().getIdsList();
+      case GET_XATTR -> List.of(request.getGetXattr().getInode());
+      case LIST_XATTRS -> List.of(request.getListXattrs().getInode());
+      case OPEN,
+          GET_USAGE,
+          GET_LOCKS,
+          GET_QUOTAS,
+          GET_SPACE,
+          CHECK_SPACE,
+          GET_DISCARDS,
+          GET_LOST_REPLY,
+          LIST_TRASH,
+          SCAN_CHUNKS,
+          FIND_NAMES,
+          GET_SHARED,
+          KIND_NOT_SET ->
+          List.of();
+    };
+  }
+
+  private static @Nullable ReadReply lookup(
+      DataGroup group, NamespaceRows namespace, int fileSystem, Lookup lookup)
+      throws StatusException {
+    InodeId parent = new InodeId(lookup.getParent());
+    byte[] name = lookup.getName().toByteArray();
+    if (TransactionLocks.isHeld(group.rows(), RowKeys.dentry(fileSystem, parent.value(), name))) {
+      return null;
+    }
+    Dentry dentry = namespace.dentry(parent, lookup.getName());
+    if (dentry == null) {
+      Inode directory = namespace.inode(parent);
+      // its path may resolve to another directory by now
+      if (directory == null || directory.getNlink() == 0) {
+        throw new StatusException(ErrorCode.ESTALE);
+      }
+      if (lookup.getMayBeAbsent() && directory.getType() == FileType.DIRECTORY) {
+        return ReadReply.getDefaultInstance();
+      }
+      throw new StatusException(
+          directory.getType() == FileType.DIRECTORY ? ErrorCode.ENOENT : ErrorCode.ENOTDIR);
+    }
+    if (TransactionLocks.isHeld(group.rows(), RowKeys.inode(fileSystem, dentry.getChild()))) {
+      return null;
+    }
+    ReadReply.Builder reply = ReadReply.newBuilder().setDentry(dentry);
+    Inode inode = namespace.inode(new InodeId(dentry.getChild()));
+    if (inode != null) {
+      reply.addInodes(inode);
+    }
+    return reply.build();
+  }
+
+  private static ReadReply list(NamespaceRows namespace, ListDirectory list)
+      throws StatusException {
+    InodeId id = new InodeId(list.getInode());
+    Inode directory = namespace.inode(id);
+    if (directory == null) {
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    if (directory.getType() != FileType.DIRECTORY) {
+      throw new StatusException(ErrorCode.ENOTDIR);
+    }
+    int limit = Math.max(1, Math.min(ENTRIES_MAX, list.getLimit()));
+    List<DirectoryEntry> entries = namespace.list(id, list.getAfter(), limit + 1);
+    boolean isEnd = entries.size() <= limit;
+    return ReadReply.newBuilder()
+        .addInodes(directory)
+        .addAllEntries(isEnd ? entries : entries.subList(0, limit))
+        .setEnd(isEnd)
+        .build();
+  }
+
+  private static ReadReply chunks(NamespaceRows namespace, GetChunks get) throws StatusException {
+    int count = Math.max(1, Math.min(CHUNKS_MAX, get.getCount()));
+    InodeWithChunks found =
+        readConsistently(
+            namespace,
+            new InodeId(get.getInode()),
+            inode -> chunks(namespace, inode, get.getFirst(), count));
+    if (found == null) {
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    return ReadReply.newBuilder().addInodes(found.inode).addAllChunks(found.chunks).build();
+  }
+
+  private static ReadReply files(NamespaceRows namespace, GetFiles get) throws StatusException {
+    if (get.getIdsCount() < 1 || get.getIdsCount() > FILES_MAX) {
+      throw new StatusException(
+          ErrorCode.BAD_REQUEST, "1 to " + FILES_MAX + " files at once, not " + get.getIdsCount());
+    }
+    int count = Math.max(1, Math.min(CHUNKS_PER_FILE_MAX, get.getChunks()));
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    int extents = 0;
+    int lookedAt = 0;
+    while (lookedAt < get.getIdsCount() && extents < EXTENTS_OF_FILES_MAX) {
+      InodeWithChunks found =
+          readConsistently(
+              namespace,
+              new InodeId(get.getIds(lookedAt++)),
+              inode -> firstChunks(namespace, inode, count));
+      if (found != null && found.inode.getType() == FileType.REGULAR) {
+        reply.addFiles(
+            FileChunks.newBuilder()
+                .setInode(found.inode)
+                .addAllChunks(found.chunks)
+                .setChunksKnown(count));
+        for (IndexedChunk chunk : found.chunks) {
+          extents += chunk.getChunk().getExtentsCount() + chunk.getChunk().getBlocksCount();
+        }
+      }
+    }
+    return reply.setIdsLookedAt(lookedAt).build();
+  }
+
+  private static ReadReply usage(DataGroup group, int fileSystem) {
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    for (Row row : group.rows().scan(RowKeys.partitions(fileSystem), null, PARTITIONS_MAX)) {
+      Partition partition = RowView.parse(row.value(), Partition.parser());
+      reply
+          .setUsedBytes(reply.getUsedBytes() + partition.getBytes())
+          .setUsedInodes(reply.getUsedInodes() + partition.getInodes())
+          .setTrashedInodes(reply.getTrashedInodes() + partition.getTrashedInodes())
+          .addAllTrashedBytes(partition.getTrashedBytesList());
+    }
+    return reply.build();
+  }
+
+  private static InodeId existing(NamespaceRows namespace, long id) throws StatusException {
+    InodeId inode = new InodeId(id);
+    if (namespace.inode(inode) == null) {
+      throw new StatusException(ErrorCode.ENOENT);
+    }
+    return inode;
+  }
+
+  /**
+   * Records the open before reading the inode, so that a concurrent unlink keeps the file for the
+   * opener.
+   */
+  private CompletableFuture<ReadReply> open(
+      DataGroup group, LeaderState leadership, ReadRequest request, Deadline deadline) {
+    SessionId session = new SessionId(request.getTarget().getSession());
+    return admission
+        .admit(group, leadership, session)
+        .thenCompose(admitted -> attemptOpen(group, leadership, session, request, deadline));
+  }
+
+  private CompletableFuture<ReadReply> attemptOpen(
+      DataGroup group,
+      LeaderState leadership,
+      SessionId session,
+      ReadRequest request,
+      Deadline deadline) {
+    Open open = request.getOpen();
+    int fileSystem = request.getTarget().getFileSystem();
+    OpenFileTable.FileKey file =
+        new OpenFileTable.FileKey(fileSystem, new InodeId(open.getInode()));
+    boolean heldAlready = leadership.opens().isOpenBy(file, session);
+    if (!leadership.opens().open(file, session, open.getNumber())) {
+      return retryLater(
+          group,
+          leadership,
+          deadline,
+          () -> attemptOpen(group, leadership, session, request, deadline));
+    }
+    return group
+        .barrier(leadership)
+        .thenCompose(
+            passed -> {
+              // the session ended before the open was recorded
+              if (!SessionAdmission.isAdmitted(group, session)) {
+                leadership.removeSession(session);
+                return RpcErrors.failedWith(
+                    ErrorCode.SESSION_EXPIRED, "session " + session + " has expired");
+              }
+              if (TransactionLocks.isHeld(
+                  group.rows(), RowKeys.inode(fileSystem, open.getInode()))) {
+                undoOpen(leadership, file, session, open, heldAlready);
+                return retryLater(
+                    group,
+                    leadership,
+                    deadline,
+                    () -> attemptOpen(group, leadership, session, request, deadline));
+              }
+              long readTimestamp = leadership.leases().readTimestamp();
+              NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem);
+              Inode inode = namespace.inode(file.inode());
+              // An unlinked file can be reopened only by a session that has it open
+              // (/proc/self/fd).
+              if (inode == null || (inode.getNlink() == 0 && !heldAlready)) {
+                undoOpen(leadership, file, session, open, heldAlready);
+                return CompletableFuture.failedFuture(new StatusException(ErrorCode.ENOENT));
+              }
+              return CompletableFuture.completedFuture(
+                  ReadLeaseGranter.lease(
+                      leadership.leases(),
+                      request,
+                      readTimestamp,
+                      opened(namespace, file.inode())));
+            });
+  }
+
+  private static void undoOpen(
+      LeaderState leadership,
+      OpenFileTable.FileKey file,
+      SessionId session,
+      Open open,
+      boolean heldAlready) {
+    if (!heldAlready) {
+      leadership.opens().close(file, session, open.getNumber());
+    }
+  }
+
+  private static ReadReply opened(NamespaceRows namespace, InodeId id) {
+    InodeWithChunks found =
+        readConsistently(namespace, id, inode -> firstChunks(namespace, inode, CHUNKS_WITH_OPEN));
+    if (found == null) {
+      throw new IllegalStateException("inode " + id + " is held open and is gone");
+    }
+    return ReadReply.newBuilder()
+        .addInodes(found.inode)
+        .addAllChunks(found.chunks)
+        .setChunksKnown(CHUNKS_WITH_OPEN)
+        .build();
+  }
+
+  private record InodeWithChunks(Inode inode, List<IndexedChunk> chunks) {}
+
+  /**
+   * Reads an inode and its chunks at the same data version despite concurrent changes, or returns
+   * null if the inode does not exist. The old length combined with the chunks of a truncated file
+   * would read as zeros.
+   */
+  private static @Nullable InodeWithChunks readConsistently(
+      NamespaceRows namespace, InodeId id, Function<Inode, List<IndexedChunk>> chunks) {
+    Inode inode = namespace.inode(id);
+    while (inode != null) {
+      List<IndexedChunk> found = chunks.apply(inode);
+      Inode after = namespace.inode(id);
+      if (after != null && after.getDataVersion() == inode.getDataVersion()) {
+        return new InodeWithChunks(inode, found);
+      }
+      inode = after;
+    }
+    return null;
+  }
+
+  /** Returns the existing chunks whose index is below {@code count}. */
+  private static List<IndexedChunk> firstChunks(NamespaceRows namespace, Inode inode, int count) {
+    if (inode.getType() != FileType.REGULAR || inode.getLength() == 0) {
+      return List.of();
+    }
+    return chunks(namespace, inode, 0, count);
+  }
+
+  private static List<IndexedChunk> chunks(
+      NamespaceRows namespace, Inode inode, int first, int count) {
+    return namespace.chunksFrom(inode, first, count).stream()
+        .filter(chunk -> chunk.index() - first < count)
+        .map(
+            chunk ->
+                IndexedChunk.newBuilder().setIndex(chunk.index()).setChunk(chunk.chunk()).build())
+        .toList();
+  }
+}

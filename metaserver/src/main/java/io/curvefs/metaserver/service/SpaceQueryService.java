@@ -1,0 +1,188 @@
+package io.curvefs.metaserver.service;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
+import io.curvefs.id.GroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.partition.SpaceAudit;
+import io.curvefs.metaserver.partition.SpaceRows;
+import io.curvefs.metaserver.partition.TrashRows;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.proto.BlockGroupUsage;
+import io.curvefs.proto.Discards;
+import io.curvefs.proto.GetDiscards;
+import io.curvefs.proto.GetSpace;
+import io.curvefs.proto.HeldBlockGroup;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.SpaceUsage;
+import io.curvefs.space.VolumeLayout;
+import io.curvefs.space.bitmap.Bitmap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+
+/** Serves queries about a group's volume space on its leader. Thread-safe. */
+final class SpaceQueryService {
+  /** Number of check results kept for retried requests. */
+  private static final int CHECKS_KEPT = 16;
+
+  /** Maximum number of block groups per response. Each has a 4 KiB bitmap. */
+  static final int BLOCK_GROUPS_MAX = 1024;
+
+  private final Executor readers;
+  private final Executor checkers;
+
+  private record SpaceCheckId(GroupId group, int fileSystem, long number) {}
+
+  /** The latest checks, running or finished. Some take longer than the caller's timeout. */
+  @GuardedBy("this")
+  private final Map<SpaceCheckId, CompletableFuture<ReadReply>> checks = new LinkedHashMap<>();
+
+  /**
+   * Creates the service.
+   *
+   * @param readers the executor for large reads
+   * @param checkers the executor for scans of all rows of a file system
+   */
+  SpaceQueryService(Executor readers, Executor checkers) {
+    this.readers = readers;
+    this.checkers = checkers;
+  }
+
+  CompletableFuture<ReadReply> handle(
+      DataGroup group, LeaderState leadership, ReadRequest request) {
+    int fileSystem = request.getTarget().getFileSystem();
+    if (request.hasCheckSpace()) {
+      return check(
+          group, new SpaceCheckId(group.id(), fileSystem, request.getCheckSpace().getNumber()));
+    }
+    if (request.hasGetDiscards()) {
+      return discards(group, leadership, request);
+    }
+    GetSpace get = request.getGetSpace();
+    return group
+        .barrier(leadership)
+        .thenApplyAsync(
+            passed -> {
+              try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+                return usage(rows, leadership, fileSystem, get);
+              }
+            },
+            readers);
+  }
+
+  /**
+   * Hands out blocks to discard, after a read barrier: a deposed leader that does not know it yet
+   * must not hand out any.
+   */
+  private CompletableFuture<ReadReply> discards(
+      DataGroup group, LeaderState leadership, ReadRequest request) {
+    int fileSystem = request.getTarget().getFileSystem();
+    SessionId session = new SessionId(request.getTarget().getSession());
+    GetDiscards get = request.getGetDiscards();
+    return group
+        .barrier(leadership)
+        .thenApplyAsync(
+            passed -> {
+              leadership.discards().done(session, get.getDoneList());
+              Discards.Builder discards =
+                  Discards.newBuilder()
+                      .addAllHanded(
+                          leadership.discards().handOut(fileSystem, session, get.getRangesMax()));
+              discards.setResting(
+                  !group.rows().scan(RowKeys.quarantine(fileSystem), null, 1).isEmpty());
+              return ReadReply.newBuilder().setDiscards(discards).build();
+            },
+            readers);
+  }
+
+  private synchronized CompletableFuture<ReadReply> check(DataGroup group, SpaceCheckId id) {
+    CompletableFuture<ReadReply> known = id.number == 0 ? null : checks.get(id);
+    if (known != null && !known.isCompletedExceptionally()) {
+      return known.copy();
+    }
+    CompletableFuture<ReadReply> check =
+        group
+            .raft()
+            .readBarrier()
+            .thenApplyAsync(
+                passed -> {
+                  try (StateStore.RowSnapshot rows = group.raft().freezeRows()) {
+                    return ReadReply.newBuilder()
+                        .setSpaceCheck(SpaceAudit.check(rows, id.fileSystem))
+                        .build();
+                  }
+                },
+                checkers);
+    checks.remove(id);
+    checks.put(id, check);
+    if (checks.size() > CHECKS_KEPT) {
+      checks.remove(checks.keySet().iterator().next());
+    }
+    return check.copy();
+  }
+
+  private static ReadReply usage(
+      RowView rows, LeaderState leadership, int fileSystem, GetSpace get) {
+    SpaceRows space = new SpaceRows(rows, fileSystem);
+    TrashRows trash = new TrashRows(rows, fileSystem);
+    Map<String, SpaceUsage.Builder> pools = new TreeMap<>();
+    List<SpaceRows.HeldBlockGroupRow> some =
+        get.getByBlockGroup()
+            ? space.heldBlockGroups(get.getAfter(), BLOCK_GROUPS_MAX)
+            : space.heldBlockGroups();
+    for (SpaceRows.HeldBlockGroupRow held : some) {
+      HeldBlockGroup counted = held.group();
+      SpaceUsage.Builder pool =
+          pools.computeIfAbsent(
+              counted.getPoolSet(), name -> SpaceUsage.newBuilder().setPoolSet(name));
+      pool.setTotal(pool.getTotal() + held.usableBlocks());
+      pool.setLent(pool.getLent() + held.lent());
+      pool.setBorrowed(pool.getBorrowed() + held.borrowed());
+      pool.setUsed(pool.getUsed() + held.fileBlocks());
+      pool.setReserved(pool.getReserved() + held.sessionBlocks());
+      pool.setQuarantined(pool.getQuarantined() + counted.getQuarantined());
+      if (get.getByBlockGroup()) {
+        pool.addBlockGroups(usage(held, space.bitmap(held)));
+      }
+    }
+    ReadReply.Builder reply = ReadReply.newBuilder();
+    if (get.getByBlockGroup() && some.size() == BLOCK_GROUPS_MAX) {
+      reply.setSpaceAfter(some.get(some.size() - 1).address());
+    }
+    pools.forEach(
+        (name, pool) ->
+            reply.addSpace(
+                pool.setLargestFree(
+                        leadership.space().longestFree(new VolumePool(fileSystem, name)))
+                    .setTrashed(trash.bytes(name) / VolumeLayout.BLOCK_BYTES)));
+    return reply.build();
+  }
+
+  private static BlockGroupUsage usage(SpaceRows.HeldBlockGroupRow held, Bitmap bitmap) {
+    ByteString bits = ByteString.EMPTY;
+    for (int i = 0; i < bitmap.segments(); i++) {
+      bits = bits.concat(UnsafeByteOperations.unsafeWrap(bitmap.segment(i)));
+    }
+    return BlockGroupUsage.newBuilder()
+        .setAddress(held.address())
+        .setBlocks(held.group().getBlocks())
+        .setUsed((int) held.fileBlocks())
+        .setReserved((int) held.sessionBlocks())
+        .setQuarantined(held.group().getQuarantined())
+        .setLargestFree(bitmap.longestClearRun())
+        .setBitmap(bits)
+        .setLender(held.group().getLender())
+        .build();
+  }
+}

@@ -1,0 +1,154 @@
+package io.curvefs.metaserver.supply;
+
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.partition.BlockRanges;
+import io.curvefs.metaserver.partition.SpaceRows;
+import io.curvefs.metaserver.space.FreeBlockAllocator;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.store.StateStore;
+import io.curvefs.proto.AskLoan;
+import io.curvefs.proto.BlockGroup;
+import io.curvefs.proto.HeldBlockGroup;
+import io.curvefs.proto.LendBlocks;
+import io.curvefs.proto.Loan;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.RenewLoans;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeLayout;
+import io.curvefs.space.VolumeSet;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.stream.LongStream;
+
+/**
+ * The lender's side of {@link SpaceBorrower}: runs on a Raft group's leader and handles other
+ * groups' requests for free blocks. Never blocks. Thread-safe.
+ */
+public final class SpaceLender {
+  /** Maximum number of ranges per loan. Each takes about 12 bytes in the log entry. */
+  static final int RANGES_MAX = 4096;
+
+  /** 2 GiB. */
+  private static final int BLOCKS_MAX = 16 * VolumeLayout.GROUP_BLOCKS;
+
+  private SpaceLender() {}
+
+  /**
+   * Lends the requested number of blocks, or half of the free blocks if that is more.
+   *
+   * @param readers the executor for large row scans
+   */
+  public static CompletableFuture<Loan> lend(
+      DataGroup group, LeaderState leadership, AskLoan request, Executor readers) {
+    VolumePool pool =
+        new VolumePool(
+            request.getFileSystem(), request.getPoolSet(), VolumeSet.of(request.getVolumesList()));
+    FreeBlockAllocator space = leadership.space();
+    // A loan request implies that the coordinator has no block group left, so spare blocks are
+    // needed in this group too.
+    space.setExhausted(pool, true);
+    int half = (int) Math.min(BLOCKS_MAX, space.free(pool) / 2);
+    List<BlockRange> ranges =
+        space.allocateForLoan(
+            pool,
+            Math.max(half, Math.min(BLOCKS_MAX, Math.max(1, request.getBlocks()))),
+            RANGES_MAX);
+    if (ranges.isEmpty()) {
+      // Allocation also returns nothing once the term has ended, so confirm leadership.
+      return group
+          .barrier(leadership)
+          .thenApplyAsync(
+              passed ->
+                  Loan.newBuilder().setProspect(prospect(group, leadership, pool, request)).build(),
+              readers);
+    }
+    LendBlocks.Builder lend =
+        LendBlocks.newBuilder()
+            .setFileSystem(request.getFileSystem())
+            .setBorrower(request.getBorrower())
+            .addAllRanges(ranges.stream().map(BlockRanges::message).toList());
+    return group
+        .proposeNow(leadership, LogEntry.newBuilder().setLendBlocks(lend))
+        .thenApply(
+            outcome ->
+                outcome.getKind() == Outcome.Kind.APPLIED
+                    ? loan(
+                        group,
+                        request.getFileSystem(),
+                        new SpaceRows.LentBlocks(ranges, outcome.getNumber()))
+                    : Loan.getDefaultInstance());
+  }
+
+  private static Loan.Prospect prospect(
+      DataGroup group, LeaderState leadership, VolumePool pool, AskLoan request) {
+    if (leadership.space().freeBorrowed(pool) > 0) {
+      leadership.space().requestReturn(pool);
+      return Loan.Prospect.COMES_BACK;
+    }
+    if (leadership.space().free(pool) > 0) {
+      return Loan.Prospect.COMES_BACK; // blocks were freed after the allocation attempt
+    }
+    try (StateStore.RowSnapshot now = group.raft().freezeRows()) {
+      ReclaimableSpace resting = new ReclaimableSpace(now, leadership.opens(), pool);
+      if (resting.hasFree(1)) {
+        return Loan.Prospect.COMES_BACK;
+      }
+      if (resting.hasPendingFrees()) {
+        return Loan.Prospect.RESTS;
+      }
+      if (!resting.isInTrash()) {
+        if (resting.isReserved()) {
+          return Loan.Prospect.RESERVED;
+        }
+        return resting.isHeldOpen() ? Loan.Prospect.HELD_OPEN : Loan.Prospect.NOTHING;
+      }
+    }
+    if (request.getFromTrash()) {
+      leadership.space().requestTrashPurge(pool, request.getBlocks());
+      return Loan.Prospect.RESTS;
+    }
+    return Loan.Prospect.IN_TRASH;
+  }
+
+  private static Loan loan(DataGroup group, int fileSystem, SpaceRows.LentBlocks lent) {
+    Loan.Builder loan = Loan.newBuilder().setNumber(lent.lastNumber());
+    SpaceRows rows = new SpaceRows(group.rows(), fileSystem);
+    LongStream addresses =
+        lent.ranges().stream().mapToLong(range -> SpaceRows.groupOf(range.address())).distinct();
+    for (long address : addresses.toArray()) {
+      HeldBlockGroup held = rows.heldBlockGroup(address);
+      if (held != null) {
+        loan.addGroups(
+            BlockGroup.newBuilder()
+                .setAddress(address)
+                .setBlocks(held.getBlocks())
+                .setPoolSet(held.getPoolSet()));
+      }
+    }
+    lent.ranges().forEach(range -> loan.addRanges(BlockRanges.message(range)));
+    return loan.build();
+  }
+
+  /** Lists the blocks lent to a borrower and, if requested, gives them all a new loan number. */
+  public static CompletableFuture<Loan> renew(
+      DataGroup group, LeaderState leadership, RenewLoans renew) {
+    int fileSystem = renew.getFileSystem();
+    SpaceRows rows = new SpaceRows(group.rows(), fileSystem);
+    if (renew.getOnlyList()) {
+      return group
+          .barrier(leadership)
+          .thenApply(passed -> loan(group, fileSystem, rows.lentTo(renew.getBorrower())));
+    }
+    LendBlocks.Builder again =
+        LendBlocks.newBuilder()
+            .setFileSystem(fileSystem)
+            .setBorrower(renew.getBorrower())
+            .setRenew(true);
+    return group
+        .proposeNow(leadership, LogEntry.newBuilder().setLendBlocks(again))
+        .thenApply(done -> loan(group, fileSystem, rows.lentTo(renew.getBorrower())));
+  }
+}

@@ -1,0 +1,85 @@
+package io.curvefs.metaserver.transaction;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.space.AllocationRequest;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.LookAt;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.rpc.Deadline;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeSet;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** The planner's read view when it may block on reads from other Raft groups. */
+final class CrossGroupPlanningContext extends LocalPlanningContext {
+  private final PartitionPlacement placement;
+  private final int fileSystem;
+  private final GroupLeaderClient groups;
+  private final Deadline deadline;
+  private final boolean renameLock;
+
+  CrossGroupPlanningContext(
+      DataGroup home,
+      LeaderState leadership,
+      PartitionPlacement placement,
+      int fileSystem,
+      int session,
+      Timestamp time,
+      GroupLeaderClient groups,
+      Deadline deadline,
+      boolean renameLock) {
+    super(home, leadership, placement, fileSystem, session, time);
+    this.placement = placement;
+    this.fileSystem = fileSystem;
+    this.groups = groups;
+    this.deadline = deadline;
+    this.renameLock = renameLock;
+  }
+
+  @Override
+  @Nullable Inode remoteInode(InodeId id) throws StatusException {
+    ParticipateReply seen = readRemote(id, ByteString.EMPTY);
+    return seen.hasInode() ? seen.getInode() : null;
+  }
+
+  @Override
+  @Nullable Dentry remoteDentry(InodeId parent, ByteString name) throws StatusException {
+    ParticipateReply seen = readRemote(parent, name);
+    return seen.hasDentry() ? seen.getDentry() : null;
+  }
+
+  private ParticipateReply readRemote(InodeId inode, ByteString name) throws StatusException {
+    LookAt lookAt =
+        LookAt.newBuilder().setFileSystem(fileSystem).setInode(inode.value()).setName(name).build();
+    return GroupResponseWaiter.awaitRemote(
+        groups.send(
+            placement.groupOf(fileSystem, inode.partition()),
+            ParticipateRequest.newBuilder().setLookAt(lookAt).build(),
+            deadline));
+  }
+
+  /**
+   * Always fails: block requests go to the file's own group, which never has to wait for other
+   * groups.
+   */
+  @Override
+  public List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, AllocationRequest want)
+      throws StatusException {
+    throw new StatusException(ErrorCode.BAD_REQUEST, "the file is in another group");
+  }
+
+  @Override
+  public boolean holdsRenameLock() {
+    return renameLock;
+  }
+}

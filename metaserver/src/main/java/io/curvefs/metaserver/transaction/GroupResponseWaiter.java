@@ -1,0 +1,51 @@
+package io.curvefs.metaserver.transaction;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.StatusException;
+import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RpcErrors;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+
+/** Blocks on response futures that enforce their own deadline. */
+final class GroupResponseWaiter {
+  private GroupResponseWaiter() {}
+
+  /**
+   * Waits for another group's response. A timeout or leader change is thrown as a {@link
+   * StatusException}.
+   */
+  static <T> T awaitRemote(CompletableFuture<T> response) throws StatusException {
+    try {
+      return awaitLocal(response);
+    } catch (NotLeaderException e) {
+      throw new StatusException(
+          ErrorCode.BUSY, "a leader change is in progress, or the metaserver is stopping");
+    }
+  }
+
+  /**
+   * Waits for the response of the local group, whose leadership this server may lose in the
+   * meantime.
+   *
+   * @throws NotLeaderException also if this server is stopping; the outcome is unknown
+   */
+  static <T> T awaitLocal(CompletableFuture<T> response)
+      throws StatusException, NotLeaderException {
+    try {
+      return response.get();
+    } catch (ExecutionException e) {
+      Throwable cause = RpcErrors.unwrap(e);
+      if (cause instanceof StatusException refused) {
+        throw refused;
+      }
+      if (cause instanceof NotLeaderException notLeader) {
+        throw notLeader;
+      }
+      throw new IllegalStateException(cause);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new NotLeaderException(null);
+    }
+  }
+}

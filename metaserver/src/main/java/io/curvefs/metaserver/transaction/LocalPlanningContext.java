@@ -1,0 +1,200 @@
+package io.curvefs.metaserver.transaction;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.StatusException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.group.PartitionPlacement;
+import io.curvefs.metaserver.operation.CannotPlanYetException;
+import io.curvefs.metaserver.operation.CrossGroupReadException;
+import io.curvefs.metaserver.operation.PlanningContext;
+import io.curvefs.metaserver.operation.RowLockedException;
+import io.curvefs.metaserver.operation.ShortOfSpaceException;
+import io.curvefs.metaserver.partition.FileLockRows;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.partition.SpaceRows;
+import io.curvefs.metaserver.partition.TransactionLocks;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.space.AllocationRequest;
+import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.ChunkBlocks;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.HeldLocks;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.Trashed;
+import io.curvefs.proto.VolumeStorage;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.VolumeSet;
+import io.curvefs.time.WallClock;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** The planner's read view of the local Raft group only. Never blocks. */
+public class LocalPlanningContext implements PlanningContext {
+  private final DataGroup group;
+  private final LeaderState leadership;
+  private final PartitionPlacement placement;
+  private final int fileSystem;
+  private final int session;
+  private final Timestamp time;
+  private final NamespaceRows namespace;
+
+  /**
+   * Creates the view for one request.
+   *
+   * @param session the session that sent the request
+   */
+  public LocalPlanningContext(
+      DataGroup group,
+      LeaderState leadership,
+      PartitionPlacement placement,
+      int fileSystem,
+      int session,
+      Timestamp time) {
+    this.group = group;
+    this.leadership = leadership;
+    this.placement = placement;
+    this.fileSystem = fileSystem;
+    this.session = session;
+    this.time = time;
+    this.namespace = new NamespaceRows(group.rows(), fileSystem);
+  }
+
+  final boolean isLocal(int partition) throws StatusException {
+    return placement.groupOf(fileSystem, partition).equals(group.id());
+  }
+
+  @Override
+  public @Nullable Inode inode(InodeId id) throws StatusException, CannotPlanYetException {
+    if (!isLocal(id.partition())) {
+      return remoteInode(id);
+    }
+    requireUnlocked(RowKeys.inode(fileSystem, id.value()));
+    return namespace.inode(id);
+  }
+
+  @Override
+  public @Nullable Dentry dentry(InodeId parent, ByteString name)
+      throws StatusException, CannotPlanYetException {
+    if (!isLocal(parent.partition())) {
+      return remoteDentry(parent, name);
+    }
+    requireUnlocked(RowKeys.dentry(fileSystem, parent.value(), name.toByteArray()));
+    return namespace.dentry(parent, name);
+  }
+
+  private void requireUnlocked(byte[] key) throws RowLockedException {
+    if (TransactionLocks.isHeld(group.rows(), key)) {
+      throw new RowLockedException();
+    }
+  }
+
+  @Nullable Inode remoteInode(InodeId id) throws StatusException, CannotPlanYetException {
+    throw new CrossGroupReadException();
+  }
+
+  @Nullable Dentry remoteDentry(InodeId parent, ByteString name)
+      throws StatusException, CannotPlanYetException {
+    throw new CrossGroupReadException();
+  }
+
+  @Override
+  public boolean hasXattr(InodeId id, ByteString name) {
+    return namespace.xattr(id, name) != null;
+  }
+
+  @Override
+  public List<ByteString> xattrNames(InodeId id) {
+    return namespace.xattrNames(id);
+  }
+
+  @Override
+  public long newInode(int partition) throws StatusException {
+    return isLocal(partition)
+        ? leadership.inodes().allocate(fileSystem, partition).value()
+        : (long) partition << InodeId.PARTITION_SHIFT;
+  }
+
+  @Override
+  public int choosePartition() throws StatusException {
+    return placement.choosePartition(fileSystem);
+  }
+
+  @Override
+  public boolean holdsRenameLock() {
+    return false;
+  }
+
+  @Override
+  public @Nullable VolumeStorage volumes() throws StatusException {
+    return placement.volumes(fileSystem);
+  }
+
+  @Override
+  public HeldLocks locks(InodeId id) {
+    return FileLockRows.row(group.rows(), fileSystem, id.value());
+  }
+
+  @Override
+  public boolean isReserved(BlockRange range) {
+    return new SpaceRows(group.rows(), fileSystem).isReserved(session, range);
+  }
+
+  @Override
+  public boolean mayBeOpen(InodeId id) {
+    return leadership.opens().mayBeOpen(new OpenFileTable.FileKey(fileSystem, id));
+  }
+
+  @Override
+  public boolean hasBlocks(InodeId id, ChunkBlocks places) {
+    return namespace.hasBlocks(id, places);
+  }
+
+  @Override
+  public boolean isSafeToRetry(Inode file, CommitExtents commit) {
+    return namespace.isSafeToRetry(file, commit);
+  }
+
+  @Override
+  public List<BlockRange> takeBlocks(String poolSet, VolumeSet volumes, AllocationRequest want)
+      throws StatusException, CannotPlanYetException {
+    List<BlockRange> taken =
+        leadership.space().allocate(new VolumePool(fileSystem, poolSet, volumes), want);
+    if (taken.isEmpty()) {
+      throw new ShortOfSpaceException(poolSet, want.blocksMin());
+    }
+    return taken;
+  }
+
+  /**
+   * Uses this server's clock for the timestamp, because trash expiry depends on it and the client's
+   * clock may be off by years.
+   */
+  @Override
+  public @Nullable Trashed trash(InodeId parent, ByteString name) throws StatusException {
+    if (placement.trashSeconds(fileSystem) == 0) {
+      return null;
+    }
+    VolumeStorage volumes = placement.volumes(fileSystem);
+    return Trashed.newBuilder()
+        .setParent(parent.value())
+        .setName(name)
+        .setTime(WallClock.SYSTEM.millis())
+        .setPoolSet(volumes == null ? "" : volumes.getPoolSet())
+        .build();
+  }
+
+  @Override
+  public int era() {
+    return leadership.era();
+  }
+
+  @Override
+  public Timestamp time() {
+    return time;
+  }
+}

@@ -1,0 +1,153 @@
+package io.curvefs.metaserver.transaction;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.group.DataGroup;
+import io.curvefs.metaserver.group.LeaderState;
+import io.curvefs.metaserver.partition.NamespaceRows;
+import io.curvefs.metaserver.partition.SharedSliceIndex;
+import io.curvefs.metaserver.partition.TransactionLocks;
+import io.curvefs.metaserver.session.OpenFileTable;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.supply.SpaceLender;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.Loan;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.LookAt;
+import io.curvefs.proto.MoveIntoTrees;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.TransactionId;
+import io.curvefs.rpc.NotLeaderException;
+import io.curvefs.rpc.RpcErrors;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+
+/**
+ * Handles the requests that other metaservers send to a Raft group's leader. Never blocks.
+ * Thread-safe.
+ */
+public final class ParticipantRequestHandler {
+  private ParticipantRequestHandler() {}
+
+  /**
+   * Executes another server's request on a group that this server leads.
+   *
+   * @param readers the executor for large row scans
+   */
+  public static CompletableFuture<ParticipateReply> handle(
+      DataGroup group, ParticipateRequest request, Executor readers) {
+    LeaderState leadership = group.leadership();
+    if (leadership == null) {
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    LogEntry.Builder entry = LogEntry.newBuilder().setTime(request.getTime());
+    return switch (request.getKindCase()) {
+      case PREPARE ->
+          toReply(group.propose(leadership, request.getTime(), request.getPrepare().toBuilder()));
+      case FINISH -> propose(group, leadership, entry.setFinish(request.getFinish()));
+      case CREATE_PARTITION ->
+          propose(group, leadership, entry.setCreatePartition(request.getCreatePartition()));
+      case DROP_FILE_SYSTEM ->
+          propose(group, leadership, entry.setDropFileSystem(request.getDropFileSystem()));
+      case EXPIRE_SESSION -> {
+        SessionId session = new SessionId(request.getExpireSession().getSession());
+        if (request.getTimedOut()) {
+          leadership.opens().retain(session, file -> isOrphan(group, file), System.nanoTime());
+        }
+        yield propose(group, leadership, entry.setExpireSession(request.getExpireSession()))
+            .whenComplete((reply, failure) -> leadership.removeSession(session));
+      }
+      case STATUS ->
+          group
+              .barrier(leadership)
+              .thenApply(passed -> status(group, leadership, request.getStatus()));
+      case LOOK_AT ->
+          group.raft().readBarrier().thenCompose(passed -> readRow(group, request.getLookAt()));
+      case MOVE_INTO_TREES ->
+          propose(group, leadership, entry.setMutation(mutation(request.getMoveIntoTrees())));
+      case ASK_SHARED ->
+          group
+              .raft()
+              .readBarrier()
+              .thenApplyAsync(
+                  passed -> SharedSliceIndex.findReferenced(group.rows(), request.getAskShared()),
+                  readers);
+      case ASK_LOAN -> loan(SpaceLender.lend(group, leadership, request.getAskLoan(), readers));
+      case RENEW_LOANS -> loan(SpaceLender.renew(group, leadership, request.getRenewLoans()));
+      case END_LOANS -> propose(group, leadership, entry.setEndLoans(request.getEndLoans()));
+      case KIND_NOT_SET ->
+          RpcErrors.failedWith(
+              ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
+    };
+  }
+
+  private static boolean isOrphan(DataGroup group, OpenFileTable.FileKey file) {
+    return group.rows().get(RowKeys.orphan(file.fileSystem(), file.inode().value())) != null;
+  }
+
+  private static Mutation.Builder mutation(MoveIntoTrees move) {
+    Mutation.Builder mutation = Mutation.newBuilder().setFileSystem(move.getFileSystem());
+    move.getInodesList().forEach(set -> mutation.addEffectsBuilder().setSetTrees(set));
+    return mutation;
+  }
+
+  private static CompletableFuture<ParticipateReply> loan(CompletableFuture<Loan> loan) {
+    return loan.thenApply(made -> ParticipateReply.newBuilder().setLoan(made).build());
+  }
+
+  private static CompletableFuture<ParticipateReply> propose(
+      DataGroup group, LeaderState leadership, LogEntry.Builder entry) {
+    return toReply(group.propose(leadership, entry.build()));
+  }
+
+  private static CompletableFuture<ParticipateReply> toReply(CompletableFuture<Outcome> outcome) {
+    return outcome.thenApply(done -> ParticipateReply.newBuilder().setOutcome(done).build());
+  }
+
+  /**
+   * The order of the checks matters: a transaction's decision is written to the rows before it
+   * stops being undecided.
+   */
+  private static ParticipateReply status(
+      DataGroup group, LeaderState leadership, TransactionId id) {
+    ParticipateReply.TransactionStatus status;
+    if (leadership.isUndecided(id)) {
+      status = ParticipateReply.TransactionStatus.RUNNING;
+    } else if (group.rows().get(RowKeys.decision(id)) != null) {
+      status = ParticipateReply.TransactionStatus.COMMITTED;
+    } else {
+      status = ParticipateReply.TransactionStatus.ABORTED;
+    }
+    return ParticipateReply.newBuilder().setStatus(status).build();
+  }
+
+  private static CompletableFuture<ParticipateReply> readRow(DataGroup group, LookAt look) {
+    NamespaceRows namespace = new NamespaceRows(group.rows(), look.getFileSystem());
+    InodeId id = new InodeId(look.getInode());
+    byte[] key =
+        look.getName().isEmpty()
+            ? RowKeys.inode(look.getFileSystem(), id.value())
+            : RowKeys.dentry(look.getFileSystem(), id.value(), look.getName().toByteArray());
+    if (TransactionLocks.isHeld(group.rows(), key)) {
+      return RpcErrors.failedWith(ErrorCode.BUSY, "a transaction is changing it");
+    }
+    ParticipateReply.Builder reply = ParticipateReply.newBuilder();
+    if (look.getName().isEmpty()) {
+      Inode inode = namespace.inode(id);
+      if (inode != null) {
+        reply.setInode(inode);
+      }
+    } else {
+      Dentry dentry = namespace.dentry(id, look.getName());
+      if (dentry != null) {
+        reply.setDentry(dentry);
+      }
+    }
+    return CompletableFuture.completedFuture(reply.build());
+  }
+}

@@ -1,0 +1,219 @@
+package io.curvefs.space.device.local;
+
+import io.curvefs.space.device.DeviceTimeoutException;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadFactory;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.LongSupplier;
+
+/**
+ * A thread pool that runs blocking system calls on behalf of callers. A system call on a dead disk
+ * or file server cannot be cancelled, so its thread stays blocked while the caller times out. If
+ * all threads are stuck, callers wait for one until their timeout.
+ */
+final class BlockingIoPool {
+  /** A call that may block. */
+  @FunctionalInterface
+  interface BlockingCall<T> {
+    T run() throws IOException;
+  }
+
+  /** Advice for error messages about calls that hang. */
+  static final String REMEDY = "Check the kernel log (dmesg) for a failed disk or file server.";
+
+  private static final int THREADS_MAX = 64;
+  private static final long IDLE_SECONDS = 10;
+
+  private final String device;
+  private final long timeoutNanos;
+  private final LongSupplier leaseNanos;
+  private final Semaphore permits = new Semaphore(THREADS_MAX);
+  private final ThreadPoolExecutor threads;
+
+  /** Calls that timed out and may still be running. */
+  private final Set<FutureTask<?>> abandoned = ConcurrentHashMap.newKeySet();
+
+  /**
+   * Creates a pool for one device.
+   *
+   * @param leaseNanos the clock on which callers' write leases expire; keeps running while this
+   *     host is suspended
+   */
+  BlockingIoPool(String device, Duration timeout, LongSupplier leaseNanos) {
+    this.leaseNanos = leaseNanos;
+    this.device = device;
+    this.timeoutNanos = timeout.toNanos();
+    this.threads =
+        new ThreadPoolExecutor(
+            0,
+            Integer.MAX_VALUE, // bounded by the permits
+            IDLE_SECONDS,
+            TimeUnit.SECONDS,
+            new SynchronousQueue<>(),
+            named());
+  }
+
+  private static ThreadFactory named() {
+    AtomicInteger count = new AtomicInteger();
+    return task -> {
+      Thread thread = new Thread(task, "volume-io-" + count.incrementAndGet());
+      thread.setDaemon(true);
+      return thread;
+    };
+  }
+
+  /** Runs a call on another thread and waits for it. */
+  <T> T run(String what, BlockingCall<T> call) throws IOException {
+    return run(what, timeoutNanos, call);
+  }
+
+  /** Runs a call on another thread and waits for it, with a custom timeout. */
+  <T> T run(String what, long nanosMax, BlockingCall<T> call) throws IOException {
+    boolean interrupted = Thread.interrupted();
+    try {
+      long deadline = System.nanoTime() + nanosMax;
+      long expiry = leaseNanos.getAsLong() + nanosMax;
+      FutureTask<T> task =
+          new FutureTask<>(
+              () -> {
+                try {
+                  if (leaseNanos.getAsLong() - expiry > 0) {
+                    // This process or host may have been suspended, and the blocks may now belong
+                    // to another file.
+                    throw timeout(what + " did not start", nanosMax);
+                  }
+                  return call.run();
+                } finally {
+                  permits.release();
+                }
+              });
+      boolean started = false;
+      while (true) {
+        try {
+          long left = deadline - System.nanoTime();
+          if (!started) {
+            if (!permits.tryAcquire(left, TimeUnit.NANOSECONDS)) {
+              throw timeout(
+                  what
+                      + " was queued behind "
+                      + THREADS_MAX
+                      + " stuck operations and did not start",
+                  nanosMax);
+            }
+            threads.execute(task);
+            started = true;
+          }
+          return task.get(left, TimeUnit.NANOSECONDS);
+        } catch (InterruptedException e) {
+          interrupted = true;
+        } catch (TimeoutException e) {
+          abandoned.add(task);
+          throw timeout(what + " did not complete", nanosMax);
+        } catch (ExecutionException e) {
+          throw toIoException(e);
+        }
+      }
+    } finally {
+      if (interrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+
+  /** Acquires a permit for a non-blocking call on the caller's thread; false if none is free. */
+  boolean tryEnter() {
+    return permits.tryAcquire();
+  }
+
+  /** Releases the permit from {@link #tryEnter}. */
+  void leave() {
+    permits.release();
+  }
+
+  /**
+   * Hands over a timed-out call that was started with {@link #tryEnter} to a thread that waits for
+   * its completion.
+   *
+   * @return the exception for the caller to throw
+   */
+  DeviceTimeoutException abandon(String what, Runnable end) {
+    FutureTask<?> task =
+        new FutureTask<>(
+            () -> {
+              try {
+                end.run();
+              } finally {
+                leave();
+              }
+            },
+            null);
+    abandoned.add(task);
+    threads.execute(task);
+    return timeout(what + " did not complete", timeoutNanos);
+  }
+
+  /** Returns the timeout of a call. */
+  long timeoutNanos() {
+    return timeoutNanos;
+  }
+
+  private DeviceTimeoutException timeout(String what, long nanosMax) {
+    return new DeviceTimeoutException(
+        device
+            + ": "
+            + what
+            + " within "
+            + TimeUnit.NANOSECONDS.toSeconds(nanosMax)
+            + " s. "
+            + REMEDY);
+  }
+
+  private static IOException toIoException(ExecutionException e) {
+    return e.getCause() instanceof IOException failure
+        ? new IOException(failure.getMessage(), failure)
+        : new IOException("unexpected: " + e.getCause(), e);
+  }
+
+  /** Whether all timed-out calls have finished. */
+  boolean isSettled() {
+    abandoned.removeIf(FutureTask::isDone);
+    return abandoned.isEmpty();
+  }
+
+  /**
+   * Waits up to the timeout for all calls to finish, and returns whether they did. If so, the pool
+   * is shut down.
+   */
+  boolean shutDown() {
+    boolean interrupted = Thread.interrupted();
+    long deadline = System.nanoTime() + timeoutNanos;
+    try {
+      while (true) {
+        try {
+          boolean idle =
+              permits.tryAcquire(THREADS_MAX, deadline - System.nanoTime(), TimeUnit.NANOSECONDS);
+          if (idle) {
+            threads.shutdown();
+          }
+          return idle;
+        } catch (InterruptedException e) {
+          interrupted = true;
+        }
+      }
+    } finally {
+      if (interrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
+  }
+}
